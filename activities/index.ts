@@ -1,20 +1,20 @@
 import type { Client } from '@temporalio/client';
-import { amendMutations, tagMutations } from './zone/update-mutations.ts';
-import { backupsMutations } from './etcd/retention-mutations.ts';
+import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
+import { retentionMutations } from './etcd/retention-mutations.ts';
 import { bakeMutations } from './image/bake-mutations.ts';
 import type { catchUpMutations } from './zone/catch-up-mutations.ts';
-import { cutOffMutations } from './operation/clean-up-mutations.ts';
+import { cleanUpMutations } from './operation/clean-up-mutations.ts';
 import { environmentMutations } from './dns/environment-mutations.ts';
 import { instanceMutations } from './machine/instance-mutations.ts';
-import { leftoversMutations } from './zone/sweep-mutations.ts';
+import { sweepMutations } from './zone/sweep-mutations.ts';
 import { manifestMutations } from './zone/manifest-mutations.ts';
-import { planMutations, planChecks, planMeans } from './operation/plan-mutations.ts';
-import { revivalMutations } from './zone/adoption-mutations.ts';
+import { planMutations, createPlanChecks, createPlannerDependencies } from './operation/plan-mutations.ts';
+import { adoptionMutations } from './zone/adoption-mutations.ts';
 import { scheduleMutations } from './zone/schedule-mutations.ts';
 import { servicesRecordMutations } from './service/record-mutations.ts';
 import { storeMutations } from './store/store-mutations.ts';
 import type { Clients } from './cloud/aws/clients.ts';
-import { fenceReader, permitsOf } from './cloud/fences.ts';
+import { fenceReader, cachedLeaseChecks } from './cloud/fences.ts';
 import { planStore } from './cloud/store/plans.ts';
 import { authorityHandler } from './pki/authority-handler.ts';
 import { dnsRecordsHandler, environmentNamesHandler, healthCheckHandler } from './dns/record-handlers.ts';
@@ -43,14 +43,14 @@ import {
 } from './network/vpc-handlers.ts';
 import { asMutations, asQueries } from './runtime/wrappers.ts';
 import type { ResourceHandlers, HandlerSettings } from './runtime/handler-types.ts';
-import { activitiesOf } from './runtime/handler-activities.ts';
+import { activitiesForHandlers } from './runtime/handler-activities.ts';
 import { accountQueries } from './iam/account-queries.ts';
 import { adoptionQueries } from './zone/adoption-queries.ts';
-import { backupsQueries } from './etcd/backup-queries.ts';
-import { dnsQueries, stillLedQueries } from './dns/dns-queries.ts';
+import { backupQueries } from './etcd/backup-queries.ts';
+import { dnsQueries, environmentDnsQueries } from './dns/dns-queries.ts';
 import { driftQueries } from './zone/drift-queries.ts';
 import { imageQueries } from './image/image-queries.ts';
-import { renderedQueries, type storedResourceQueries } from './zone/initial-resource-queries.ts';
+import { renderedResourceQueries, type storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { instanceQueries, machineQueries } from './machine/machine-queries.ts';
 import { manifestQueries } from './zone/manifest-queries.ts';
 import { planQueries } from './operation/plan-queries.ts';
@@ -109,9 +109,9 @@ export function createActivities(clients: Clients, settings: ActivitySettings) {
   const handlers = createAwsHandlers(clients, settings);
   // Sweeps also list and delete PKI leftovers, which does not require access to the CA keys.
   const swept = { ...handlers, ...createPkiHandlers(clients, settings) };
-  const permits = permitsOf(fenceReader(clients.s3, settings.bucket));
+  const permits = cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
   return {
-    ...activitiesOf(handlers, { ...settings, permits }),
+    ...activitiesForHandlers(handlers, { ...settings, permits }),
     ...asMutations(createMutations(clients, swept, settings), permits),
     ...asQueries(createQueries(clients, swept, settings)),
   };
@@ -121,23 +121,23 @@ export function createActivities(clients: Clients, settings: ActivitySettings) {
 export const createTemporalActivities = (clients: Clients, temporal: Client, settings: StoreSettings) =>
   asMutations(
     {
-      ...cutOffMutations(
+      ...cleanUpMutations(
         clients,
         { vpc: vpcHandler(clients), role: roleHandler(clients) },
         temporal,
         settings,
       ),
-      ...revivalMutations(clients, temporal, settings),
+      ...adoptionMutations(clients, temporal, settings),
       ...scheduleMutations(clients, temporal, settings),
     },
-    permitsOf(fenceReader(clients.s3, settings.bucket)),
+    cachedLeaseChecks(fenceReader(clients.s3, settings.bucket)),
   );
 
 /** Creates the activities for Temporal workers that are allowed to read CA keys. */
 export const createPkiActivities = (clients: Clients, settings: HandlerSettings & StoreSettings) =>
-  activitiesOf(createPkiHandlers(clients, settings), {
+  activitiesForHandlers(createPkiHandlers(clients, settings), {
     ...settings,
-    permits: permitsOf(fenceReader(clients.s3, settings.bucket)),
+    permits: cachedLeaseChecks(fenceReader(clients.s3, settings.bucket)),
   });
 
 /** Signatures of the read-only activities. Workflows import this with `import type`. */
@@ -148,8 +148,8 @@ export type QueryActivities = ReturnType<typeof createQueries> &
 export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof createZoneMutations> &
   ReturnType<typeof catchUpMutations> &
-  ReturnType<typeof cutOffMutations> &
-  ReturnType<typeof revivalMutations> &
+  ReturnType<typeof cleanUpMutations> &
+  ReturnType<typeof adoptionMutations> &
   ReturnType<typeof scheduleMutations>;
 
 /** Creates the mutations that have no undo. Each requires the calling operation's lease. */
@@ -158,17 +158,17 @@ const createMutations = (
   handlers: Partial<ResourceHandlers>,
   settings: ActivitySettings,
 ) => ({
-  ...amendMutations(handlers),
-  ...backupsMutations(clients),
+  ...resourceUpdateMutations(handlers),
+  ...retentionMutations(clients),
   ...bakeMutations(clients),
   ...environmentMutations(clients),
   ...instanceMutations(clients),
-  ...leftoversMutations(clients, handlers, settings),
+  ...sweepMutations(clients, handlers, settings),
   ...manifestMutations(clients, settings),
   ...planMutations(
     planStore(clients.s3, settings.bucket),
-    planMeans(clients, settings.bucket),
-    planChecks(clients, settings.bucket),
+    createPlannerDependencies(clients, settings.bucket),
+    createPlanChecks(clients, settings.bucket),
   ),
   ...servicesRecordMutations(clients),
   ...storeMutations(clients, settings),
@@ -183,16 +183,16 @@ export const createQueries = (
 ) => ({
   ...accountQueries(clients),
   ...adoptionQueries(clients, handlers, settings),
-  ...backupsQueries(clients),
+  ...backupQueries(clients),
   ...dnsQueries(settings),
   ...driftQueries(clients, handlers, settings),
   ...imageQueries(clients),
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...manifestQueries(clients),
-  ...renderedQueries(clients),
+  ...renderedResourceQueries(clients),
   ...planQueries(planStore(clients.s3, settings.bucket)),
   ...servicesRecordQueries(clients),
-  ...stillLedQueries(clients, settings),
+  ...environmentDnsQueries(clients, settings),
   ...sweepQueries(clients, handlers, settings),
 });

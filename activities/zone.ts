@@ -2,15 +2,15 @@ import type { ZONE_KINDS } from '../domain/resources/index.ts';
 import { backupMutations } from './etcd/backup-mutations.ts';
 import { bootstrapMutations } from './zone/bootstrap-mutations.ts';
 import { catchUpMutations } from './zone/catch-up-mutations.ts';
-import { clusterMadeMutations } from './zone/cluster-resource-mutations.ts';
-import { etcdMutations, etcdMemberMutations } from './etcd/member-mutations.ts';
+import { clusterResourceMutations } from './zone/cluster-resource-mutations.ts';
+import { etcdHealthMutations, etcdMemberMutations } from './etcd/member-mutations.ts';
 import { initialResourceMutations, storedResourceMutations } from './zone/initial-resource-mutations.ts';
-import { nodeMutations } from './node/drain-mutations.ts';
-import { podMutations } from './node/probe-pod-mutations.ts';
-import { restoredMutations } from './etcd/restore-mutations.ts';
+import { drainMutations } from './node/drain-mutations.ts';
+import { probePodMutations } from './node/probe-pod-mutations.ts';
+import { restoreMutations } from './etcd/restore-mutations.ts';
 import { serviceMutations } from './service/service-mutations.ts';
-import { etcdOf } from './cloud/etcd/client.ts';
-import type { Permits } from './cloud/fences.ts';
+import { etcdAccessLookup } from './cloud/etcd/client.ts';
+import type { LeaseChecks } from './cloud/fences.ts';
 import { disruptionBudgetHandler } from './service/disruption-budget-handler.ts';
 import { discoveryMemberHandler, etcdMemberHandler, etcdVoterHandler } from './etcd/member-handlers.ts';
 import {
@@ -29,19 +29,19 @@ import {
   serviceWithdrawalHandler,
 } from './service/rollout-handlers.ts';
 import { asMutations, asQueries } from './runtime/wrappers.ts';
-import { eager } from './runtime/polling.ts';
+import { withFastPolling } from './runtime/polling.ts';
 import type { ResourceHandlers, HandlerSettings } from './runtime/handler-types.ts';
-import { activitiesOf } from './runtime/handler-activities.ts';
-import { clusterMadeQueries } from './zone/cluster-resource-queries.ts';
+import { activitiesForHandlers } from './runtime/handler-activities.ts';
+import { clusterResourceQueries } from './zone/cluster-resource-queries.ts';
 import { discoveryQueries } from './service/discovery-queries.ts';
 import { etcdMemberQueries } from './etcd/member-queries.ts';
 import { healthQueries } from './zone/health-queries.ts';
 import { objectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
-import { kubernetesQueries } from './node/control-plane-queries.ts';
+import { controlPlaneQueries } from './node/control-plane-queries.ts';
 import { nodeQueries } from './node/node-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
-import type { GateAccess, ServicesAccess } from './service/access.ts';
-import { lookingOn } from './service/watch-changes.ts';
+import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
+import { withChangePolling } from './service/watch-changes.ts';
 import type { ZoneAccess } from './zone-access.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
@@ -51,7 +51,7 @@ export const createZoneHandlers = (
   { kubernetes, etcd, discovery }: ZoneAccess,
   settings: Pick<HandlerSettings, 'pollMs'>,
 ): ZoneHandlers => {
-  const clusters = etcdOf({ kubernetes: etcd, discovery });
+  const clusters = etcdAccessLookup({ kubernetes: etcd, discovery });
   return {
     'discovery-member': discoveryMemberHandler(discovery),
     node: nodeHandler(kubernetes, settings),
@@ -69,11 +69,11 @@ export const createZoneHandlers = (
 /** Creates the activities of a zone's Temporal worker. */
 export const createZoneActivities = (
   access: ZoneAccess,
-  settings: HandlerSettings & { readonly permits: Permits },
+  settings: HandlerSettings & { readonly permits: LeaseChecks },
 ) => {
   const handlers = createZoneHandlers(access, settings);
   const all = {
-    ...activitiesOf(handlers, settings),
+    ...activitiesForHandlers(handlers, settings),
     ...asMutations(
       { ...createZoneMutations(access), ...catchUpMutations(handlers, settings) },
       settings.permits,
@@ -83,7 +83,11 @@ export const createZoneActivities = (
       ...storedResourceQueries(access.kubernetes, access.backups.s3),
     }),
   };
-  return { ...all, 'node.ready': eager(all['node.ready']), 'pod.answers': eager(all['pod.answers']) };
+  return {
+    ...all,
+    'node.ready': withFastPolling(all['node.ready']),
+    'pod.answers': withFastPolling(all['pod.answers']),
+  };
 };
 
 /** Creates the mutations that run on a zone's Temporal worker. */
@@ -96,13 +100,13 @@ export const createZoneMutations = ({
 }: ZoneAccess) => ({
   ...backupMutations(etcd, backups),
   ...bootstrapMutations(kubernetes),
-  ...clusterMadeMutations(kubernetes),
-  ...etcdMutations(etcd),
-  ...etcdMemberMutations(etcdOf({ kubernetes: etcd, discovery })),
+  ...clusterResourceMutations(kubernetes),
+  ...etcdHealthMutations(etcd),
+  ...etcdMemberMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
   ...initialResourceMutations(kubernetes),
-  ...nodeMutations({ kubernetes, discovery }),
-  ...podMutations(kubernetes),
-  ...restoredMutations(etcd),
+  ...drainMutations({ kubernetes, discovery }),
+  ...probePodMutations(kubernetes),
+  ...restoreMutations(etcd),
   ...serviceMutations({ kubernetes, discovery }),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });
@@ -113,15 +117,15 @@ export function createZoneQueries({
   etcd,
   discovery,
   gateSecret,
-}: Omit<ZoneAccess, 'backups'> & GateAccess) {
+}: Omit<ZoneAccess, 'backups'> & MetricGateAccess) {
   const healthChecks = {
     ...discoveryQueries(discovery),
-    ...etcdMemberQueries(etcdOf({ kubernetes: etcd, discovery })),
-    ...kubernetesQueries(kubernetes),
+    ...etcdMemberQueries(etcdAccessLookup({ kubernetes: etcd, discovery })),
+    ...controlPlaneQueries(kubernetes),
   };
   return {
     ...healthChecks,
-    ...clusterMadeQueries(kubernetes),
+    ...clusterResourceQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
     ...objectQueries(kubernetes),
     ...nodeQueries(kubernetes),
@@ -134,8 +138,8 @@ export const createServiceHandlers = (access: ServicesAccess, settings: Pick<Han
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),
   'service-definition': serviceDefinitionHandler(access),
-  'service-generation': lookingOn(access, serviceGenerationHandler(access, settings)),
-  'service-growth': lookingOn(access, serviceGrowthHandler(access, settings)),
-  'service-withdrawal': lookingOn(access, serviceWithdrawalHandler(access, settings)),
-  'service-shrink': lookingOn(access, serviceShrinkHandler(access, settings)),
+  'service-generation': withChangePolling(access, serviceGenerationHandler(access, settings)),
+  'service-growth': withChangePolling(access, serviceGrowthHandler(access, settings)),
+  'service-withdrawal': withChangePolling(access, serviceWithdrawalHandler(access, settings)),
+  'service-shrink': withChangePolling(access, serviceShrinkHandler(access, settings)),
 });

@@ -4,32 +4,32 @@
  * the discovery etcd as different users.
  */
 import { routerKey } from '../domain/discovery/keys.ts';
-import { isTold, settingsIn, type MachineConfig } from '../domain/machine-config.ts';
+import { hasAgentSettings, readAgentSettings, type MachineConfig } from '../domain/machine-config.ts';
 import { ROUTER_FILE, ROUTER_SOCKETS } from '../domain/machines/haproxy.ts';
 import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
 import { isMonitored, LOCAL_METRICS } from '../domain/machines/monitoring.ts';
-import { SIGN_IN_PLACE, SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
+import { SIGN_IN_FILES, SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
 import { openDiscovery } from './discovery/client.ts';
 import { runProjector } from './discovery/projector.ts';
-import { discoveryAccess, readMachineConfig, untilStopped, variable } from './host/settings.ts';
+import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { HaproxyProcess } from './router/haproxy-process.ts';
 import type { HttpsOptions } from './router/https.ts';
 import { RouterMetrics } from './router/metrics.ts';
 import { runRouter } from './router/router.ts';
 
 const config = readMachineConfig();
-const instanceId = variable('ZW_INSTANCE_ID');
+const instanceId = requiredEnv('ZW_INSTANCE_ID');
 
 function httpsOf(machineConfig: MachineConfig): HttpsOptions | undefined {
-  if (!isTold(machineConfig, HTTPS_SETTINGS)) return undefined;
-  const { hstsSeconds } = settingsIn(machineConfig, HTTPS_SETTINGS);
+  if (!hasAgentSettings(machineConfig, HTTPS_SETTINGS)) return undefined;
+  const { hstsSeconds } = readAgentSettings(machineConfig, HTTPS_SETTINGS);
   return { folder: HTTPS_FOLDER, hstsSeconds, signIn: signInOf(machineConfig) };
 }
 
 function signInOf(machineConfig: MachineConfig): HttpsOptions['signIn'] {
-  if (!isTold(machineConfig, SIGN_IN_SETTINGS)) return undefined;
-  const { proxy, router, user: group } = SIGN_IN_PLACE;
-  return { proxy, router, group, issuer: settingsIn(machineConfig, SIGN_IN_SETTINGS).issuer };
+  if (!hasAgentSettings(machineConfig, SIGN_IN_SETTINGS)) return undefined;
+  const { proxy, router, user: group } = SIGN_IN_FILES;
+  return { proxy, router, group, issuer: readAgentSettings(machineConfig, SIGN_IN_SETTINGS).issuer };
 }
 
 function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMetrics | undefined {
@@ -39,7 +39,7 @@ function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMet
   return metrics;
 }
 
-await untilStopped((signal) =>
+await runUntilStopped((signal) =>
   Promise.all([
     runProjector({ signal, access: discoveryAccess(config, 'discovery-projector') }),
     runRouter({

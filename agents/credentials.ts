@@ -1,15 +1,15 @@
 /** Runs as `zonewright-credentials.service` on a worker node. Provides services with keys, certificates and secrets. */
-import { isTold } from '../domain/machine-config.ts';
+import { hasAgentSettings } from '../domain/machine-config.ts';
 import { EVERY_NODE } from '../domain/machines/haproxy.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
 import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
 import { ServiceCredentials } from './credentials/credentials.ts';
 import { ServiceSecrets } from './credentials/secrets.ts';
-import { Bell, makeRounds } from './discovery/rounds.ts';
+import { Trigger, runReconcileLoop } from './discovery/rounds.ts';
 import { MachineFiles } from './host/files.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
 import { NodePods } from './host/pods.ts';
-import { readMachineConfig, untilStopped, variable } from './host/settings.ts';
+import { readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { openOwnStore } from './host/relayed-store.ts';
 
 /** A slow interval is enough, because certificates are renewed months before they expire. */
@@ -18,18 +18,18 @@ const AFTER_FAILURE_MS = 5_000;
 
 const config = readMachineConfig();
 const { cluster, domain, role, storePrefix, zone } = config;
-const host = { role, instanceId: variable('ZW_INSTANCE_ID'), privateIp: variable('ZW_PRIVATE_IP') };
+const host = { role, instanceId: requiredEnv('ZW_INSTANCE_ID'), privateIp: requiredEnv('ZW_PRIVATE_IP') };
 
-await untilStopped(async (signal) => {
-  const trigger = new Bell();
+await runUntilStopped(async (signal) => {
+  const trigger = new Trigger();
   const pods = new NodePods(
     new KubernetesApi('/etc/kubernetes/kubelet.kubeconfig'),
-    variable('ZW_NODE_NAME'),
+    requiredEnv('ZW_NODE_NAME'),
   );
-  pods.onChange = trigger.ring;
+  pods.onChange = trigger.fire;
   const store = await openOwnStore(config);
   const files = new MachineFiles('/');
-  if (isTold(config, EVERY_NODE)) {
+  if (hasAgentSettings(config, EVERY_NODE)) {
     // The node's router verifies TLS services with this CA. It may be unreadable if no public service uses TLS.
     const text = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });
@@ -52,7 +52,7 @@ await untilStopped(async (signal) => {
     const due = await Promise.all([roundOf('credentials', credentials), roundOf('secrets', secrets)]);
     return Math.min(...due.map((at = Infinity) => at));
   };
-  const rounds = makeRounds({ bell: trigger, signal, everyMs: INTERVAL_MS }, round);
+  const rounds = runReconcileLoop({ trigger: trigger, signal, everyMs: INTERVAL_MS }, round);
   await Promise.all([pods.follow(signal), rounds]).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });

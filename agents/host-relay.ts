@@ -5,22 +5,22 @@ import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { RELAY } from '../domain/machines/host-relay.ts';
-import { readMachineConfig, untilStopped } from './host/settings.ts';
+import { readMachineConfig, runUntilStopped } from './host/settings.ts';
 import { openMachineStore } from './host/store.ts';
-import { relay } from './relay/relay.ts';
+import { handleRelayRequest } from './relay/relay.ts';
 
 const MAX_BODY_BYTES = 256 * 1024;
 
 const config = readMachineConfig();
 const store = await openMachineStore(config);
 
-async function handle(request: IncomingMessage): ReturnType<typeof relay> {
+async function handle(request: IncomingMessage): ReturnType<typeof handleRelayRequest> {
   const { method, url = '', headers, socket } = request;
   const isPut = method === 'PUT';
   if (isPut && !(Number(headers['content-length']) <= MAX_BODY_BYTES))
     return [413, `expected a Content-Length of at most ${MAX_BODY_BYTES} bytes`];
   const bearer = headers.authorization?.replace('Bearer ', '') ?? '';
-  return relay(store, config, {
+  return handleRelayRequest(store, config, {
     path: url,
     from: socket.remoteAddress ?? '',
     bearer,
@@ -28,7 +28,7 @@ async function handle(request: IncomingMessage): ReturnType<typeof relay> {
   });
 }
 
-await untilStopped(async (signal) => {
+await runUntilStopped(async (signal) => {
   const [cert, key] = ['crt', 'key'].map((extension) =>
     readFileSync(`/etc/zonewright/pki/host-relay.${extension}`),
   );

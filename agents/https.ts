@@ -3,7 +3,7 @@
  * names and the secrets for user sign-in.
  */
 import { routerKey } from '../domain/discovery/keys.ts';
-import { isTold, settingsIn } from '../domain/machine-config.ts';
+import { hasAgentSettings, readAgentSettings } from '../domain/machine-config.ts';
 import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
 import { SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
 import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
@@ -11,22 +11,22 @@ import { httpsFolder } from '../domain/zone/spec/https.ts';
 import { openDiscovery } from './discovery/client.ts';
 import { MachineFiles } from './host/files.ts';
 import { SealedSecrets } from './host/sealed-secrets.ts';
-import { discoveryAccess, readMachineConfig, untilStopped, variable } from './host/settings.ts';
+import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { openMachineStore } from './host/store.ts';
 import { InstalledCertificates } from './https/installed.ts';
-import { leadsTo } from './https/leads-to.ts';
+import { resolvesToBorder } from './https/leads-to.ts';
 import { orderCertificate } from './https/lego.ts';
 import { ACCOUNT_KEY } from './https/pem.ts';
 import { runPublicCertificates } from './https/run.ts';
-import { keepSignInSecrets } from './https/sign-in.ts';
+import { runSignInSecrets } from './https/sign-in.ts';
 
 const config = readMachineConfig();
 const { domain, zone, region, storePrefix } = config;
-const https = settingsIn(config, HTTPS_SETTINGS);
-const instanceId = variable('ZW_INSTANCE_ID');
+const https = readAgentSettings(config, HTTPS_SETTINGS);
+const instanceId = requiredEnv('ZW_INSTANCE_ID');
 const folder = httpsFolder(zone, storePrefix);
 
-await untilStopped(async (signal) => {
+await runUntilStopped(async (signal) => {
   const store = await openMachineStore(config);
   const files = new MachineFiles('/');
   const installed = new InstalledCertificates(files, HTTPS_FOLDER);
@@ -45,14 +45,14 @@ await untilStopped(async (signal) => {
       get: (name) => store.get(`${folder}${name}`),
       put: (name, text) => store.putSealed(`${folder}${name}`, text),
     },
-    leadsHere: (host) => leadsTo(`border.${domain}`, host),
+    pointsHere: (host) => resolvesToBorder(`border.${domain}`, host),
     order: (host, accountKey, stopped) =>
       orderCertificate({ ...https, region, host, accountKey, program: '/usr/bin/lego', signal: stopped }),
   });
   const sealed = new SealedSecrets(files, store);
   const accountKey = () => store.get(`${folder}${ACCOUNT_KEY}`);
-  const secrets = isTold(config, SIGN_IN_SETTINGS)
-    ? [keepSignInSecrets({ files, sealed, accountKey }, signal)]
+  const secrets = hasAgentSettings(config, SIGN_IN_SETTINGS)
+    ? [runSignInSecrets({ files, sealed, accountKey }, signal)]
     : [];
   await Promise.all([certificates, ...secrets]);
 });

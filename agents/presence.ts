@@ -6,29 +6,29 @@
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { agentKey } from '../domain/discovery/keys.ts';
-import { isTold } from '../domain/machine-config.ts';
+import { hasAgentSettings } from '../domain/machine-config.ts';
 import { EVERY_NODE } from '../domain/machines/haproxy.ts';
 import { openDiscovery } from './discovery/client.ts';
 import { MachineFiles } from './host/files.ts';
-import { discoveryAccess, readMachineConfig, untilStopped, variable } from './host/settings.ts';
+import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
-import { runPresence } from './presence/presence.ts';
+import { runRegistrationAgent } from './presence/presence.ts';
 import { runNodeRouter } from './router/node-router.ts';
 
 const config = readMachineConfig();
-const node = variable('ZW_NODE_NAME');
+const node = requiredEnv('ZW_NODE_NAME');
 
-await untilStopped((signal) =>
+await runUntilStopped((signal) =>
   Promise.all([
     presence(signal),
-    ...(isTold(config, EVERY_NODE)
-      ? [runNodeRouter({ signal, config, node, privateIp: variable('ZW_PRIVATE_IP') })]
+    ...(hasAgentSettings(config, EVERY_NODE)
+      ? [runNodeRouter({ signal, config, node, privateIp: requiredEnv('ZW_PRIVATE_IP') })]
       : []),
   ]),
 );
 
 function presence(signal: AbortSignal): Promise<void> {
-  return runPresence({
+  return runRegistrationAgent({
     node,
     signal,
     bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(),

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { initOf, signal } from '../sandbox/machines/processes.ts';
+import { containerInitPid, signalProcess } from '../sandbox/machines/processes.ts';
 import { ImageStore } from '../sandbox/aws/ec2/images.ts';
 import { imagesFolder, sandboxHome } from '../sandbox/state.ts';
 
@@ -57,7 +57,10 @@ async function bootUntilMark(args: readonly string[], limitMs: number): Promise<
   } finally {
     clearTimeout(timer);
     // systemd-nspawn exits when the container's init does. If init has not started, kill systemd-nspawn itself.
-    signal(child.pid === undefined ? undefined : (initOf(child.pid) ?? child.pid), 'SIGKILL');
+    signalProcess(
+      child.pid === undefined ? undefined : (containerInitPid(child.pid) ?? child.pid),
+      'SIGKILL',
+    );
     await ended;
   }
 }

@@ -1,5 +1,5 @@
 /** Draws the chart of `docs/benchmarks.md`: the time and the failed requests of each rollout tool. */
-import { INK, QUIET, sheet, text } from '../clients/pictures/svg.ts';
+import { TEXT_COLOR, MUTED_COLOR, svgDocument, svgText } from '../clients/pictures/svg.ts';
 import { formatValue } from './measurement.ts';
 import type { Entry, Figure } from './results.ts';
 import { ROLLOUT_TOOLS } from './sections.ts';
@@ -27,26 +27,29 @@ export function drawChart({ figures }: Entry): string {
     })),
   );
   const labels = rows.flatMap(({ size, tool, isOurs, y }) => [
-    ...(isOurs ? [text(20, y + 14, 13, QUIET, `${size} instances`)] : []),
-    text(228, y + 14, 13, INK, tool.label, ' text-anchor="end"'),
+    ...(isOurs ? [svgText(20, y + 14, 13, MUTED_COLOR, `${size} instances`)] : []),
+    svgText(228, y + 14, 13, TEXT_COLOR, tool.label, ' text-anchor="end"'),
   ]);
   const panels = PANELS.flatMap(({ title, x, measurement }) => {
     const values = rows.map(({ size, tool }) => figures[`n = ${size}/${tool[measurement]}`]);
     const largest = Math.max(1, ...values.map((figure) => figure?.median ?? 0));
     return [
-      text(x, 34, 14, INK, title, ' font-weight="bold"'),
+      svgText(x, 34, 14, TEXT_COLOR, title, ' font-weight="bold"'),
       ...rows.map(({ y, isOurs }, at) => bar(x, y, values[at], largest, isOurs ? '#2563eb' : '#9aa5b1')),
     ];
   });
   const height = TOP + SIZES.length * groupHeight;
-  return sheet({ width: WIDTH, height }, 'Time and failed requests of rollouts', [...labels, ...panels]);
+  return svgDocument({ width: WIDTH, height }, 'Time and failed requests of rollouts', [
+    ...labels,
+    ...panels,
+  ]);
 }
 
 function bar(x: number, y: number, figure: Figure | undefined, largest: number, color: string): string {
-  if (figure === undefined) return text(x, y + 14, 13, QUIET, 'not measured');
+  if (figure === undefined) return svgText(x, y + 14, 13, MUTED_COLOR, 'not measured');
   const width = Math.max(1, Math.round((figure.median / largest) * LONGEST_BAR));
   return (
     `<rect x="${x}" y="${y}" width="${width}" height="18" fill="${color}"/>` +
-    text(x + width + 6, y + 14, 13, INK, formatValue(figure.median, figure.unit))
+    svgText(x + width + 6, y + 14, 13, TEXT_COLOR, formatValue(figure.median, figure.unit))
   );
 }

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { join } from 'node:path';
-import { down } from '../sandbox/down.ts';
+import { stopSandbox } from '../sandbox/down.ts';
 import { readState, type SandboxState } from '../sandbox/state.ts';
 import { up, type UpOptions } from '../sandbox/up.ts';
 import { endChildren } from './cli.ts';
@@ -44,6 +44,6 @@ export async function withSandbox<T>(
   try {
     return await body(await up(options));
   } finally {
-    await down();
+    await stopSandbox();
   }
 }

@@ -1,7 +1,7 @@
 /** Baselines for rollouts: updates the same pods with a Deployment or an Argo Rollout, behind a Service and kube-proxy. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
-import { connectionsTo, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
+import { apiServerPool, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
 import { freePort } from '../clients/access/free-port.ts';
 import { startLoad } from '../sandbox/load/load.ts';
 import { nodeOf } from '../test/agents/discovery-fixture.ts';
@@ -156,7 +156,7 @@ export class KubernetesUpdates {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const answer = await fetch(new URL(path, this.#access.server), {
       method,
-      dispatcher: connectionsTo(this.#access),
+      dispatcher: apiServerPool(this.#access),
       headers: { 'content-type': type },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });

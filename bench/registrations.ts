@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withDiscovery } from '../activities/cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../activities/cloud/etcd/client.ts';
-import { behind, readRouting } from '../activities/service/routing.ts';
-import { agentKey, definitionKey, memberKey, presenceKey } from '../domain/discovery/keys.ts';
+import { outdatedRouters, readRouting } from '../activities/service/routing.ts';
+import { agentKey, definitionKey, memberKey, instanceRegistrationKey } from '../domain/discovery/keys.ts';
 
 const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
 
@@ -17,14 +17,14 @@ export async function measureRegistrations(access: EtcdAccess, count: number): P
   const seconds: number[] = [];
   for (let number = 1; number <= count; number++) {
     const began = performance.now();
-    await put(presenceKey(NODE, SERVICE, number), {
+    await put(instanceRegistrationKey(NODE, SERVICE, number), {
       address: `127.18.0.1:${10_000 + number}`,
       pod: '',
       uid: '',
     });
     for (;;) {
       const routing = await readRouting(access, SERVICE);
-      if (routing.hosts.has(number) && behind(routing).length === 0) break;
+      if (routing.hosts.has(number) && outdatedRouters(routing).length === 0) break;
       await sleep(5);
     }
     seconds.push((performance.now() - began) / 1_000);

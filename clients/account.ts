@@ -3,7 +3,7 @@ import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import type { AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
-import { mustBeStore } from './zone-store.ts';
+import { assertUsableZoneStore } from './zone-store.ts';
 
 /** The AWS identity of the current credentials. */
 export interface Caller {
@@ -11,7 +11,7 @@ export interface Caller {
   readonly arn: string;
 }
 
-export async function callerOf({ sts }: Pick<AwsClients, 'sts'>): Promise<Caller> {
+export async function getCallerIdentity({ sts }: Pick<AwsClients, 'sts'>): Promise<Caller> {
   const { Account: accountId = '', Arn: arn = '' } = await sts.send(new GetCallerIdentityCommand({}));
   return { accountId, arn };
 }
@@ -31,13 +31,13 @@ export function accountIssues(
 }
 
 /** @returns the account id @throws {InvalidInput} if it is not the context's account, or the zone store is unusable */
-export async function mustBeAccount(
+export async function verifyAccount(
   aws: Pick<AwsClients, 'sts' | 's3'>,
   context: ZonewrightContext,
 ): Promise<string> {
-  const { accountId } = await callerOf(aws);
+  const { accountId } = await getCallerIdentity(aws);
   const issues = accountIssues(context, { accountId });
   if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
-  await mustBeStore(aws, context, accountId);
+  await assertUsableZoneStore(aws, context, accountId);
   return accountId;
 }

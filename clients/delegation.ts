@@ -3,7 +3,7 @@ import { Resolver } from 'node:dns/promises';
 import { GetHostedZoneCommand, ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
-import { plainName } from '../domain/network/dns.ts';
+import { normalizeDnsName } from '../domain/network/dns.ts';
 import type { InputIssue } from '../domain/errors.ts';
 
 /** Returns no issues if resolvers return the hosted zone's name servers. */
@@ -11,7 +11,7 @@ export async function delegationIssues(
   aws: Pick<AwsClients, 'route53'>,
   { environment: { domain }, dns }: Pick<ZonewrightContext, 'environment' | 'dns'>,
 ): Promise<InputIssue[]> {
-  const Id = await hostedZoneOf(aws, domain);
+  const Id = await findHostedZoneId(aws, domain);
   if (Id === undefined) {
     const expected = 'a public hosted zone in this account; "zonewright aws setup" creates one';
     return [{ path: 'environment.domain', value: domain, expected }];
@@ -27,7 +27,7 @@ async function nameServersOf(domain: string, servers: readonly string[] | undefi
   const resolver = new Resolver({ timeout: 2_000, tries: 2 });
   if (servers !== undefined) resolver.setServers(servers);
   try {
-    return (await resolver.resolveNs(domain)).map(plainName).toSorted();
+    return (await resolver.resolveNs(domain)).map(normalizeDnsName).toSorted();
   } catch (error) {
     // The domain does not exist, or the servers that it is delegated to do not serve it.
     if (['ENOTFOUND', 'ENODATA', 'ESERVFAIL', 'EREFUSED'].includes((error as { code?: string }).code ?? ''))
@@ -41,7 +41,7 @@ async function nameServersOf(domain: string, servers: readonly string[] | undefi
  *
  * @param served require these name servers, because an account may have hosted zones that nothing delegates to
  */
-export async function hostedZoneOf(
+export async function findHostedZoneId(
   { route53 }: Pick<AwsClients, 'route53'>,
   domain: string,
   served?: readonly string[],
@@ -59,5 +59,5 @@ export async function hostedZoneOf(
 
 async function nameServersIn(route53: AwsClients['route53'], Id: string | undefined): Promise<string[]> {
   const { DelegationSet } = await route53.send(new GetHostedZoneCommand({ Id }));
-  return (DelegationSet?.NameServers ?? []).map(plainName).toSorted();
+  return (DelegationSet?.NameServers ?? []).map(normalizeDnsName).toSorted();
 }

@@ -2,7 +2,7 @@
 import { printable, printableLines } from '../domain/text/printable.ts';
 
 /** Escapes untrusted text, so that it cannot create a mention or link, or open or close a code block. */
-export const escaped = (text: string): string =>
+export const escapeMrkdwn = (text: string): string =>
   printableLines(text)
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
@@ -10,15 +10,15 @@ export const escaped = (text: string): string =>
     .replaceAll('```', "'''");
 
 /** Escapes a single-line value, such as a reason or a name. It cannot add line breaks either. */
-export const escapedLine = (text: string): string => escaped(printable(text));
+export const escapeMrkdwnLine = (text: string): string => escapeMrkdwn(printable(text));
 
-export const link = (url: string, label: string): string =>
-  `<${escapedLine(url).replaceAll('|', '%7C')}|${escapedLine(label)}>`;
+export const slackLink = (url: string, label: string): string =>
+  `<${escapeMrkdwnLine(url).replaceAll('|', '%7C')}|${escapeMrkdwnLine(label)}>`;
 
 /** A Block Kit text object. Without `verbatim`, Slack turns "@channel", "#name" and URLs into mentions and links. */
 export const mrkdwn = (text: string): object => ({ type: 'mrkdwn', text, verbatim: true });
 
 /** The counterpart of `verbatim` for the `text` of a message. */
-export const UNPARSED = { parse: 'none', link_names: false } as const;
+export const NO_AUTO_LINKS = { parse: 'none', link_names: false } as const;
 
-export const inline = (text: string): string => `\`${escapedLine(text).replaceAll('`', "'")}\``;
+export const inlineCode = (text: string): string => `\`${escapeMrkdwnLine(text).replaceAll('`', "'")}\``;

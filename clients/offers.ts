@@ -1,7 +1,7 @@
 /** Checks which availability zones and instance types the account can use, so that a plan fails before any launch. */
 import { loadEc2, type AwsClients } from '../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
-import { everything } from '../domain/pages.ts';
+import { collectPages } from '../domain/pages.ts';
 
 const {
   DescribeAvailabilityZonesCommand,
@@ -20,7 +20,7 @@ interface Offer {
 }
 
 /** A requested machine. `path` locates its instance type in the user's input. */
-export interface WantedMachine {
+export interface RequestedMachine {
   readonly path: string;
   readonly instanceType: string;
   /** Default: any availability zone that offers the type. */
@@ -51,11 +51,11 @@ async function offersOf(
   const Filters = [{ Name: 'instance-type', Values: [...new Set(types)] }];
   const places = { LocationType: 'availability-zone' as const, Filters };
   const [offerings, known] = await Promise.all([
-    everything(
+    collectPages(
       paginateDescribeInstanceTypeOfferings({ client }, places),
       (page) => page.InstanceTypeOfferings,
     ),
-    everything(paginateDescribeInstanceTypes({ client }, { Filters }), (page) => page.InstanceTypes),
+    collectPages(paginateDescribeInstanceTypes({ client }, { Filters }), (page) => page.InstanceTypes),
   ]);
   const zonesOf = (type: string): string[] =>
     offerings.flatMap(({ InstanceType, Location = '' }) => (InstanceType === type ? [Location] : []));
@@ -83,7 +83,7 @@ export async function placeMachines(
   aws: Ec2,
   what: string,
   architecture: string | undefined,
-  machines: readonly WantedMachine[],
+  machines: readonly RequestedMachine[],
   usable?: readonly string[],
 ): Promise<string[]> {
   const types = machines.map(({ instanceType }) => instanceType);
@@ -102,7 +102,7 @@ export async function placeMachines(
 }
 
 function unmetRequirement(
-  { instanceType: type, availabilityZone: zone, ephemeral }: WantedMachine,
+  { instanceType: type, availabilityZone: zone, ephemeral }: RequestedMachine,
   offer: Offer | undefined,
   architecture: string | undefined,
 ): string | undefined {

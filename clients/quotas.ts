@@ -3,13 +3,13 @@ import { loadEc2, type AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { quotaOf, type QuotaName } from '../connections/service-quotas.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
-import { everything } from '../domain/pages.ts';
+import { collectPages } from '../domain/pages.ts';
 import type { PlannedStep } from '../domain/plan.ts';
 
 type Aws = Pick<AwsClients, 'ec2' | 'sts'>;
 type Place = Pick<ZonewrightContext, 'aws'>;
 
-export interface Needs {
+export interface QuotaNeeds {
   readonly vpcs: number;
   readonly addresses: number;
   /** One entry per machine that will run concurrently. */
@@ -19,16 +19,16 @@ export interface Needs {
 }
 
 /** The minimum that any zone needs. A plan gives exact numbers. */
-export const LEAST: Needs = { vpcs: 1, addresses: 1, instanceTypes: [] };
+export const MINIMUM_QUOTA_NEEDS: QuotaNeeds = { vpcs: 1, addresses: 1, instanceTypes: [] };
 
 const workersIn = (parts: readonly Pick<PlannedStep, 'kind'>[]): number =>
   parts.filter(({ kind }) => kind === 'node-admission').length;
 
 /** @param made the resources that the zone already has */
-export const needsOf = (
+export const quotaNeedsOf = (
   steps: readonly PlannedStep[],
   made: readonly Pick<PlannedStep, 'kind'>[] = [],
-): Needs => ({
+): QuotaNeeds => ({
   workers: { there: workersIn(made), more: workersIn(steps) },
   vpcs: steps.filter(({ kind }) => kind === 'vpc').length,
   addresses: steps.filter(({ kind }) => kind === 'elastic-ip').length,
@@ -62,7 +62,7 @@ export interface QuotaUse {
 }
 
 /** Lists the quotas that would be exceeded. @throws {Error} if the quotas cannot be read */
-export const quotaIssues = async (aws: Aws, place: Place, needs: Needs): Promise<InputIssue[]> =>
+export const quotaIssues = async (aws: Aws, place: Place, needs: QuotaNeeds): Promise<InputIssue[]> =>
   issuesOf(await quotaUses(aws, place, needs));
 
 const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
@@ -74,9 +74,9 @@ const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
       expected: `${used + needed}, since ${used} are in use: ask for more in Service Quotas (${quotaCode}), or remove what is no longer needed`,
     }));
 
-async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse[]> {
+async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUse[]> {
   const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2();
-  const vpcs = everything(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
+  const vpcs = collectPages(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
   const [{ length: vpcCount }, { Addresses = [] }, vCpus] = await Promise.all([
     vpcs,
     aws.ec2.send(new DescribeAddressesCommand({})),
@@ -106,7 +106,12 @@ async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse
  *
  * @throws {InvalidInput} listing the quotas that would be exceeded
  */
-export async function mustHaveQuota(aws: Aws, place: Place, what: string, needs: Needs): Promise<QuotaUse[]> {
+export async function mustHaveQuota(
+  aws: Aws,
+  place: Place,
+  what: string,
+  needs: QuotaNeeds,
+): Promise<QuotaUse[]> {
   const uses = await quotaUses(aws, place, needs).catch((error: unknown) => {
     if (['AccessDeniedException', 'ServiceException'].includes((error as Error).name)) return [];
     throw error;
@@ -126,14 +131,14 @@ async function countVCpus({ ec2: client }: Aws, wanted: readonly string[]) {
   if (needed.length === 0) return { used: 0, needed: 0 };
   const Filters = [{ Name: 'instance-state-name', Values: ['pending', 'running'] }];
   const reservations = paginateDescribeInstances({ client }, { Filters });
-  const instances = await everything(reservations, ({ Reservations }) =>
+  const instances = await collectPages(reservations, ({ Reservations }) =>
     Reservations?.flatMap(({ Instances = [] }) => Instances),
   );
   const running = instances.flatMap(({ InstanceType = '', InstanceLifecycle }) =>
     InstanceLifecycle === undefined && STANDARD.test(InstanceType) ? [InstanceType] : [],
   );
   const types = [{ Name: 'instance-type', Values: [...new Set<string>([...running, ...needed])] }];
-  const known = await everything(
+  const known = await collectPages(
     paginateDescribeInstanceTypes({ client }, { Filters: types }),
     ({ InstanceTypes }) => InstanceTypes,
   );

@@ -2,14 +2,14 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { ClientError, EXIT } from '../connections/errors.ts';
 
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type ProcessEnvironment = Readonly<Record<string, string | undefined>>;
 
 /**
  * Reads the file named by `<name>_FILE`, or else the variable `name`. Error messages never include the value.
  *
  * @throws {ClientError} if the file does not exist
  */
-export function secret(env: Environment, name: string): string | undefined {
+export function readSecretFromEnv(env: ProcessEnvironment, name: string): string | undefined {
   const file = env[`${name}_FILE`];
   if (!file) return env[name]?.trim() || undefined;
   if (!existsSync(file)) {

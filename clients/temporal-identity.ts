@@ -1,6 +1,6 @@
 /** Checks that a zone's machines will trust the TLS certificate of Temporal or the zone proxy. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
-import { temporalFromMachines, type ZonewrightContext } from '../connections/contexts.ts';
+import { temporalForBorders, type ZonewrightContext } from '../connections/contexts.ts';
 import { hostOf } from '../connections/served-certificate.ts';
 import { DAY } from '../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
@@ -16,8 +16,8 @@ const EXPIRY_WARNING_DAYS = 14;
  *
  * @throws {InvalidInput} if machines would not trust the certificate. No response is accepted: machines may get one.
  */
-export async function mustBeTrusted(context: ZonewrightContext): Promise<void> {
-  const places = [context.zoneProxy?.listen ?? temporalFromMachines(context).address];
+export async function assertTemporalTlsTrusted(context: ZonewrightContext): Promise<void> {
+  const places = [context.zoneProxy?.listen ?? temporalForBorders(context).address];
   const issues = await temporalIssues(context, {
     places,
     timeoutMs: PLANNING_TIMEOUT_MS,
@@ -35,7 +35,7 @@ interface ProbeOptions {
 }
 
 const probeAllAddresses = (context: ZonewrightContext): ProbeOptions => ({
-  places: [temporalFromMachines(context).address, context.zoneProxy?.listen].flatMap((one) => one ?? []),
+  places: [temporalForBorders(context).address, context.zoneProxy?.listen].flatMap((one) => one ?? []),
   timeoutMs: TIMEOUT_MS,
   unanswered: (issue) => [issue],
 });
@@ -45,7 +45,7 @@ export async function temporalIssues(
   context: ZonewrightContext,
   { places, timeoutMs, unanswered }: ProbeOptions = probeAllAddresses(context),
 ): Promise<InputIssue[]> {
-  const { address, authority } = temporalFromMachines(context);
+  const { address, authority } = temporalForBorders(context);
   const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
   const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
   const name = hostOf(address);

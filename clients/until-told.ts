@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 
 /** Resolves on SIGTERM or SIGINT. Used by long-running commands. */
-export async function untilTold(): Promise<void> {
+export async function waitForShutdownSignal(): Promise<void> {
   const listeners = new AbortController();
   const { signal } = listeners;
   try {

@@ -15,7 +15,11 @@ type S3 = Pick<AwsClients, 's3'>;
 type Place = Pick<ZonewrightContext, 'store' | 'aws'>;
 
 /** @throws {InvalidInput} listing every problem with the context's zone store */
-export async function mustBeStore(aws: S3, context: ZonewrightContext, accountId: string): Promise<void> {
+export async function assertUsableZoneStore(
+  aws: S3,
+  context: ZonewrightContext,
+  accountId: string,
+): Promise<void> {
   const issues = await storeIssues(aws, context, accountId);
   if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
 }

@@ -8,7 +8,7 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
-import { connectionOf } from './roles.ts';
+import { awsConnectionOf } from './roles.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 
 export interface AwsClients {
@@ -25,7 +25,7 @@ const REQUEST_MS = 30_000;
 
 /** SDK client settings for a context: region, endpoint, credentials, proxy and timeouts. */
 export function awsClientConfig(context: Pick<ZonewrightContext, 'aws'>, role?: WorkerRole) {
-  const connection = connectionOf(context, role);
+  const connection = awsConnectionOf(context, role);
   return {
     ...connection,
     requestHandler: {

@@ -9,7 +9,7 @@ type Call = ReturnType<NextCall>;
  * Ends a call on a closed connection with status CANCELLED. Otherwise gRPC throws from the retry timer, where the error
  * cannot be caught, and the command crashes with a stack trace instead of its own result.
  */
-export const endWhenClosed: Interceptor = (options, nextCall) =>
+export const cancelIfConnectionClosed: Interceptor = (options, nextCall) =>
   new InterceptingCall(callOrCancelled(nextCall, options));
 
 function callOrCancelled(nextCall: NextCall, options: Parameters<NextCall>[0]): Call {

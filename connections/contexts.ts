@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFile
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { type ContextFile, contextSchema, sandboxContextFile, sandboxHomeIn } from '../domain/context.ts';
-import { contextNotes } from '../domain/deprecated-keys.ts';
+import { contextDeprecationNotes } from '../domain/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
@@ -22,7 +22,7 @@ export interface ZonewrightContext extends ContextFile {
 }
 
 /** The Temporal address and namespace that borders connect to, with the zone proxy's CA certificate if there is one. */
-export function temporalFromMachines({ temporal, zoneProxy }: ContextFile) {
+export function temporalForBorders({ temporal, zoneProxy }: ContextFile) {
   const { address, namespace, fromMachines = address } = temporal;
   if (zoneProxy === undefined) return { address: fromMachines, namespace };
   const authority =
@@ -123,7 +123,7 @@ function fileContext(name: string): ZonewrightContext {
 function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
   const context = parse(contextSchema, parseYaml(readLimited(path), where, contextSchema), where);
-  for (const note of contextNotes(name, context.temporal)) noteDeprecated(note);
+  for (const note of contextDeprecationNotes(name, context.temporal)) noteDeprecated(note);
   return { name, ...context };
 }
 

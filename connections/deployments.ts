@@ -24,7 +24,7 @@ export interface WorkerVersions {
   /** Newest first. */
   readonly versions: readonly WorkerVersion[];
   /** Temporal's conflict token. A change of the current version fails if the deployment changed after this read. */
-  readonly seen: Uint8Array;
+  readonly conflictToken: Uint8Array;
 }
 
 /** Maps Temporal's `WorkerDeploymentVersionStatus`. zonewright never uses ramping. */
@@ -64,17 +64,17 @@ async function describe(client: Client): Promise<WorkerVersions> {
     );
     return {
       versions: versions.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt)),
-      seen: response.conflictToken ?? new Uint8Array(),
+      conflictToken: response.conflictToken ?? new Uint8Array(),
     };
   } catch (error) {
     if (isGrpcServiceError(error) && Number(error.code) === NOT_FOUND)
-      return { versions: [], seen: new Uint8Array() };
+      return { versions: [], conflictToken: new Uint8Array() };
     throw error;
   }
 }
 
 /** Makes new operations start on a version. Returns false if the conflict token `seen` is stale or it has no workers. */
-export async function makeCurrent(
+export async function setCurrentVersion(
   client: Client,
   version: string,
   conflictToken: Uint8Array,

@@ -4,7 +4,7 @@ import { workerVersions, type WorkerVersion } from './deployments.ts';
 import { ClientError, EXIT } from './errors.ts';
 
 /** Temporal's `TaskQueueType`. */
-export const TASKS = { workflows: 1, activities: 2 } as const;
+export const TASK_QUEUE_TYPES = { workflows: 1, activities: 2 } as const;
 /** Temporal's `VERSIONING_BEHAVIOR_PINNED`. */
 const PINNED = 1;
 /** A long poll lasts up to a minute, and the server records only its start. */
@@ -14,13 +14,13 @@ const RECENT_MS = 75_000;
 export async function isPolled(
   client: Client,
   queue: string,
-  tasks: keyof typeof TASKS,
+  tasks: keyof typeof TASK_QUEUE_TYPES,
   version?: string,
 ): Promise<boolean> {
   const { pollers } = await client.workflowService.describeTaskQueue({
     namespace: client.options.namespace,
     taskQueue: { name: queue },
-    taskQueueType: TASKS[tasks],
+    taskQueueType: TASK_QUEUE_TYPES[tasks],
   });
   const recent = Date.now() - RECENT_MS;
   return (pollers ?? []).some(
@@ -33,14 +33,14 @@ export async function isPolled(
 /** Temporal's state for a task that no worker has started yet. */
 const SCHEDULED = 1;
 /** A live poller starts a task within this time. A killed worker is still listed as a poller for a while. */
-export const TAKEN_UP_MS = 3_000;
+export const TASK_PICKUP_MS = 3_000;
 
 type Described = Pick<WorkflowExecutionDescription, 'taskQueue' | 'raw'>;
 type Time = { readonly seconds?: unknown } | null | undefined;
 const msOf = (time: Time): number => Number(time?.seconds ?? Infinity) * 1_000;
 
 /** Lists the task queues in which a task of this workflow has waited longer than `sinceMs` without being started. */
-export function untakenQueues({ taskQueue, raw }: Described, sinceMs = TAKEN_UP_MS): string[] {
+export function queuesWithWaitingTasks({ taskQueue, raw }: Described, sinceMs = TASK_PICKUP_MS): string[] {
   const before = Date.now() - sinceMs;
   const { pendingWorkflowTask: own, pendingActivities } = raw;
   const waits = (state: unknown, time: Time) => Number(state) === SCHEDULED && msOf(time) < before;
@@ -53,7 +53,7 @@ export function untakenQueues({ taskQueue, raw }: Described, sinceMs = TAKEN_UP_
 }
 
 /** The error for a task queue that has no live worker. */
-export const nobodyPolls = (queue: string): ClientError =>
+export const noPollerError = (queue: string): ClientError =>
   new ClientError(EXIT.failed, `No Temporal worker is polling task queue "${queue}"`, {
     expectation:
       'a running worker for this queue; in the sandbox, "zonewright sandbox up" restarts stopped workers',
@@ -74,7 +74,7 @@ export async function canBeQueried(client: Client, { taskQueue, raw }: Described
 }
 
 /** Lists the versions that need workers but have none: the current version, and those with open operations. */
-export async function unservedVersions(client: Client, queue: string): Promise<WorkerVersion[]> {
+export async function versionsWithoutWorkers(client: Client, queue: string): Promise<WorkerVersion[]> {
   const { versions } = await workerVersions(client);
   const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
   const polled = await Promise.all(
@@ -84,7 +84,7 @@ export async function unservedVersions(client: Client, queue: string): Promise<W
 }
 
 /** Explains the effect of a version having no worker, and how to fix it. */
-export const unservedAdvice = ({ version, state }: WorkerVersion): string =>
+export const missingWorkerAdvice = ({ version, state }: WorkerVersion): string =>
   state === 'current'
     ? `new operations cannot start; start a worker of version ${version}, or choose another with "zonewright workers promote"`
     : `its open operations cannot continue; start a worker of version ${version} until it has drained`;
@@ -100,7 +100,7 @@ export async function unpolledQueues(client: Client, described: Described): Prom
     const name = activityOptions?.taskQueue?.name;
     return name ? [name] : [];
   });
-  const untaken = untakenQueues(described);
+  const untaken = queuesWithWaitingTasks(described);
   // An operation that has not had its first task is not pinned yet: it waits for the current version.
   const version =
     pinnedVersionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);

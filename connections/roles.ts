@@ -18,7 +18,7 @@ interface Connection extends AwsProxySettings {
 }
 
 /** Connection settings for any AWS client. The SDK renews the session of an assumed role before it expires. */
-export function connectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: WorkerRole): Connection {
+export function awsConnectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: WorkerRole): Connection {
   const { roles, permissionsBoundary: _, ...own } = aws;
   const RoleArn = role && roles?.[role];
   const connection = { ...own, ...awsProxySettings() };

@@ -12,7 +12,7 @@ const TRANSIENT_CODES: readonly number[] = [
 ];
 
 /** True if Temporal was unavailable, so the same request may succeed later. */
-export function isSilence(error: unknown): boolean {
+export function isTemporalUnavailable(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause)
     if (isGrpcServiceError(at)) return TRANSIENT_CODES.includes(Number(at.code));
   return false;

@@ -5,10 +5,10 @@ import { getCACertificates } from 'node:tls';
 import type { Interceptor } from '@grpc/grpc-js';
 import { Client, Connection, defaultGrpcRetryOptions, makeGrpcRetryInterceptor } from '@temporalio/client';
 import type { ConnectionOptions } from '@temporalio/client';
-import { endWhenClosed } from './closed-calls.ts';
+import { cancelIfConnectionClosed } from './closed-calls.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
-import { isTraced } from './traced.ts';
+import { isTracingEnabled } from './traced.ts';
 
 /** Timeout for the TCP connection. */
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -16,7 +16,10 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const FIRST_CALL_TIMEOUT_MS = 20_000;
 
 /** gRPC interceptors that retry calls until the connection is closed. */
-export const CALLS: Interceptor[] = [makeGrpcRetryInterceptor(defaultGrpcRetryOptions()), endWhenClosed];
+export const GRPC_INTERCEPTORS: Interceptor[] = [
+  makeGrpcRetryInterceptor(defaultGrpcRetryOptions()),
+  cancelIfConnectionClosed,
+];
 
 /**
  * Connects to the context's Temporal; close with `client.connection.close()`.
@@ -30,11 +33,11 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
     const connection = await Connection.connect({
       ...connectionOptions(context),
       connectTimeout: FIRST_CALL_TIMEOUT_MS,
-      interceptors: CALLS,
+      interceptors: GRPC_INTERCEPTORS,
       // Direct, as for workers. grpc-js would send even loopback connections to `https_proxy`.
       channelArgs: { 'grpc.enable_http_proxy': 0 },
     });
-    const workflow = isTraced() ? [(await import('./tracing.ts')).startInSpan] : [];
+    const workflow = isTracingEnabled() ? [(await import('./tracing.ts')).tracingClientInterceptor] : [];
     return new Client({ connection, namespace, interceptors: { workflow } });
   } catch (error) {
     throw unreachableTemporal(context, error);

@@ -100,18 +100,18 @@ export async function inSpan<T>(
   try {
     return await context.with(trace.setSpan(placement.parent ?? context.active(), span), () => body(span));
   } catch (error) {
-    if (isFailure(error)) failed(span, error instanceof Error ? error.message : String(error));
+    if (isFailure(error)) markSpanFailed(span, error instanceof Error ? error.message : String(error));
     throw error;
   } finally {
     span.end();
   }
 }
 
-export const failed = (span: Span, message: string): Span =>
+export const markSpanFailed = (span: Span, message: string): Span =>
   span.setStatus({ code: SpanStatusCode.ERROR, message });
 
 /** Extracts the trace context from the headers of a workflow or activity. */
-export function contextIn(headers: Headers): Context | undefined {
+export function extractTraceContext(headers: Headers): Context | undefined {
   const sent = headers[TRACE_HEADER];
   return sent === undefined
     ? undefined
@@ -125,7 +125,7 @@ function withTrace(headers: Headers): Headers {
 }
 
 /** A client interceptor that wraps each workflow start in a span and passes the trace context to the workflow. */
-export const startInSpan: WorkflowClientInterceptor = {
+export const tracingClientInterceptor: WorkflowClientInterceptor = {
   startWithDetails: (input, next) =>
     inSpan(`StartWorkflow:${input.workflowType}`, { kind: SpanKind.PRODUCER }, () =>
       next({ ...input, headers: withTrace(input.headers) }),

@@ -3,7 +3,7 @@ import { type Client, isGrpcServiceError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
 import { KEEPER_TYPE } from '../domain/lock/messages.ts';
 import { WATCH_TYPE } from '../domain/zone/operations/watch.ts';
-import { DEPLOYMENT, makeCurrent, workerVersions, type WorkerVersions } from './deployments.ts';
+import { DEPLOYMENT, setCurrentVersion, workerVersions, type WorkerVersions } from './deployments.ts';
 
 /** Enum values of Temporal's API. */
 const WORKFLOW_TASK_COMPLETED = 7;
@@ -23,9 +23,9 @@ const KEPT_VERSIONS = 50;
 export async function promoteVersion(
   client: Client,
   version: string,
-  { versions, seen }: WorkerVersions,
+  { versions, conflictToken: seen }: WorkerVersions,
 ): Promise<boolean> {
-  if (!(await makeCurrent(client, version, seen))) return false;
+  if (!(await setCurrentVersion(client, version, seen))) return false;
   const createdAt = versions.find((one) => one.version === version)?.createdAt ?? '';
   // Also true if the version was current already, so that repeating an interrupted promotion completes it.
   const isRollback = versions.some((one) => one.createdAt > createdAt && one.activeSince !== undefined);

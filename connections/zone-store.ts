@@ -16,10 +16,10 @@ type S3 = Pick<AwsClients, 's3'>;
 
 /** Reads an object as text; `undefined` if it does not exist. */
 export const readText = async (aws: S3, bucket: string, key: string): Promise<string | undefined> =>
-  (await readSeen(aws, bucket, key))?.text;
+  (await readTextWithEtag(aws, bucket, key))?.text;
 
 /** Like `readText`, but also returns the ETag for a later conditional write. */
-export async function readSeen(
+export async function readTextWithEtag(
   { s3 }: S3,
   bucket: string,
   key: string,
@@ -46,7 +46,7 @@ export async function writeText({ s3 }: S3, Bucket: string, Key: string, Body: s
  * @param etag the ETag that the caller read; undefined if the object did not exist
  * @returns false if the object has changed
  */
-export async function writeOver(
+export async function writeTextIfUnchanged(
   { s3 }: S3,
   { bucket: Bucket, key: Key }: { readonly bucket: string; readonly key: string },
   text: string,

@@ -4,11 +4,11 @@ import { z } from 'zod';
 /**
  * Permission levels, each named after the ClusterRole that it grants. `cluster-admin` also gets a shell on machines.
  */
-export const MAY = ['cluster-admin', 'edit', 'view'] as const;
-export type May = (typeof MAY)[number];
+export const ACCESS_LEVELS = ['cluster-admin', 'edit', 'view'] as const;
+export type AccessLevel = (typeof ACCESS_LEVELS)[number];
 
 /** The group in a user's client certificate. The first director binds it to the ClusterRole. */
-export const groupOf = (may: May): string => `zonewright:${may}`;
+export const accessGroup = (may: AccessLevel): string => `zonewright:${may}`;
 
 export const peopleSchema = z.record(
   z.string().regex(/^[\w.@+-]{1,64}$/, 'a name of at most 64 letters, digits and ".@+-_"'),
@@ -20,7 +20,7 @@ export const peopleSchema = z.record(
         description:
           'The ARN of the user, as "aws sts get-caller-identity" prints it. Wildcards are not allowed.',
       }),
-    may: z.enum(MAY).meta({
+    may: z.enum(ACCESS_LEVELS).meta({
       description:
         'The Kubernetes ClusterRole that the user gets. Only "cluster-admin" can also open a shell on machines.',
     }),
@@ -29,7 +29,7 @@ export const peopleSchema = z.record(
 export type People = z.output<typeof peopleSchema>;
 
 /** The signed header that binds an STS request to one zone and one public key. */
-export const PROVES = 'x-zonewright-proves';
+export const PROOF_HEADER = 'x-zonewright-proves';
 
 export const accessRequestSchema = z.strictObject({
   zone: z.string().regex(/^zone\d\d$/, 'the name of a zone, e.g. "zone03"'),
@@ -44,13 +44,13 @@ export const accessRequestSchema = z.strictObject({
 export type AccessRequest = z.output<typeof accessRequestSchema>;
 
 /** The text that the signed STS request is bound to. */
-export const provenText = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>): string =>
+export const proofSubject = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>): string =>
   `${zone}\n${publicKey}`;
 
 /** Certificates for the requested public key, which give a user access to a zone for one hour. None is secret. */
-export interface Pass {
+export interface AccessPass {
   readonly person: string;
-  readonly may: May;
+  readonly may: AccessLevel;
   /** ISO 8601. */
   readonly expiresAt: string;
   /** The client certificate for the API server, and the CA that verifies the server, in PEM format. */
@@ -62,7 +62,7 @@ export interface Pass {
 }
 
 /** The audit record of a pass. It is written before the pass is returned. */
-export interface PassRecord extends Pick<Pass, 'person' | 'may' | 'expiresAt'> {
+export interface PassRecord extends Pick<AccessPass, 'person' | 'may' | 'expiresAt'> {
   readonly format: 1;
   readonly zone: string;
   readonly aws: string;

@@ -3,7 +3,7 @@
  * bundle, its systemd unit and system user in the image, its certificates, its user in the discovery etcd and its
  * section of `machine.json`. The join agent starts the others from this table.
  */
-import { type Agent, type AgentCertificate, node } from './machines/agent.ts';
+import { type Agent, type AgentCertificate, nodeExecStart } from './machines/agent.ts';
 import { credentials } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
 import { hostRelay } from './machines/host-relay.ts';
@@ -34,7 +34,7 @@ export const AGENTS = {
       service: [
         'RemainAfterExit=yes',
         'EnvironmentFile=-/etc/environment',
-        node('join'),
+        nodeExecStart('join'),
         'Restart=on-failure',
         'RestartSec=5',
         'StandardOutput=journal+console',
@@ -77,7 +77,7 @@ export const AGENTS = {
         'SupplementaryGroups=zonewright-router',
         'EnvironmentFile=/etc/zonewright/node.env',
         'Environment=NODE_OPTIONS=--max-old-space-size=128',
-        node('presence'),
+        nodeExecStart('presence'),
         'Restart=always',
         'RestartSec=1',
         'OOMScoreAdjust=-900',
@@ -101,7 +101,7 @@ export const AGENTS = {
         'StateDirectoryMode=0750',
         'EnvironmentFile=/etc/zonewright/node.env',
         'Environment=NODE_OPTIONS=--max-old-space-size=128',
-        node('border'),
+        nodeExecStart('border'),
         'Restart=always',
         'RestartSec=1',
         'NoNewPrivileges=yes',

@@ -4,7 +4,7 @@ import { instancesText } from './services/state/instances.ts';
 import { hasEnded, type PodView } from './zone/kubernetes/pods.ts';
 
 /** An instance of a service on a node. */
-export interface CarriedInstance {
+export interface NodeInstance {
   readonly service: string;
   /** `web@3` */
   readonly instance: string;
@@ -22,7 +22,7 @@ export interface NodeState {
   readonly cordoned: boolean;
   /** The number of pods on it, not counting those that have terminated. */
   readonly pods: number;
-  readonly instances: readonly CarriedInstance[];
+  readonly instances: readonly NodeInstance[];
 }
 
 export interface ClusterState {
@@ -44,7 +44,7 @@ export const clusterProblems = ({ nodes = [], nodesUnseen, problems }: ClusterSt
 ];
 
 /** Counts the running pods of a node and lists its service instances. */
-export function carriedBy(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
+export function nodeWorkload(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
   const running = pods.filter((pod) => !hasEnded(pod));
   const instances = running.flatMap(({ service, labels, ready }) => {
     if (service === undefined) return [];
@@ -61,14 +61,14 @@ export function carriedBy(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'i
 /**
  * Callers that poll ask only for unhealthy nodes: listing all nodes of a large zone would fill the workflow history.
  */
-export interface Wanted {
+export interface ClusterStateOptions {
   readonly onlyIll?: boolean;
 }
 
 const MAX_UNHEALTHY = 10;
 
 /** The first few nodes that are not ready or have an instance that is not ready. */
-export const illNodes = (nodes: readonly NodeState[]): NodeState[] =>
+export const unhealthyNodes = (nodes: readonly NodeState[]): NodeState[] =>
   nodes
     .map((one) => ({
       ...one,

@@ -19,10 +19,13 @@ export const deprecatedPolicyKeys = {
     .meta({ deprecated: true, description: `Deprecated: ${TEMPORAL_UI}.` }),
 };
 
-export const contextNotes = (name: string, temporal: { readonly fromMachines?: string }): string[] =>
+export const contextDeprecationNotes = (
+  name: string,
+  temporal: { readonly fromMachines?: string },
+): string[] =>
   temporal.fromMachines === undefined
     ? []
     : [`"temporal.fromMachines" in context "${name}": ${FROM_MACHINES}`];
 
-export const policyNotes = (policy: { readonly temporalUi?: string }): string[] =>
+export const policyDeprecationNotes = (policy: { readonly temporalUi?: string }): string[] =>
   policy.temporalUi === undefined ? [] : [`"temporalUi" in the Slack policy: ${TEMPORAL_UI}`];

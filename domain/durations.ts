@@ -11,7 +11,7 @@ export const YEAR = 365 * DAY;
 export const LONGEST_MS = 100 * YEAR;
 
 /** Formats a duration for display: in seconds below two minutes, in days from two days. */
-export function duration(ms: number): string {
+export function formatDuration(ms: number): string {
   if (ms < 2 * MINUTE) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`;
   const seconds = Math.round(ms / 1000);
   const hours = Math.floor(seconds / 3600);

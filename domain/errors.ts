@@ -1,4 +1,4 @@
-import { cut } from './text/truncate.ts';
+import { truncate } from './text/truncate.ts';
 import { printable, printableMessage } from './text/printable.ts';
 import { redactUrls, redactValue } from './text/url-credentials.ts';
 
@@ -106,10 +106,10 @@ const withoutSecrets = (issue: InputIssue): InputIssue => ({
 const LONGEST_MESSAGE = 2_000;
 
 function messageOf(what: string, issues: readonly InputIssue[]): string {
-  let message = `Cannot use ${cut(printable(what), 300)}`;
+  let message = `Cannot use ${truncate(printable(what), 300)}`;
   for (const [at, { path, value, source, expected }] of issues.entries()) {
-    const given = `${cut(printable(path), 200)}: ${cut(printable(source ?? show(value)), 200)}`;
-    const line = `\n  ${given} — expected ${cut(printableMessage(expected), 800)}`;
+    const given = `${truncate(printable(path), 200)}: ${truncate(printable(source ?? show(value)), 200)}`;
+    const line = `\n  ${given} — expected ${truncate(printableMessage(expected), 800)}`;
     if (message.length + line.length > LONGEST_MESSAGE - 30)
       return `${message}\n  … and ${issues.length - at} more`;
     message += line;

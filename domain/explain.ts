@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { personName } from './text/people.ts';
+import { formatActor } from './text/people.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
 import { escapeMarkdown } from './text/markdown.ts';
@@ -100,7 +100,7 @@ export interface Progress {
 }
 
 /** The status that one run of an operation passes to the next at continue-as-new. */
-export interface Past {
+export interface CarriedStatus {
   readonly steps: readonly StepView[];
   readonly decisions: readonly Decision[];
   readonly questions: number;
@@ -113,11 +113,12 @@ export const controlArgs = z.strictObject({
 });
 export const decideArgs = controlArgs.extend({ question: z.string(), choice: z.string() });
 
-export const whoPaused = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
+export const pauseActor = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
   actor: by,
   ...(byName === undefined ? {} : { actorName: byName }),
 });
-export const pausedBy = (paused: NonNullable<Explanation['paused']>): string => personName(whoPaused(paused));
+export const pausedBy = (paused: NonNullable<Explanation['paused']>): string =>
+  formatActor(pauseActor(paused));
 
 /**
  * The explanation as Markdown, for the Temporal UI's details.

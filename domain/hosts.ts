@@ -7,11 +7,9 @@ export const hostsSchema = z
     cidr: privateRange(8, 32, '192.168.10.0/24').meta({
       description: 'Private CIDR block of the hosts. It gets the same security group access as worker nodes.',
     }),
-    proxy: proxy
-      .optional()
-      .meta({
-        description: 'HTTP proxy that hosts use to download packages and container images. Default: none.',
-      }),
+    proxy: proxy.optional().meta({
+      description: 'HTTP proxy that hosts use to download packages and container images. Default: none.',
+    }),
     packages: z
       .array(text(/^[a-z0-9][a-z0-9+.-]+$/, 'the name of a Debian package'))
       .max(100)
@@ -30,7 +28,7 @@ export const isHost = (id = ''): boolean =>
   new RegExp(`^${HOST_ID.prefix}[0-9a-f]{${HOST_ID.digits}}$`).test(id);
 
 /** Placeholders for the instance type and availability zone of a host. */
-export const OUTSIDE = { instanceType: 'host', availabilityZone: 'outside' } as const;
+export const HOST_PLACEHOLDERS = { instanceType: 'host', availabilityZone: 'outside' } as const;
 
 export const hostSchema = z.strictObject({
   id: z.string().refine(isHost, { error: 'the id of a host' }),

@@ -91,7 +91,7 @@ export const parseMachineConfig = (text: string): MachineConfig =>
   readStored(machineConfigSchema, text, MACHINE_CONFIG_PATH);
 
 /** Whether the configuration has an agent's settings, that is, whether the zone file enables the feature. */
-export const isTold = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'>): boolean =>
+export const hasAgentSettings = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'>): boolean =>
   Object.hasOwn(config, key);
 
 /**
@@ -99,7 +99,10 @@ export const isTold = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'
  *
  * @throws {InvalidInput} if they are missing
  */
-export const settingsIn = <S extends z.ZodType>(config: MachineConfig, { key, schema }: AgentSettings<S>) =>
+export const readAgentSettings = <S extends z.ZodType>(
+  config: MachineConfig,
+  { key, schema }: AgentSettings<S>,
+) =>
   parseStored(
     schema,
     (config as Readonly<Record<string, unknown>>)[key],

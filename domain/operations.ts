@@ -25,7 +25,7 @@ export type StartInput<T extends OperationType> = z.input<(typeof operations)[T]
 export type InputOf<T extends OperationType> = z.output<(typeof operations)[T]['input']>;
 
 /** A child operation, described as it would be started on its own. Plain JSON. */
-export type Part = { readonly [T in OperationType]: ChildOperationOf<T> }[OperationType];
+export type ChildOperation = { readonly [T in OperationType]: ChildOperationOf<T> }[OperationType];
 
 interface ChildOperationOf<T extends OperationType> {
   readonly type: T;

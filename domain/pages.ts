@@ -1,7 +1,7 @@
 /** Reads paginated APIs, and splits long lists to fit the limits of requests. */
 
 /** Collects all items from an SDK paginator. An empty page need not be the last. */
-export async function everything<Page, T>(
+export async function collectPages<Page, T>(
   pages: AsyncIterable<Page>,
   itemsOf: (page: Page) => readonly T[] | undefined,
 ): Promise<T[]> {

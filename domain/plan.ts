@@ -81,13 +81,13 @@ export type Refs = ReadonlyMap<string, Readonly<Record<string, unknown>> & { rea
  *
  * @throws {ZonewrightError} if the step has not finished, or its ref has no such field
  */
-export function mustRef<K extends Kind>(refs: Refs, step: StepName<K>): string;
-export function mustRef<K extends Kind, F extends keyof RefOf<K> & string>(
+export function requireOutput<K extends Kind>(refs: Refs, step: StepName<K>): string;
+export function requireOutput<K extends Kind, F extends keyof RefOf<K> & string>(
   refs: Refs,
   step: StepName<K>,
   field: F,
 ): NonNullable<RefOf<K>[F]>;
-export function mustRef(refs: Refs, step: string, field = 'id'): unknown {
+export function requireOutput(refs: Refs, step: string, field = 'id'): unknown {
   const found = refs.get(step)?.[field];
   if (found !== undefined) return found;
   throw new ZonewrightError(
@@ -99,7 +99,7 @@ export function mustRef(refs: Refs, step: string, field = 'id'): unknown {
 /** Replaces each output by what the earlier step returned. */
 export function resolveOutputs(value: unknown, refs: Refs): unknown {
   if (isOutput(value)) {
-    const found: unknown = mustRef(refs, value.$from, value.field as 'id');
+    const found: unknown = requireOutput(refs, value.$from, value.field as 'id');
     return value.format === undefined ? found : value.format.replace('{}', String(found));
   }
   if (Array.isArray(value)) return value.map((item) => resolveOutputs(item, refs));
@@ -151,7 +151,7 @@ export function layersOf(
  * @param refs the existing resources that the plan uses
  * @throws {ZonewrightError} if a step refers to an unknown step, or to an output that its kind does not have
  */
-export function mustFit(steps: readonly PlannedStep[], refs: Refs = new Map()): void {
+export function validateSteps(steps: readonly PlannedStep[], refs: Refs = new Map()): void {
   layersOf(steps, new Set(refs.keys()));
   const kindOf = new Map(steps.map(({ step, kind }) => [step as string, kind]));
   for (const { step, plan } of steps) {

@@ -7,27 +7,27 @@ import type { Backup } from './etcd/catalogue.ts';
 import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
-import { outlineOf, planApply } from './services/plan/apply.ts';
-import { changeRequest, mustChange } from './services/plan/change.ts';
+import { applyOutlineOf, planApply } from './services/plan/apply.ts';
+import { changeRequest, planRequiredChange } from './services/plan/change.ts';
 import { planWithPrintedOptions } from './services/spec/deprecated.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
-import type { Running } from './services/state/record.ts';
+import type { RunningService } from './services/state/record.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { planJoin } from './zone/operations/join.ts';
-import { ofMachine } from './zone/layout/machine-names.ts';
+import { machineSelector } from './zone/layout/machine-names.ts';
 import { planLabels } from './zone/operations/label.ts';
-import type { UserDataOf } from './zone/steps/machine-steps.ts';
-import { aboutZone, partsOf, type ZoneManifest } from './zone/state/manifest.ts';
+import type { RenderUserData } from './zone/steps/machine-steps.ts';
+import { zoneOverview, selectEntries, type ZoneManifest } from './zone/state/manifest.ts';
 import { planMigration } from './zone/operations/migrate.ts';
 import { planZone } from './zone/operations/create.ts';
-import { type RecordSetSeen } from './zone/dns/environment-records.ts';
+import { type Route53RecordSet } from './zone/dns/environment-records.ts';
 import { hostedZoneOf, planPromotion } from './zone/operations/promote.ts';
 import { planRemove } from './zone/operations/remove.ts';
 import { planReplace } from './zone/operations/replace.ts';
 import { planRestore } from './zone/operations/restore.ts';
 import { planUpdate, updateOutline } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
-import { hasWaves, inWaves } from './zone/operations/waves.ts';
+import { hasWaves, splitIntoWaves } from './zone/operations/waves.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -38,7 +38,7 @@ interface BakeInfo {
 
 /** Renders user data for each kind of machine. Injected, because `domain/` must not import `machine/`. */
 export interface UserData {
-  readonly node: UserDataOf;
+  readonly node: RenderUserData;
   readonly builder: (baked: BakeInfo & { readonly archiveSha256: string }) => string;
   readonly tester: (baked: BakeInfo) => string;
 }
@@ -52,11 +52,11 @@ export interface PlanSources {
   readonly ground: (zone: string) => Promise<ZoneState>;
   readonly services: (digest: string) => Promise<ServicesSpec>;
   /** Record sets of a hosted zone. */
-  readonly recordSets: (hostedZoneId: string) => Promise<readonly RecordSetSeen[]>;
+  readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
 }
 
 /** The dependencies of a planner. */
-export interface PlanMeans {
+export interface PlannerDependencies {
   readonly userData: UserData;
   readonly sources: PlanSources;
 }
@@ -66,17 +66,20 @@ type RollInput = Pick<
   InputOf<'RollingServiceUpdate'>,
   'zone' | 'service' | 'spec' | 'options' | 'restart' | 'approvedPlan'
 > & {
-  readonly running: Running;
+  readonly running: RunningService;
 };
 type ApplyInput = Pick<
   InputOf<'ApplyServices'>,
   'zone' | 'services' | 'options' | 'prune' | 'only' | 'approvedPlan'
 > & {
-  readonly running: Readonly<Record<string, Running>>;
+  readonly running: Readonly<Record<string, RunningService>>;
 };
 
 export const planners = {
-  BakeAmi: async ({ content, bucket, availabilityZone }: InputOf<'BakeAmi'>, { userData }: PlanMeans) => {
+  BakeAmi: async (
+    { content, bucket, availabilityZone }: InputOf<'BakeAmi'>,
+    { userData }: PlannerDependencies,
+  ) => {
     const id = bakeId(content);
     const { digest, archiveSha256 } = content.recipe;
     const baked = { bakeId: id, region: content.region, bucket, digest };
@@ -93,72 +96,91 @@ export const planners = {
     });
   },
 
-  CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlanMeans) => {
+  CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlannerDependencies) => {
     const plan = planZone(spec, facts, userData.node);
-    return { ...plan, ...(hasWaves(spec) ? inWaves(plan) : {}) };
+    return { ...plan, ...(hasWaves(spec) ? splitIntoWaves(plan) : {}) };
   },
 
-  PromoteZone: async ({ zone, ...request }: InputOf<'PromoteZone'>, { sources }: PlanMeans) => {
+  PromoteZone: async ({ zone, ...request }: InputOf<'PromoteZone'>, { sources }: PlannerDependencies) => {
     const manifest = await sources.manifest(zone);
     return planPromotion(manifest, request, await sources.recordSets(hostedZoneOf(manifest)));
   },
 
-  UpdateZone: async ({ zone, ...request }: InputOf<'UpdateZone'>, { userData, sources }: PlanMeans) => {
+  UpdateZone: async (
+    { zone, ...request }: InputOf<'UpdateZone'>,
+    { userData, sources }: PlannerDependencies,
+  ) => {
     const plan = planUpdate(await sources.manifest(zone), request, userData.node);
     return { ...plan, outline: updateOutline(plan) };
   },
 
-  MigrateZone: async ({ zone, ...request }: InputOf<'MigrateZone'>, { userData, sources }: PlanMeans) =>
-    planMigration(await sources.manifest(zone), request, userData.node),
+  MigrateZone: async (
+    { zone, ...request }: InputOf<'MigrateZone'>,
+    { userData, sources }: PlannerDependencies,
+  ) => planMigration(await sources.manifest(zone), request, userData.node),
 
-  UpgradeZone: async ({ zone, ...request }: InputOf<'UpgradeZone'>, { userData, sources }: PlanMeans) => {
+  UpgradeZone: async (
+    { zone, ...request }: InputOf<'UpgradeZone'>,
+    { userData, sources }: PlannerDependencies,
+  ) => {
     const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
     return planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node);
   },
 
-  NodeJoin: async ({ zone, ...request }: InputOf<'NodeJoin'>, { userData, sources }: PlanMeans) =>
+  NodeJoin: async ({ zone, ...request }: InputOf<'NodeJoin'>, { userData, sources }: PlannerDependencies) =>
     planJoin(await sources.manifest(zone), request, userData.node),
 
-  NodeRemove: async ({ zone, machine, ...request }: InputOf<'NodeRemove'>, { sources }: PlanMeans) => {
+  NodeRemove: async (
+    { zone, machine, ...request }: InputOf<'NodeRemove'>,
+    { sources }: PlannerDependencies,
+  ) => {
     const manifest = await sources.manifest(zone);
-    const parts = partsOf(manifest, ofMachine(machine));
-    return planRemove(aboutZone(manifest), parts, { machine, ...request });
+    const parts = selectEntries(manifest, machineSelector(machine));
+    return planRemove(zoneOverview(manifest), parts, { machine, ...request });
   },
 
-  NodeReplace: async ({ zone, ...request }: InputOf<'NodeReplace'>, { userData, sources }: PlanMeans) =>
-    planReplace(await sources.manifest(zone), request, userData.node),
+  NodeReplace: async (
+    { zone, ...request }: InputOf<'NodeReplace'>,
+    { userData, sources }: PlannerDependencies,
+  ) => planReplace(await sources.manifest(zone), request, userData.node),
 
-  LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlanMeans) =>
+  LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) =>
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),
 
-  EtcdRestore: async ({ zone, backup }: InputOf<'EtcdRestore'>, { userData, sources }: PlanMeans) => {
+  EtcdRestore: async (
+    { zone, backup }: InputOf<'EtcdRestore'>,
+    { userData, sources }: PlannerDependencies,
+  ) => {
     const { seen, ...found } = await sources.backup(zone, backup);
     return { ...planRestore(await sources.manifest(zone), found, userData.node), seen };
   },
 
-  RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlanMeans) => {
+  RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {
     const zoneState = await sources.ground(request.zone);
     return planWithPrintedOptions(
       request,
-      (options) => mustChange(changeRequest(zoneState, { ...request, options }, running)),
+      (options) => planRequiredChange(changeRequest(zoneState, { ...request, options }, running)),
       ({ spec }) => [spec],
     );
   },
 
-  ApplyServices: async ({ zone, services: digest, ...request }: ApplyInput, { sources }: PlanMeans) => {
+  ApplyServices: async (
+    { zone, services: digest, ...request }: ApplyInput,
+    { sources }: PlannerDependencies,
+  ) => {
     const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
     const plan = planWithPrintedOptions(
       request,
       (options) => planApply({ ground: zoneState, services, ...request, options }),
       ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
     );
-    return { ...plan, outline: outlineOf(plan) };
+    return { ...plan, outline: applyOutlineOf(plan) };
   },
 } as const;
 
 /** Operations that have a plan. */
-export type Planned = keyof typeof planners;
-export type PlannerInput<T extends Planned> = Parameters<(typeof planners)[T]>[0];
-export type PlanMade<T extends Planned> = Awaited<ReturnType<(typeof planners)[T]>>;
+export type PlannedOperation = keyof typeof planners;
+export type PlannerInput<T extends PlannedOperation> = Parameters<(typeof planners)[T]>[0];
+export type PlannerResult<T extends PlannedOperation> = Awaited<ReturnType<(typeof planners)[T]>>;

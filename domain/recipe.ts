@@ -21,8 +21,8 @@ const unitPath = folderPath.regex(
 );
 
 /** The features of a zone file that need optional programs in the image. */
-export const EXTRAS = ['monitoring', 'signIn'] as const;
-export type Extra = (typeof EXTRAS)[number];
+export const IMAGE_FEATURES = ['monitoring', 'signIn'] as const;
+export type ImageFeature = (typeof IMAGE_FEATURES)[number];
 
 const fileSchema = z
   .strictObject({
@@ -50,7 +50,7 @@ const fileSchema = z
         description:
           'The name of a pinned tool, such as "etcd". "zonewright-agents" is the folder of the agents that run on machines.',
       }),
-    for: z.enum(EXTRAS).optional().meta({
+    for: z.enum(IMAGE_FEATURES).optional().meta({
       description:
         'Include the file only in images for zones that enable this feature. Default: include it in every image.',
     }),
@@ -186,7 +186,7 @@ export type Recipe = z.output<typeof recipeSchema>;
 export type RecipeFile = Recipe['files'][number];
 
 /** The minor version, such as `1.36`, that the boot test expects of the kubelet; `undefined` if it tests none. */
-export const kubernetesOf = ({ test }: Pick<Recipe, 'test'>): string | undefined =>
+export const testedKubernetesVersion = ({ test }: Pick<Recipe, 'test'>): string | undefined =>
   test.commands
     .filter(({ run }) => /(^|\/)kubelet --version$/.test(run))
     .flatMap(({ expect = '' }) => /\bv?(1\.\d+)/.exec(expect)?.[1] ?? [])[0];

@@ -29,7 +29,7 @@ export interface ScheduleDetails extends ScheduleSummary {
 }
 
 /** `schedules/<id>.json` in the zone store: enough to recreate the schedule if Temporal loses it. */
-export const keptScheduleSchema = z.object({
+export const storedScheduleSchema = z.object({
   format: z.literal(1),
   id: z.string().min(1),
   /** The workflow type of the operation that it starts. */
@@ -42,7 +42,7 @@ export const keptScheduleSchema = z.object({
   paused: z.boolean().default(false),
   note: z.string().default(''),
 });
-export type KeptSchedule = z.output<typeof keptScheduleSchema>;
+export type StoredSchedule = z.output<typeof storedScheduleSchema>;
 
 /** The fields of Temporal's description of a schedule that the zone store keeps. */
 interface DescribedSchedule {
@@ -58,8 +58,8 @@ interface DescribedSchedule {
 }
 
 /** The zone store's copy of one of our schedules. */
-export function storedSchedule({ scheduleId, memo, spec, action, state }: DescribedSchedule): KeptSchedule {
-  const { zone, everyMs } = (memo as { zonewright: Pick<KeptSchedule, 'zone' | 'everyMs'> }).zonewright;
+export function storedSchedule({ scheduleId, memo, spec, action, state }: DescribedSchedule): StoredSchedule {
+  const { zone, everyMs } = (memo as { zonewright: Pick<StoredSchedule, 'zone' | 'everyMs'> }).zonewright;
   return {
     format: 1,
     id: scheduleId,
@@ -69,7 +69,7 @@ export function storedSchedule({ scheduleId, memo, spec, action, state }: Descri
     summary: action.staticSummary ?? '',
     paused: state.paused,
     note: state.note ?? '',
-    input: (action.args?.[0] ?? {}) as KeptSchedule['input'],
+    input: (action.args?.[0] ?? {}) as StoredSchedule['input'],
   };
 }
 
@@ -85,17 +85,17 @@ const CLEANING_MS = 5 * MINUTE;
 const RUN_TIMEOUT = 0.95;
 
 /** The minimum interval. With less, an operation cannot finish, clean up and report before the next one starts. */
-export const SHORTEST_MS = 10 * MINUTE;
+export const MIN_SCHEDULE_INTERVAL_MS = 10 * MINUTE;
 
 /** The operation's own deadline (`limitMs`), and the run timeout after which Temporal terminates it (`runMs`). */
-export const limitsOf = (everyMs: number) => {
+export const scheduleTimeouts = (everyMs: number) => {
   // A shorter interval must not shorten the operation: Temporal skips the starts that would overlap it.
-  const runMs = Math.floor(Math.max(everyMs, SHORTEST_MS) * RUN_TIMEOUT);
+  const runMs = Math.floor(Math.max(everyMs, MIN_SCHEDULE_INTERVAL_MS) * RUN_TIMEOUT);
   return { runMs, limitMs: runMs - CLEANING_MS };
 };
 
 /** The options for creating the schedule in Temporal. Overlapping runs are skipped. */
-export const scheduleOptions = (kept: KeptSchedule) => {
+export const scheduleOptions = (kept: StoredSchedule) => {
   const { id, type, zone, everyMs, input, summary, paused, note } = kept;
   const memo = { zonewright: { type, zone, everyMs } };
   return {
@@ -108,7 +108,7 @@ export const scheduleOptions = (kept: KeptSchedule) => {
       workflowId: id,
       // Commands show the input from here, because Temporal never updates a schedule's memo.
       args: [input],
-      workflowRunTimeout: limitsOf(everyMs).runMs,
+      workflowRunTimeout: scheduleTimeouts(everyMs).runMs,
       staticSummary: summary,
       staticDetails: `started by schedule ${id}`,
       memo,

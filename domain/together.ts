@@ -7,7 +7,10 @@ type Checks<T extends readonly unknown[]> = { readonly [K in keyof T]: () => T[K
  *
  * @throws {InvalidInput} with the issues of all checks. Any other error is rethrown immediately.
  */
-export async function together<T extends readonly unknown[]>(where: string, checks: Checks<T>): Promise<T> {
+export async function validateAll<T extends readonly unknown[]>(
+  where: string,
+  checks: Checks<T>,
+): Promise<T> {
   const refused: InvalidInput[] = [];
   const passed: unknown[] = [];
   for (const check of checks) {

@@ -5,7 +5,7 @@ import { rollOptionsSchema } from './services/plan/roll.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { ZonewrightError } from './errors.ts';
 import type { ZoneFacts } from './zone/layout/facts.ts';
-import type { UserDataOf } from './zone/steps/machine-steps.ts';
+import type { RenderUserData } from './zone/steps/machine-steps.ts';
 import {
   machineNames,
   mustBeActive,
@@ -14,7 +14,7 @@ import {
   type ZoneManifest,
 } from './zone/state/manifest.ts';
 import { planZone, type ZonePlan } from './zone/operations/create.ts';
-import { type RecordSetSeen } from './zone/dns/environment-records.ts';
+import { type Route53RecordSet } from './zone/dns/environment-records.ts';
 import { planPromotion } from './zone/operations/promote.ts';
 import type { ZoneSpec } from './zone/spec/spec.ts';
 import { dataVolumeStep } from './zone/steps/slot-steps.ts';
@@ -50,7 +50,7 @@ export interface UpgradeState {
   readonly manifest: ZoneManifest;
   readonly ground: Pick<ZoneState, 'recorded'>;
   /** Record sets of the environment's hosted zone. Empty if it is in another account. */
-  readonly sets: readonly RecordSetSeen[];
+  readonly sets: readonly Route53RecordSet[];
 }
 
 /**
@@ -62,7 +62,7 @@ export interface UpgradeState {
 export function planUpgrade(
   { manifest, ground: zoneState, sets }: UpgradeState,
   { spec, facts, names, soakMs }: UpgradeRequest,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
 ): UpgradePlan {
   mustBeActive(manifest);
   const { zone } = manifest;
@@ -121,7 +121,7 @@ function mustRunServices(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, servi
 function namesToMove(
   manifest: ZoneManifest,
   names: readonly string[],
-  sets: readonly RecordSetSeen[],
+  sets: readonly Route53RecordSet[],
 ): string[] {
   if (manifest.facts?.environmentHostedZoneId === undefined) return [];
   const { from, records, before } = planPromotion(manifest, { names, withdraw: false }, sets);

@@ -9,7 +9,7 @@ import { JOIN_HOST_PY } from './python/join-host.ts';
 import { SESSION_PY } from './python/session.ts';
 
 /** Name of the recipe archive, which is in the same folder as the script. */
-export const ARCHIVE = 'recipe.tar.gz';
+export const RECIPE_ARCHIVE_NAME = 'recipe.tar.gz';
 
 export interface JoinScript {
   readonly config: MachineConfigInput;
@@ -32,7 +32,7 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
     environment,
     packages: hosts.packages,
     expiresAt: Date.parse(expiresAt) / 1_000,
-    archive: ARCHIVE,
+    archive: RECIPE_ARCHIVE_NAME,
     relay: RELAY,
     configPath: MACHINE_CONFIG_PATH,
     secretPath: HOST_SECRET,

@@ -16,7 +16,7 @@ const RESERVATIONS = '/run/zonewright';
 const FIRST_PORT = 21_000;
 const PORTS_PER_SANDBOX = 100;
 
-export function addressesOf(index: number): SandboxAddresses {
+export function sandboxAddresses(index: number): SandboxAddresses {
   return {
     index,
     computer: `198.18.${index * 2}.1`,
@@ -44,7 +44,7 @@ export function reserveIndex(home: string): Promise<number> {
 }
 
 /** Whether any sandbox on this host has reserved an index. */
-export const isAnyReserved = (): boolean =>
+export const isAnyIndexReserved = (): boolean =>
   Array.from({ length: INDEXES }, (_, index) => holderOf(index)).some((holder) => holder !== undefined);
 
 /** Releases the index reserved for the state folder `home`. */
@@ -72,7 +72,7 @@ async function isFree(index: number, home: string): Promise<boolean> {
   // If the holder's state file is gone, it was deleted without `down`. Check below whether its network remains.
   if (holder !== undefined && holder !== home && readState(holder)) return false;
   if (existsSync(`/sys/class/net/${computerLink(index)}`)) return false;
-  return (await namespacesOf(index)).length === 0 && !isRouted(addressesOf(index));
+  return (await namespacesOf(index)).length === 0 && !isRouted(sandboxAddresses(index));
 }
 
 /** Whether a non-default route on the host already covers the sandbox's addresses. */

@@ -5,8 +5,8 @@
 import { join } from 'node:path';
 import { cacheRoot } from '../toolchain/cache-folder.ts';
 import { obtain } from '../toolchain/index.ts';
-import { openFront, type FrontOptions } from './aws/proxy/open.ts';
-import { faster, PROFILES } from './aws/proxy/profiles.ts';
+import { openAwsProxy, type AwsProxyOptions } from './aws/proxy/open.ts';
+import { speedUpProfile, PROFILES } from './aws/proxy/profiles.ts';
 import { startBalancer } from './balancer/start.ts';
 import { openDns } from './dns/open-dns.ts';
 import { openMachines } from './machines/machines.ts';
@@ -20,7 +20,12 @@ import {
   type ObservableNetwork,
 } from './network/model.ts';
 import { openNetwork } from './network/network.ts';
-import { readFrontSettings, readState, type FrontSettings, type SandboxState } from './state.ts';
+import {
+  readSandboxProxySettings,
+  readState,
+  type SandboxProxySettings,
+  type SandboxState,
+} from './state.ts';
 
 const home = process.argv[2];
 if (home === undefined)
@@ -51,11 +56,11 @@ async function open(folder: string): Promise<void> {
   const state = readState(folder);
   if (state === undefined)
     throw new Error(`Cannot start the AWS API proxy: "${join(folder, 'sandbox.json')}" is missing`);
-  const settings = readFrontSettings(folder);
+  const settings = readSandboxProxySettings(folder);
   const network = await openSandboxNetwork(state);
   const machines = await openMachines({ home: folder, network });
   closers.push(() => machines.destroy());
-  const proxy = await openFront(proxyOptions(folder, state, settings, network, machines));
+  const proxy = await openAwsProxy(proxyOptions(folder, state, settings, network, machines));
   closers.push(() => proxy.close());
   const metadata = await openMetadata({ network, source: proxy.metadata });
   closers.push(() => metadata.close());
@@ -98,10 +103,10 @@ async function openSandboxNetwork(state: SandboxState): Promise<ObservableNetwor
 function proxyOptions(
   folder: string,
   { region, accountId, addresses, accessKeyId, secretAccessKey }: SandboxState,
-  { aws, speed, motoUrl, s3Url, s3RootAccessKey, s3RootSecretKey }: FrontSettings,
+  { aws, speed, motoUrl, s3Url, s3RootAccessKey, s3RootSecretKey }: SandboxProxySettings,
   network: Network,
   machines: Machines,
-): FrontOptions {
+): AwsProxyOptions {
   return {
     home: folder,
     region,
@@ -113,6 +118,6 @@ function proxyOptions(
     motoUrl,
     admin: { accessKeyId, secretAccessKey },
     s3: { url: s3Url, accessKeyId: s3RootAccessKey, secretAccessKey: s3RootSecretKey },
-    profile: faster(PROFILES[aws], speed),
+    profile: speedUpProfile(PROFILES[aws], speed),
   };
 }

@@ -1,14 +1,14 @@
 /** Tears down the sandbox, using its state file and a scan of the host, and verifies that nothing is left. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAnyReserved, releaseIndex, reservedIndex } from './addresses.ts';
+import { isAnyIndexReserved, releaseIndex, reservedIndex } from './addresses.ts';
 import { SandboxError } from './errors.ts';
 import { restoreKernelLimits } from './kernel-limits.ts';
 import { findLeftovers } from './leftovers.ts';
 import { loopDevicesBelow } from './machines/loop-devices.ts';
 import { destroySandboxResources } from './machines/cleanup.ts';
 import { machinesFolder } from './machines/disk.ts';
-import { endProcesses, markedProcesses } from './processes.ts';
+import { terminateProcesses, markedProcesses } from './processes.ts';
 import { readState, sandboxHome } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 import { runCommand } from '../toolchain/run.ts';
@@ -30,26 +30,26 @@ export interface DownOptions {
  * @returns whether there was anything to remove
  * @throws {SandboxError} `left-behind`, listing what could not be removed
  */
-export async function down({ home = sandboxHome(), signal }: DownOptions = {}): Promise<boolean> {
+export async function stopSandbox({ home = sandboxHome(), signal }: DownOptions = {}): Promise<boolean> {
   if (!existsSync(home)) return false;
-  const taken = await withLock(join(home, LOCK), () => takeDown(home), { signal });
+  const taken = await withLock(join(home, LOCK), () => stopSandboxLocked(home), { signal });
   if (readdirSync(home).length === 0) rmdirSync(home);
   return taken;
 }
 
 /** Like `down`, for a caller that already holds the lock. */
-export async function takeDown(home: string): Promise<boolean> {
+export async function stopSandboxLocked(home: string): Promise<boolean> {
   const state = readState(home);
   const index = state?.addresses.index ?? reservedIndex(home);
   const traces = { home, index, instances: instancesOf(home) };
   const found = state !== undefined || (await findLeftovers(traces)).length > 0;
   // Reverse start order: Temporal workers stop before their dependencies, and the proxy before its emulator.
-  for (const running of state?.processes.toReversed() ?? []) await endProcesses([running], GRACE_MS);
+  for (const running of state?.processes.toReversed() ?? []) await terminateProcesses([running], GRACE_MS);
   await removeResources(home, index);
   const strays = markedProcesses(home);
   if (strays.length > 0) {
     // Stray processes may have recreated resources in the meantime.
-    await endProcesses(strays, GRACE_MS);
+    await terminateProcesses(strays, GRACE_MS);
     await removeResources(home, index);
   }
   const left = await findLeftovers(traces);
@@ -63,7 +63,7 @@ export async function takeDown(home: string): Promise<boolean> {
     if (!KEPT.includes(entry)) rmSync(join(home, entry), { recursive: true, force: true });
   }
   releaseIndex(home);
-  if (!isAnyReserved()) restoreKernelLimits();
+  if (!isAnyIndexReserved()) restoreKernelLimits();
   return found;
 }
 

@@ -5,14 +5,14 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync } 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SandboxError } from './errors.ts';
-import { MARK, identityOf, isAlive } from './processes.ts';
+import { PROCESS_MARKER_VARIABLE, identityOf, isAlive } from './processes.ts';
 import type { Service, ServiceContext } from './services.ts';
 import { logFolder, type SandboxProcess } from './state.ts';
 
 const POLL_MS = 100;
 const LOG_TAIL_CHARACTERS = 1_500;
 
-export async function launch(service: Service, context: ServiceContext): Promise<SandboxProcess> {
+export async function launchService(service: Service, context: ServiceContext): Promise<SandboxProcess> {
   const { command, args, env = {}, listens = [] } = service.launch(context);
   const log = join(logFolder(context.home), `${service.name}.log`);
   mkdirSync(logFolder(context.home), { recursive: true });
@@ -23,7 +23,7 @@ export async function launch(service: Service, context: ServiceContext): Promise
     const child = spawn(command, args, {
       cwd: context.home,
       detached: true,
-      env: { ...process.env, ...env, [MARK]: context.home },
+      env: { ...process.env, ...env, [PROCESS_MARKER_VARIABLE]: context.home },
       stdio: ['ignore', output, output],
     });
     await once(child, 'spawn');

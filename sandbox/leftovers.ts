@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { instancesWithCgroups } from './machines/cgroups.ts';
 import { machinesFolder } from './machines/disk.ts';
 import { loopDevicesBelow } from './machines/loop-devices.ts';
-import { managersOf, processesRootedBelow } from './machines/processes.ts';
+import { nspawnProcessesBelow, processesRootedBelow } from './machines/processes.ts';
 import { namespacesOf } from './network/destroy.ts';
 import { computerLink } from './network/names.ts';
 import { markedProcesses } from './processes.ts';
@@ -32,7 +32,7 @@ export async function findLeftovers({ home, index, instances }: SandboxTraces): 
 function processesOf(home: string): number[] {
   const machines = machinesFolder(home);
   const marked = markedProcesses(home).map(({ pid }) => pid);
-  return [...new Set([...marked, ...managersOf(machines), ...processesRootedBelow(machines)])];
+  return [...new Set([...marked, ...nspawnProcessesBelow(machines), ...processesRootedBelow(machines)])];
 }
 
 async function networkLeftovers(index: number): Promise<string[]> {

@@ -2,16 +2,16 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { modulePath } from '../bin/installation.ts';
-import { faster, PROFILES } from './aws/proxy/profiles.ts';
-import { accepts } from './probes.ts';
+import { speedUpProfile, PROFILES } from './aws/proxy/profiles.ts';
+import { isTcpReady } from './probes.ts';
 import type { Service } from './services.ts';
-import { logFolder, readFrontSettings } from './state.ts';
+import { logFolder, readSandboxProxySettings } from './state.ts';
 
 const WORKERS = modulePath('workers/main.ts');
 /** Worker timeouts that match the sandbox's AWS profile. Variables set by the user take precedence. */
 const timeoutEnvironment = (home: string) => {
-  const { aws, speed } = readFrontSettings(home);
-  const { windowMs } = faster(PROFILES[aws], speed);
+  const { aws, speed } = readSandboxProxySettings(home);
+  const { windowMs } = speedUpProfile(PROFILES[aws], speed);
   return {
     ZONEWRIGHT_CONSISTENCY_WINDOW_MS: process.env['ZONEWRIGHT_CONSISTENCY_WINDOW_MS'] ?? String(windowMs),
     ZONEWRIGHT_REQUEST_TIMEOUT_MS: process.env['ZONEWRIGHT_REQUEST_TIMEOUT_MS'] ?? '8000',
@@ -47,7 +47,7 @@ export const zoneProxy: Service = {
     env: { ZONEWRIGHT_CONTEXT: 'sandbox', ZONEWRIGHT_SANDBOX_HOME: home },
     listens: [state.zoneProxy],
   }),
-  ready: ({ state }) => accepts(state.zoneProxy),
+  ready: ({ state }) => isTcpReady(state.zoneProxy),
   readyTimeoutMs: 60_000,
   outlived: true,
 };

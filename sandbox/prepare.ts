@@ -7,25 +7,25 @@ import { boundaryArn } from '../domain/aws/account-names.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import { SOURCE_OWNER } from './aws/ec2/images.ts';
 import type { ProfileName } from './aws/proxy/profiles.ts';
-import { addressesOf, choosePorts, reserveIndex } from './addresses.ts';
+import { sandboxAddresses, choosePorts, reserveIndex } from './addresses.ts';
 import { raiseKernelLimits } from './kernel-limits.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from './network/model.ts';
 import { SANDBOX_ENVIRONMENT } from './settings.ts';
 import {
-  type FrontSettings,
-  frontSettingsPath,
+  type SandboxProxySettings,
+  sandboxProxySettingsPath,
   type SandboxState,
   statePath,
   writePrivate,
 } from './state.ts';
 import { placeOf, workerRoles } from './worker-roles.ts';
-import { makeZoneProxyIdentity, zoneProxyFiles } from './zone-proxy-identity.ts';
-import { makeStore } from '../toolchain/versitygw.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from './zone-proxy-identity.ts';
+import { createS3StoreFolders } from '../toolchain/versitygw.ts';
 
 const ACCOUNT = '123456789012';
 const LOOPBACK = '127.0.0.1';
 
-export interface Wishes {
+export interface SandboxOptions {
   /** First port of a consecutive range to use. Default: any free ports. */
   readonly basePort?: number;
   /** The AWS profile to simulate. Default: `usual`. */
@@ -35,18 +35,21 @@ export interface Wishes {
 }
 
 /** Writes the state, proxy settings and context files. Runs before the first process starts. */
-export async function prepare(home: string, { basePort, aws = 'usual', speed = 1 }: Wishes): Promise<void> {
+export async function prepareSandbox(
+  home: string,
+  { basePort, aws = 'usual', speed = 1 }: SandboxOptions,
+): Promise<void> {
   const index = await reserveIndex(home);
   raiseKernelLimits();
-  const addresses = addressesOf(index);
+  const addresses = sandboxAddresses(index);
   const ports = await choosePorts(
     ['aws', 'temporal', 'temporalUi', 'moto', 's3', 'zoneProxy', 'workerMetrics'],
     index,
     basePort,
   );
-  makeStore(home);
+  createS3StoreFolders(home);
   mkdirSync(join(home, 'images'), { recursive: true });
-  const proxySettings: FrontSettings = {
+  const proxySettings: SandboxProxySettings = {
     aws,
     speed,
     motoUrl: `http://${LOOPBACK}:${ports.moto}`,
@@ -74,8 +77,8 @@ export async function prepare(home: string, { basePort, aws = 'usual', speed = 1
     sourceImageName: 'zonewright-source-debian-12',
     processes: [],
   };
-  makeZoneProxyIdentity(home, TEMPORAL_SERVICE_ADDRESS);
-  writePrivate(frontSettingsPath(home), proxySettings);
+  createZoneProxyCertificate(home, TEMPORAL_SERVICE_ADDRESS);
+  writePrivate(sandboxProxySettingsPath(home), proxySettings);
   writePrivate(statePath(home), state);
   writePrivate(sandboxContextFile(home), contextOf(home, state));
 }

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { fetch } from 'undici';
 
 /** Whether a GET of the URL returns a 2xx status. */
-export async function answers(url: string): Promise<boolean> {
+export async function isHttpReady(url: string): Promise<boolean> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(2_000) });
     await response.body?.cancel();
@@ -14,7 +14,7 @@ export async function answers(url: string): Promise<boolean> {
 }
 
 /** Whether `host:port` accepts TCP connections. */
-export function accepts(address: string): Promise<boolean> {
+export function isTcpReady(address: string): Promise<boolean> {
   const [host = '', port = ''] = address.split(':');
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const socket = connect({ host, port: Number(port), timeout: 2_000 });

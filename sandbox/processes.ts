@@ -19,11 +19,11 @@ export function residentBytes(pid: number): number | undefined {
 }
 
 /** Environment variable set on every sandbox process and inherited by its children. `down` uses it to find them. */
-export const MARK = 'ZONEWRIGHT_SANDBOX_PROCESS';
+export const PROCESS_MARKER_VARIABLE = 'ZONEWRIGHT_SANDBOX_PROCESS';
 
 /** Lists the processes of the sandbox in `home`, including those missing from its state file. */
 export function markedProcesses(home: string): ProcessIdentity[] {
-  const mark = `${MARK}=${home}`;
+  const mark = `${PROCESS_MARKER_VARIABLE}=${home}`;
   const found: ProcessIdentity[] = [];
   for (const entry of readdirSync('/proc')) {
     const pid = Number(entry);
@@ -46,7 +46,10 @@ function environmentOf(pid: number): string[] {
  * Sends SIGTERM to exactly these processes, then SIGKILL to those still running after `graceMs`.
  * @throws {Error} if a process survives SIGKILL
  */
-export async function endProcesses(processes: readonly ProcessIdentity[], graceMs: number): Promise<void> {
+export async function terminateProcesses(
+  processes: readonly ProcessIdentity[],
+  graceMs: number,
+): Promise<void> {
   signal(processes, 'SIGTERM');
   let left = await waitUntilEnded(processes, graceMs);
   signal(left, 'SIGKILL');

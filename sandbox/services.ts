@@ -1,12 +1,12 @@
 /** Defines the sandbox's long-running server processes, in start order. */
 import { join } from 'node:path';
 import { modulePath } from '../bin/installation.ts';
-import { accepts, answers } from './probes.ts';
-import { readFrontSettings, type SandboxState } from './state.ts';
+import { isTcpReady, isHttpReady } from './probes.ts';
+import { readSandboxProxySettings, type SandboxState } from './state.ts';
 import type { ToolName } from '../toolchain/index.ts';
 import { storeArguments } from '../toolchain/versitygw.ts';
 
-export interface Launch {
+export interface LaunchCommand {
   readonly command: string;
   readonly args: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ export interface Service {
   readonly name: string;
   /** The tools that it needs. They are obtained before any service starts. */
   readonly tools: readonly ToolName[];
-  launch(context: ServiceContext): Launch;
+  launch(context: ServiceContext): LaunchCommand;
   /** Readiness probe. Default: the service is ready as soon as it runs. */
   readonly ready?: (context: ServiceContext) => Promise<boolean>;
   readonly readyTimeoutMs: number;
@@ -42,10 +42,10 @@ const emulator: Service = {
   name: 'moto',
   tools: ['moto'],
   launch: (context) => {
-    const { hostname, port, host } = new URL(readFrontSettings(context.home).motoUrl);
+    const { hostname, port, host } = new URL(readSandboxProxySettings(context.home).motoUrl);
     return { command: tool(context, 'moto'), args: ['-H', hostname, '-p', port], listens: [host] };
   },
-  ready: ({ home }) => answers(`${readFrontSettings(home).motoUrl}/moto-api/`),
+  ready: ({ home }) => isHttpReady(`${readSandboxProxySettings(home).motoUrl}/moto-api/`),
   // moto imports thousands of Python files, which is slow on a busy host.
   readyTimeoutMs: 120_000,
 };
@@ -54,7 +54,7 @@ const s3Server: Service = {
   name: 's3',
   tools: ['versitygw'],
   launch: (context) => {
-    const front = readFrontSettings(context.home);
+    const front = readSandboxProxySettings(context.home);
     const { host } = new URL(front.s3Url);
     return {
       command: tool(context, 'versitygw'),
@@ -63,7 +63,7 @@ const s3Server: Service = {
       listens: [host],
     };
   },
-  ready: ({ home }) => accepts(new URL(readFrontSettings(home).s3Url).host),
+  ready: ({ home }) => isTcpReady(new URL(readSandboxProxySettings(home).s3Url).host),
   readyTimeoutMs: 20_000,
   outlived: true,
 };
@@ -76,7 +76,7 @@ const front: Service = {
     args: [modulePath('sandbox/aws-proxy.ts'), home],
     listens: [new URL(state.awsEndpoint).host],
   }),
-  ready: ({ state }) => answers(`${state.awsEndpoint}/_sandbox/health`),
+  ready: ({ state }) => isHttpReady(`${state.awsEndpoint}/_sandbox/health`),
   // The first start builds the source image.
   readyTimeoutMs: 300_000,
 };
@@ -127,8 +127,8 @@ const temporal: Service = {
     };
   },
   ready: async ({ state }) =>
-    (await accepts(state.temporalAddress)) &&
-    answers(`${state.temporalUi}/api/v1/namespaces/${state.namespace}`),
+    (await isTcpReady(state.temporalAddress)) &&
+    isHttpReady(`${state.temporalUi}/api/v1/namespaces/${state.namespace}`),
   readyTimeoutMs: 30_000,
   outlived: true,
 };

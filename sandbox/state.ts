@@ -47,7 +47,7 @@ export interface SandboxProcess {
 }
 
 /** Contents of `<home>/front.json`: settings of the AWS API proxy. */
-export interface FrontSettings {
+export interface SandboxProxySettings {
   /** The simulated AWS profile. */
   readonly aws: ProfileName;
   /** Speed-up factor for the profile's delays. */
@@ -60,7 +60,7 @@ export interface FrontSettings {
 }
 
 export const statePath = (home: string): string => join(home, 'sandbox.json');
-export const frontSettingsPath = (home: string): string => join(home, 'front.json');
+export const sandboxProxySettingsPath = (home: string): string => join(home, 'front.json');
 export const logFolder = (home: string): string => join(home, 'log');
 /** Image layers survive `down`. Only `reset` removes them. */
 export const imagesFolder = (home: string): string => join(home, 'images');
@@ -74,11 +74,14 @@ export function readState(home: string = sandboxHome()): SandboxState | undefine
   }
 }
 
-export const readFrontSettings = (home: string): FrontSettings =>
-  JSON.parse(readFileSync(frontSettingsPath(home), 'utf8')) as FrontSettings;
+export const readSandboxProxySettings = (home: string): SandboxProxySettings =>
+  JSON.parse(readFileSync(sandboxProxySettingsPath(home), 'utf8')) as SandboxProxySettings;
 
 /** Atomically writes a file that contains credentials, readable only by its owner. */
-export function writePrivate(path: string, contents: SandboxState | FrontSettings | ContextFile): void {
+export function writePrivate(
+  path: string,
+  contents: SandboxState | SandboxProxySettings | ContextFile,
+): void {
   const draft = `${path}.${process.pid}.draft`;
   writeFileSync(draft, `${JSON.stringify(contents, null, 2)}\n`, { mode: 0o600 });
   renameSync(draft, path);

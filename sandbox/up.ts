@@ -1,17 +1,17 @@
 /** Starts the sandbox: chooses addresses, starts its processes and creates the environment's AWS resources. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { takeDown } from './down.ts';
+import { stopSandboxLocked } from './down.ts';
 import { createEnvironment } from './environment.ts';
 import { SandboxError } from './errors.ts';
-import { launch, waitUntilReady } from './launch.ts';
+import { launchService, waitUntilReady } from './launch.ts';
 import { checkComputer, thisComputer } from './preflight.ts';
-import { prepare, type Wishes } from './prepare.ts';
+import { prepareSandbox, type SandboxOptions } from './prepare.ts';
 import { isAlive } from './processes.ts';
 import { WORKER_PROCESSES, zoneProxy } from './own-processes.ts';
 import { SERVERS, type Service, type ServiceContext } from './services.ts';
 import { readState, sandboxHome, type SandboxState, statePath, writePrivate } from './state.ts';
-import { obtainAll, outlook, type Progress, type ToolName } from '../toolchain/index.ts';
+import { obtainAll, createProgressEstimator, type Progress, type ToolName } from '../toolchain/index.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 export interface SandboxProgress {
@@ -22,7 +22,7 @@ export interface SandboxProgress {
   readonly elapsedMs: number;
 }
 
-export interface UpOptions extends Wishes {
+export interface UpOptions extends SandboxOptions {
   readonly home?: string;
   readonly onProgress?: (progress: SandboxProgress) => void;
   readonly signal?: AbortSignal;
@@ -65,15 +65,15 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
     return stateOf(home);
   }
   // Clean up first, in case an earlier sandbox was killed and its state file is gone.
-  await takeDown(home);
+  await stopSandboxLocked(home);
   try {
-    await prepare(home, options);
+    await prepareSandbox(home, options);
     await run.startTogether(servers, tools);
     await run.step('environment', () => (options.environment ?? createEnvironment)(stateOf(home)));
     for (const service of workers) await run.start(service, tools);
     return stateOf(home);
   } catch (error) {
-    await takeDown(home);
+    await stopSandboxLocked(home);
     throw error;
   }
 }
@@ -102,7 +102,10 @@ function obtainTools(
   report: (message: string) => void,
 ): Promise<Partial<Record<ToolName, string>>> {
   const names = [...new Set(services.flatMap((service) => service.tools))];
-  return obtainAll(names, { onProgress: onToolProgress ?? outlook(report), ...(signal && { signal }) });
+  return obtainAll(names, {
+    onProgress: onToolProgress ?? createProgressEstimator(report),
+    ...(signal && { signal }),
+  });
 }
 
 function stateOf(home: string): SandboxState {
@@ -169,7 +172,7 @@ class Startup {
   ): Promise<void> {
     return this.step(service.name, async () => {
       const context: ServiceContext = { home: this.#home, state: stateOf(this.#home), tools };
-      const running = await launch(service, context);
+      const running = await launchService(service, context);
       // Read again: other services may have been launched in the meantime.
       const state = stateOf(this.#home);
       const processes = [...state.processes.filter(({ name }) => name !== service.name), running].toSorted(

@@ -8,11 +8,11 @@ import {
 } from '@aws-sdk/client-iam';
 import { ec2Principal } from '../domain/aws/partitions.ts';
 import { POLICY_HOSTS, WORKER_ROLES, type WorkerRole } from '../domain/aws/worker-roles.ts';
-import { managedPolicies, type PolicyPlace } from '../domain/iam/worker-policies.ts';
+import { managedPolicies, type PolicyTarget } from '../domain/iam/worker-policies.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
 
-export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyPlace => ({
+export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyTarget => ({
   region,
   accountId,
   bucket,
@@ -21,7 +21,7 @@ export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyPlac
 const roleName = (role: WorkerRole): string => `zonewright-worker-${role}`;
 
 /** The role ARN that each Temporal worker assumes. */
-export const workerRoles = ({ accountId }: PolicyPlace): Record<WorkerRole, string> =>
+export const workerRoles = ({ accountId }: PolicyTarget): Record<WorkerRole, string> =>
   Object.fromEntries(
     WORKER_ROLES.map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
   ) as Record<WorkerRole, string>;
@@ -29,7 +29,7 @@ export const workerRoles = ({ accountId }: PolicyPlace): Record<WorkerRole, stri
 /** @param trusted ARNs that may assume the roles in addition to EC2, like `aws setup --trust` */
 export async function createWorkerRoles(
   connection: IAMClientConfig,
-  place: PolicyPlace,
+  place: PolicyTarget,
   trusted: readonly string[] = [adminArn(place.accountId)],
 ): Promise<void> {
   const iam = new IAMClient(connection);

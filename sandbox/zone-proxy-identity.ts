@@ -12,7 +12,7 @@ export const zoneProxyFiles = (home: string) => ({
 });
 
 /** @param address the IP address at which machines reach the zone proxy */
-export function makeZoneProxyIdentity(home: string, address: string): void {
+export function createZoneProxyCertificate(home: string, address: string): void {
   const keys = generateKeyPairSync('rsa', {
     modulusLength: 2048,
     publicKeyEncoding: { type: 'spki', format: 'pem' },

@@ -3,7 +3,7 @@ import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { goPackage, moduleFolder } from './go-module.ts';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
-import { installLocked, needPython, readLock } from './python.ts';
+import { installLocked, ensurePython, readLock } from './python.ts';
 import { saveImages } from './save-images.ts';
 import type { Package, Tool } from './tool.ts';
 
@@ -64,7 +64,7 @@ const imagesAndCharts: Package = {
   make: async (folder, context, finalFolder) => {
     const root = join(folder, 'root');
     await debootstrap('extract', PACKAGES, root, context);
-    await installLocked(DASHBOARD, join(root, 'packages'), await needPython(context), context, PYTHON);
+    await installLocked(DASHBOARD, join(root, 'packages'), await ensurePython(context), context, PYTHON);
     // Build one at a time, because Go would name two of the binaries "cmd".
     for (const [name, path] of Object.entries(PROGRAMS))
       await built({ [name]: path }).make(join(root, 'bin'), context, finalFolder);

@@ -1,17 +1,17 @@
 /** Creates the `BuildContext` for obtaining a tool, and repeats its last progress report during long steps. */
-import { outlook } from './outlook.ts';
+import { createProgressEstimator } from './outlook.ts';
 import { thisPlatform } from './platform.ts';
 import { runCommand } from './run.ts';
 import type { BuildContext, ObtainOptions, Progress, Tool } from './tool.ts';
 
 const REPEAT_MS = 5_000;
-const reportToStderr = outlook((line) => void process.stderr.write(`tools: ${line}\n`));
+const reportToStderr = createProgressEstimator((line) => void process.stderr.write(`tools: ${line}\n`));
 
 /** `close` ends the progress reports. */
 export function openBuildContext(
   { name, source }: Tool,
   options: ObtainOptions,
-  need: BuildContext['need'],
+  need: BuildContext['obtainDependency'],
 ): { context: BuildContext; close: () => void } {
   const began = performance.now();
   const report = options.onProgress ?? reportToStderr;
@@ -29,8 +29,8 @@ export function openBuildContext(
   const context: BuildContext = {
     platform: options.platform ?? thisPlatform(),
     signal: options.signal,
-    say,
-    need,
+    report: say,
+    obtainDependency: need,
     run: (command, args, run = {}) => {
       if (run.message) say(run.message);
       return runCommand(command, args, { ...run, signal: options.signal });

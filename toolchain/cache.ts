@@ -12,14 +12,17 @@ export function packageFolder(name: string, version: string, key: readonly strin
   return join(cacheRoot(), 'tools', name, `${version}-${hash.digest('hex').slice(0, 12)}`);
 }
 
-export interface FillOptions {
+export interface CacheFolderOptions {
   readonly make: (folder: string) => Promise<void>;
   readonly onWait: (pid: number) => void;
   readonly signal: AbortSignal | undefined;
 }
 
 /** Builds the folder unless it exists. The build is atomic: the folder is either complete or absent. */
-export async function fill(folder: string, { make, onWait, signal }: FillOptions): Promise<void> {
+export async function ensureCacheFolder(
+  folder: string,
+  { make, onWait, signal }: CacheFolderOptions,
+): Promise<void> {
   if (existsSync(folder)) return;
   await withLock(
     `${folder}.lock`,

@@ -14,7 +14,7 @@ const fromBaseRoot: Package = {
   from: 'Debian',
   cacheKey: async () => [SUITE],
   make: async (folder, context) => {
-    const root = await context.need('base-root');
+    const root = await context.obtainDependency('base-root');
     const out = ['-C', folder, '--strip-components=3'];
     await context.run('tar', ['-xf', root, ...out, './usr/bin/containerd', './usr/bin/ctr']);
     const output = await context.run(join(folder, 'containerd'), ['--version']);

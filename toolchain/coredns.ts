@@ -1,4 +1,4 @@
-import { goPackage, SANDBOX } from './go-module.ts';
+import { goPackage, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { Tool } from './tool.ts';
@@ -21,7 +21,7 @@ const build = goPackage({
   name: 'coredns',
   version: VERSION,
   seconds: 100,
-  module: SANDBOX,
+  module: SANDBOX_GO_MODULE,
   binaries: { coredns: './coredns' },
 });
 

@@ -4,7 +4,7 @@ import { debootstrap, SUITE } from './mmdebstrap.ts';
 import type { BuildContext, Package } from './tool.ts';
 
 /** A wrapper script that runs a program from the adjacent `lib` folder, using the loader and libraries copied there. */
-export const starterOf = (name: string): string => `#!/bin/sh
+export const wrapperScript = (name: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
 exec "$here/lib/ld.so" --library-path "$here/lib" "$here/lib/${name}" "$@"
 `;
@@ -22,7 +22,7 @@ export function debianProgram(
   share?: string,
 ): Package {
   const name = basename(program);
-  const wrapper = starterOf(name);
+  const wrapper = wrapperScript(name);
   return {
     name,
     version: SUITE,
@@ -33,7 +33,7 @@ export function debianProgram(
       const root = join(folder, 'root');
       try {
         await debootstrap('extract', [packageName], root, context);
-        await takeProgram(root, program, join(folder, 'lib'), context);
+        await copyProgramWithLibraries(root, program, join(folder, 'lib'), context);
         if (share !== undefined) cpSync(join(root, share), join(folder, 'share'), { recursive: true });
       } finally {
         rmSync(root, { recursive: true, force: true });
@@ -46,7 +46,7 @@ export function debianProgram(
 }
 
 /** Copies a program with its libraries and matching loader into `lib`, so it does not depend on the host's libraries. */
-export async function takeProgram(
+export async function copyProgramWithLibraries(
   root: string,
   program: string,
   lib: string,

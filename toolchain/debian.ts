@@ -44,7 +44,7 @@ export async function installPackages(packages: readonly string[], context: Buil
     join(cacheRoot(), 'apt.lock'),
     async () => install(await missingPackages(missing), context),
     {
-      onWait: (pid) => context.say(`waiting for process ${pid}, which is installing packages`),
+      onWait: (pid) => context.report(`waiting for process ${pid}, which is installing packages`),
       signal: context.signal,
     },
   );

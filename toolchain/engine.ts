@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { openBuildContext } from './build-context.ts';
 import { CacheError, writableCacheFolder } from './cache-folder.ts';
-import { fill, packageFolder } from './cache.ts';
+import { ensureCacheFolder, packageFolder } from './cache.ts';
 import { installPackages, missingPackages } from './debian.ts';
 import { executablesOnPath, probePath } from './on-path.ts';
 import { isThisPlatform, type Platform, platformName, thisPlatform } from './platform.ts';
@@ -18,9 +18,9 @@ import {
   WAITING,
 } from './tool.ts';
 
-export type Origin = 'environment' | 'path' | 'cache' | 'system';
-export interface Located {
-  readonly origin: Origin;
+export type ToolOrigin = 'environment' | 'path' | 'cache' | 'system';
+export interface ToolLocation {
+  readonly origin: ToolOrigin;
   readonly path: string;
   /** The version, if known. It can differ from the tool's preferred version. */
   readonly version?: string;
@@ -49,7 +49,7 @@ export async function obtainTool(tool: Tool, lookup: Lookup, options: ObtainOpti
 }
 
 /** Finds the tool without downloading or building anything. */
-export async function locateTool(tool: Tool, lookup: Lookup): Promise<Located | undefined> {
+export async function locateTool(tool: Tool, lookup: Lookup): Promise<ToolLocation | undefined> {
   const { context, close } = contextFor(tool, lookup, { onProgress: () => {} });
   try {
     return await locate(tool, context);
@@ -58,7 +58,7 @@ export async function locateTool(tool: Tool, lookup: Lookup): Promise<Located | 
   }
 }
 
-async function locate(tool: Tool, context: BuildContext, pinned = false): Promise<Located | undefined> {
+async function locate(tool: Tool, context: BuildContext, pinned = false): Promise<ToolLocation | undefined> {
   const named = fromEnvironment(tool, context.platform);
   if (named) return { origin: 'environment', path: named };
   const runsHere = isThisPlatform(context.platform);
@@ -116,7 +116,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
   for (const { from, run } of attempts) {
     try {
       const folder = await run();
-      context.say(READY);
+      context.report(READY);
       return folder;
     } catch (error) {
       if (context.signal?.aborted || error instanceof CacheError) throw error;
@@ -130,7 +130,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
 
 async function install(packages: readonly string[], seconds: number, context: BuildContext): Promise<void> {
   mustRunHere(context.platform);
-  context.say(WAITING, seconds);
+  context.report(WAITING, seconds);
   await installPackages(packages, context);
 }
 
@@ -147,10 +147,10 @@ async function makePackage(candidate: Package, context: BuildContext): Promise<s
   await candidate.prepare?.(context);
   const folder = await folderOf(candidate, context);
   writableCacheFolder(dirname(folder));
-  context.say(WAITING, candidate.seconds);
-  await fill(folder, {
+  context.report(WAITING, candidate.seconds);
+  await ensureCacheFolder(folder, {
     make: (partial) => candidate.make(partial, context, folder),
-    onWait: (pid) => context.say(`waiting for process ${pid}, which is already obtaining it`),
+    onWait: (pid) => context.report(`waiting for process ${pid}, which is already obtaining it`),
     signal: context.signal,
   });
   return folder;

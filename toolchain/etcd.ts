@@ -1,5 +1,5 @@
 /** etcd and its two clients. conda-forge and Debian only have 3.4, which is too old for Kubernetes. */
-import { goPackage, SANDBOX } from './go-module.ts';
+import { goPackage, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { Tool } from './tool.ts';
@@ -26,7 +26,7 @@ const release = releasePackage('etcd', VERSION, (platform) => {
 const build = goPackage({
   name: 'etcd',
   version: VERSION,
-  module: SANDBOX,
+  module: SANDBOX_GO_MODULE,
   seconds: 90,
   binaries: {
     etcd: 'go.etcd.io/etcd/server/v3',

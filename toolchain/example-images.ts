@@ -4,7 +4,7 @@
  */
 import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { starterOf, takeProgram } from './debian-program.ts';
+import { wrapperScript, copyProgramWithLibraries } from './debian-program.ts';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
 import { saveImages } from './save-images.ts';
 import type { BuildContext, Package, Tool } from './tool.ts';
@@ -32,9 +32,9 @@ async function makeRoot(folder: string, context: BuildContext): Promise<string> 
   await debootstrap('extract', PACKAGES, debian, context);
   const bin = join(root, 'bin');
   for (const program of PROGRAMS) {
-    await takeProgram(debian, program, join(bin, 'lib'), context);
+    await copyProgramWithLibraries(debian, program, join(bin, 'lib'), context);
     const name = program.slice('usr/bin/'.length);
-    writeFileSync(join(bin, name), starterOf(name));
+    writeFileSync(join(bin, name), wrapperScript(name));
     chmodSync(join(bin, name), 0o755);
   }
   copyFileSync(join(debian, 'bin/busybox'), join(bin, 'busybox'));

@@ -8,7 +8,7 @@ import { type BuildContext, type Package, WAITING } from './tool.ts';
 /** Linking and the largest packages use only one CPU, so a second build can use another. */
 const limitBuilds = pLimit(2);
 /** The programs that the sandbox needs at startup share one Go module, so common dependencies compile once. */
-export const SANDBOX = 'sandbox';
+export const SANDBOX_GO_MODULE = 'sandbox';
 
 export interface GoBuild {
   /** Output file → Go package. `./<name>` is our own `main` package, which omits unused features. */
@@ -70,7 +70,7 @@ export async function buildGo(
   const linker = ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)];
   // Debug information takes a tenth of the compile time, and the linker drops it anyway.
   const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags', linker.join(' '), '-o', `${folder}/`];
-  context.say(WAITING);
+  context.report(WAITING);
   await limitBuilds(() =>
     runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),
   );
@@ -104,5 +104,5 @@ export async function runGo(
     GOMODCACHE: moduleFolder(),
     GOCACHE: join(cacheRoot(), 'go', 'build'),
   };
-  return context.run(await context.need('go'), args, { cwd, env, message });
+  return context.run(await context.obtainDependency('go'), args, { cwd, env, message });
 }

@@ -7,7 +7,7 @@ import { composeSpec } from './compose.ts';
 import { containerd, officialContainerd } from './containerd.ts';
 import { coredns } from './coredns.ts';
 import { debianPackages, qemu, testPackages } from './debian-packages.ts';
-import { type Located, locateTool, obtainTool } from './engine.ts';
+import { type ToolLocation, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
 import { exampleImages } from './example-images.ts';
 import { go } from './go.ts';
@@ -41,7 +41,7 @@ import { zlint } from './zlint.ts';
 
 export type { ObtainOptions, Progress, Tool } from './tool.ts';
 export { SANDBOX_KUBERNETES } from './kubernetes.ts';
-export { outlook } from './outlook.ts';
+export { createProgressEstimator } from './outlook.ts';
 export { ToolUnavailableError } from './tool.ts';
 
 export const TOOLS = {
@@ -94,7 +94,7 @@ export interface ToolStatus {
   readonly name: ToolName;
   readonly version: string;
   /** Absent if the tool has not been obtained yet. */
-  readonly located?: Located;
+  readonly located?: ToolLocation;
   /** Why the lookup failed, such as an environment variable that points to a missing file. */
   readonly problem?: string;
 }

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { condaPackage } from './conda.ts';
-import { buildGo, type GoBuild, goPackage, moduleFolder, runGo, SANDBOX } from './go-module.ts';
+import { buildGo, type GoBuild, goPackage, moduleFolder, runGo, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { BuildContext, Package, Tool } from './tool.ts';
@@ -75,7 +75,13 @@ function build(version: string): Package {
     },
   };
   if (version === PINNED)
-    return goPackage({ name: 'kubernetes', version, module: SANDBOX, seconds: BUILD_SECONDS, ...programs });
+    return goPackage({
+      name: 'kubernetes',
+      version,
+      module: SANDBOX_GO_MODULE,
+      seconds: BUILD_SECONDS,
+      ...programs,
+    });
   return {
     name: 'kubernetes',
     version,

@@ -33,7 +33,7 @@ export const parseJarList = (text: string): JarList => jars.parse(JSON.parse(tex
 
 /** Downloads the listed jars into `folder`. @throws {ChecksumError} if a checksum does not match */
 export async function fetchJars(list: JarList, folder: string, context: BuildContext): Promise<void> {
-  const mvn = await context.need('maven');
+  const mvn = await context.obtainDependency('maven');
   const work = mkdtempSync(join(tmpdir(), 'zonewright-maven-'));
   try {
     writeFileSync(join(work, 'pom.xml'), projectOf(list));

@@ -11,7 +11,7 @@ export async function debootstrap(
   to: string,
   context: BuildContext,
 ): Promise<void> {
-  await context.need('debian-packages');
+  await context.obtainDependency('debian-packages');
   const args = [`--variant=${variant}`, `--include=${packages.join(',')}`, SUITE, to, ...archives()];
   const message =
     variant === 'minbase'

@@ -16,7 +16,7 @@ interface TrackedProgress extends Progress {
  * @param write receives lines such as `3 of 9 ready; versitygw: building with Go; about 12 minutes left`
  * @param processors number of CPUs that share the work
  */
-export function outlook(
+export function createProgressEstimator(
   write: (line: string) => void,
   processors = availableParallelism(),
   now: () => number = () => performance.now(),

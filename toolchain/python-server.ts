@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { findPython, installLocked, needPython, readLock } from './python.ts';
+import { findPython, installLocked, ensurePython, readLock } from './python.ts';
 import type { Tool } from './tool.ts';
 
 export interface PythonServer {
@@ -33,7 +33,7 @@ export function pythonServer({ name, version, command, main }: PythonServer): To
           version,
           seconds: 60,
           from: 'PyPI',
-          prepare: async (context) => void (await needPython(context)),
+          prepare: async (context) => void (await ensurePython(context)),
           cacheKey: async (context) => {
             const python = await findPython(context);
             return [
@@ -43,7 +43,7 @@ export function pythonServer({ name, version, command, main }: PythonServer): To
             ];
           },
           make: async (folder, context) => {
-            const python = await needPython(context);
+            const python = await ensurePython(context);
             await installLocked(name, join(folder, 'packages'), python, context);
             mkdirSync(join(folder, 'bin'));
             const file = join(folder, 'bin', command);

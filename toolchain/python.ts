@@ -29,7 +29,7 @@ export async function findPython(context: BuildContext): Promise<Python | undefi
 }
 
 /** Like `findPython`, but installs Python from Debian if none is found. */
-export async function needPython(context: BuildContext): Promise<Python> {
+export async function ensurePython(context: BuildContext): Promise<Python> {
   const present = await findPython(context);
   if (present) return present;
   await installPackages(['python3-venv'], context);

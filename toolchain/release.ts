@@ -39,7 +39,7 @@ export function releasePackage(
     make: async (folder, context) => {
       if (process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'] === 'off')
         throw new Error('disabled by ZONEWRIGHT_RELEASE_DOWNLOADS=off');
-      context.say(`downloading release ${version}`);
+      context.report(`downloading release ${version}`);
       for (const download of downloads(context.platform)) await fetchDownload(download, folder, context);
     },
   };

@@ -17,7 +17,7 @@ const jars: Package = {
   from: 'Maven',
   cacheKey: async () => [readJarList('temporal-test-server'), wrapperScript('')],
   make: async (folder, context) => {
-    const java = await context.need('java');
+    const java = await context.obtainDependency('java');
     await fetchJars(parseJarList(readJarList('temporal-test-server')), join(folder, 'jars'), context);
     const file = join(folder, 'temporal-test-server');
     writeFileSync(file, wrapperScript(java));

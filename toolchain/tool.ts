@@ -40,9 +40,9 @@ export interface BuildContext {
   readonly platform: Platform;
   readonly signal: AbortSignal | undefined;
   /** Reports progress. @param seconds processor time that the step usually takes; default: that of the previous step */
-  say(message: string, seconds?: number): void;
+  report(message: string, seconds?: number): void;
   /** Path of another tool for this computer, obtained first if necessary. */
-  need(name: string): Promise<string>;
+  obtainDependency(name: string): Promise<string>;
   run(command: string, args: readonly string[], options?: RunOptions): Promise<string>;
 }
 

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { goPackage, SANDBOX } from './go-module.ts';
+import { goPackage, SANDBOX_GO_MODULE } from './go-module.ts';
 import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { Tool } from './tool.ts';
@@ -29,7 +29,7 @@ const build = goPackage({
   name: 'versitygw',
   version: VERSION,
   seconds: 80,
-  module: SANDBOX,
+  module: SANDBOX_GO_MODULE,
   binaries: { versitygw: './versitygw' },
   variables: { 'main.version': `v${VERSION}` },
 });
@@ -54,7 +54,7 @@ export const versitygw: Tool = {
  *   ext4 limits to 4 KiB, or about 400 part sizes. Sidecar files have no such limit, but the server fails to remove them for
  *   deleted versions, so a key that has existed once is never treated as new again.
  */
-export function makeStore(home: string, largeObjects = false): void {
+export function createS3StoreFolders(home: string, largeObjects = false): void {
   const folders = ['s3', 's3-versions', ...(largeObjects ? [SIDECAR_FOLDER] : [])];
   for (const folder of folders) mkdirSync(join(home, folder), { recursive: true });
 }

@@ -9,7 +9,7 @@ import type { MachineStore } from '../agents/host/store.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { sealedForMachineSchema } from '../domain/machine-config.ts';
 import { GATE_SECRETS } from '../domain/services/state/gate-secrets.ts';
-import { secretsRequest, secretValuesSchema, type SecretValues } from '../domain/services/spec/secrets.ts';
+import { secretsRequestId, secretValuesSchema, type SecretValues } from '../domain/services/spec/secrets.ts';
 import { readStored } from '../domain/store/formats.ts';
 
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
@@ -52,7 +52,7 @@ export class GateSecrets {
     if (found !== undefined) {
       request.answeredAt ??= now;
     } else if (now - request.askedAt >= ASK_AGAIN_MS) {
-      const purpose = secretsRequest(this.#id);
+      const purpose = secretsRequestId(this.#id);
       await store.put(store.keys.request(purpose), signingRequest(key, purpose));
       request.askedAt = now;
     }
@@ -65,7 +65,7 @@ async function answerFor(store: Store, id: string, key: string): Promise<SecretV
   if (answer === undefined) return [];
   const sealed = readStored(sealedForMachineSchema, answer, `the sealed secrets "${id}"`);
   try {
-    return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequest(id), key)));
+    return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequestId(id), key)));
   } catch {
     // It answers an earlier request.
     return [];

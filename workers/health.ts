@@ -6,7 +6,7 @@
 import { hostname } from 'node:os';
 import { QUEUES } from '../domain/queues.ts';
 import { loadContext } from '../connections/contexts.ts';
-import { TASKS } from '../connections/pollers.ts';
+import { TASK_QUEUE_TYPES } from '../connections/pollers.ts';
 import { servedCertificate } from '../connections/served-certificate.ts';
 import { connectTemporal } from '../connections/temporal.ts';
 
@@ -21,7 +21,7 @@ async function isPolling(host: keyof typeof QUEUES): Promise<boolean> {
     const { pollers } = await client.workflowService.describeTaskQueue({
       namespace: client.options.namespace,
       taskQueue: { name: QUEUES[host] },
-      taskQueueType: host === 'workflows' ? TASKS.workflows : TASKS.activities,
+      taskQueueType: host === 'workflows' ? TASK_QUEUE_TYPES.workflows : TASK_QUEUE_TYPES.activities,
     });
     return (pollers ?? []).some(
       ({ identity, lastAccessTime }) =>

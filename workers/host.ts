@@ -1,24 +1,24 @@
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
 import { createActivities, createPkiActivities, createTemporalActivities } from '../activities/index.ts';
-import { connect, type Clients } from '../activities/cloud/aws/clients.ts';
-import { FRESH_MS, LONGEST_REQUEST_MS } from '../activities/cloud/fences.ts';
+import { createAwsClients, type Clients } from '../activities/cloud/aws/clients.ts';
+import { FENCE_CHECK_TTL_MS, LONGEST_REQUEST_MS } from '../activities/cloud/fences.ts';
 import { requestMetrics, type RequestListener } from '../activities/cloud/aws/request-metrics.ts';
 import { accessMutations } from '../activities/pki/access-mutations.ts';
-import { admissionMutations } from '../activities/lock/admission-mutations.ts';
-import { keeperMutations } from '../activities/lock/lock-mutations.ts';
+import { lockRequestMutations } from '../activities/lock/admission-mutations.ts';
+import { lockManagerMutations } from '../activities/lock/lock-mutations.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
-import { connectionOf } from '../connections/roles.ts';
+import { awsConnectionOf } from '../connections/roles.ts';
 import { connectionOptions, connectTemporal, unreachableTemporal } from '../connections/temporal.ts';
 import { QUEUES } from '../domain/queues.ts';
 import { ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
-import { say, withStep } from './log.ts';
-import { keepClientsForgotten, keepRenewed } from './renewals.ts';
+import { writeLog, stepLogInterceptor } from './log.ts';
+import { runOAuthCleanupLoop, runRenewalLoop } from './renewals.ts';
 import { installRuntime } from './runtime.ts';
 import type { WorkerTracing } from './spans.ts';
 import { tracingOfWorker } from './tracing.ts';
-import { deploymentOptions, introduce, keepIntroduced, versionOf } from './version.ts';
+import { deploymentOptions, registerVersion, keepVersionRegistered, versionOf } from './version.ts';
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
@@ -27,7 +27,7 @@ export const HOSTS = ['workflows', 'aws', 'pki', 'keeper'] as const;
 export type Host = (typeof HOSTS)[number];
 
 /** Settings of a worker, from its environment. */
-export const settings = {
+export const workerSettings = {
   /** How long a resource may still appear after a request with an unknown outcome. */
   consistencyWindowMs: Number(process.env['ZONEWRIGHT_CONSISTENCY_WINDOW_MS'] ?? 60_000),
   /** Polling interval for AWS during waits. */
@@ -64,9 +64,9 @@ const clientsOf = (
   host: Exclude<Host, 'workflows'>,
   listeners: readonly RequestListener[] = [],
 ): Clients =>
-  connect({
-    ...connectionOf(context, host),
-    requestTimeoutMs: settings.requestTimeoutMs,
+  createAwsClients({
+    ...awsConnectionOf(context, host),
+    requestTimeoutMs: workerSettings.requestTimeoutMs,
     listeners: [requestMetrics(Runtime.instance().metricMeter), ...listeners],
   });
 
@@ -78,15 +78,16 @@ async function activitiesOf(
   if (host === 'workflows') return {};
   const clients = clientsOf(context, host, listeners);
   const { store, dns, aws, people } = context;
-  const quietMs = FRESH_MS + Math.max(settings.longestRequestMs, settings.requestTimeoutMs);
-  const stored = { ...settings, quietMs, bucket: store.bucket };
+  const quietMs =
+    FENCE_CHECK_TTL_MS + Math.max(workerSettings.longestRequestMs, workerSettings.requestTimeoutMs);
+  const stored = { ...workerSettings, quietMs, bucket: store.bucket };
   if (host === 'pki')
     return { ...createPkiActivities(clients, stored), ...accessMutations(clients, { ...stored, people }) };
   const temporal = await connectTemporal(context);
   if (host === 'keeper')
     return {
-      ...keeperMutations(clients, temporal, stored),
-      ...admissionMutations(clients, temporal, stored),
+      ...lockManagerMutations(clients, temporal, stored),
+      ...lockRequestMutations(clients, temporal, stored),
     };
   return {
     ...createActivities(clients, {
@@ -112,7 +113,7 @@ async function optionsOf(
   return {
     ...options,
     activities: wrap ? wrap(activities) : activities,
-    interceptors: { activity: [withStep, ...tracing.activity] },
+    interceptors: { activity: [stepLogInterceptor, ...tracing.activity] },
     // Each zone's watch can occupy one slot permanently with its long poll.
     maxConcurrentActivityTaskExecutions: 20 + ZONES,
   };
@@ -151,11 +152,11 @@ export async function runWorkers(config: WorkerProcess): Promise<void> {
   const running = Promise.all(workers.map((worker) => worker.run()));
   const ended = new AbortController();
   if (config.hosts.includes('pki'))
-    for (const loop of [keepRenewed, keepClientsForgotten])
+    for (const loop of [runRenewalLoop, runOAuthCleanupLoop])
       void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
   if (config.hosts.includes('workflows'))
     await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
-  for (const host of config.hosts) say({ level: 'INFO', message: 'worker ready', queue: QUEUES[host] });
+  for (const host of config.hosts) writeLog({ level: 'INFO', message: 'worker ready', queue: QUEUES[host] });
   await running;
   ended.abort();
   await connection.close();
@@ -171,6 +172,6 @@ async function registerWorkerVersion(
   const client = await connectTemporal(context);
   ended.addEventListener('abort', () => void client.connection.close());
   const version = versionOf(bundle);
-  await introduce(client, version, takesOver);
-  void keepIntroduced(client, version, takesOver, ended);
+  await registerVersion(client, version, takesOver);
+  void keepVersionRegistered(client, version, takesOver, ended);
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { reasonOf } from '../domain/failures/failure.ts';
-import { say } from './log.ts';
+import { writeLog } from './log.ts';
 
 const INTERVAL_MS = 60_000;
 
@@ -11,7 +11,7 @@ const INTERVAL_MS = 60_000;
  * @param limit enforces the quota, and returns the services that are over it
  * @param report updates the metric of those services; `undefined` if metrics are off
  */
-export async function keepLimited(
+export async function runQuotaLoop(
   limit: () => Promise<Readonly<Record<string, string>>>,
   report: ((services: readonly string[]) => void) | undefined,
   signal: AbortSignal,
@@ -21,7 +21,7 @@ export async function keepLimited(
       const overfull = await limit();
       report?.(Object.keys(overfull));
     } catch (error) {
-      say({ level: 'WARN', message: "cannot enforce the services' etcd quota", error: reasonOf(error) });
+      writeLog({ level: 'WARN', message: "cannot enforce the services' etcd quota", error: reasonOf(error) });
     }
     await sleep(INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined);
   }

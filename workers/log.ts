@@ -20,7 +20,7 @@ export interface LogLine {
 }
 
 /** Writes a line to stderr. @param at when it happened */
-export function say({ level, message, ...about }: LogLine, at = new Date()): void {
+export function writeLog({ level, message, ...about }: LogLine, at = new Date()): void {
   const time = at.toISOString();
   if (!process.stderr.isTTY) {
     process.stderr.write(`${printableJson({ time, level, message, ...about })}\n`);
@@ -49,7 +49,7 @@ interface SdkMetadata {
 }
 
 /** Writes an entry from the Temporal SDK's logger. */
-export function sayEntry({ level, message, timestampNanos, meta = {} }: LogEntry): void {
+export function writeSdkLog({ level, message, timestampNanos, meta = {} }: LogEntry): void {
   const metadata = meta as SdkMetadata;
   // Drop the worker's own chatter: what it does not host, and every state change.
   if (metadata.sdkComponent === 'worker' && metadata.workflowId === undefined && level !== 'ERROR') return;
@@ -64,7 +64,7 @@ export function sayEntry({ level, message, timestampNanos, meta = {} }: LogEntry
     error: metadata.error === undefined ? undefined : causeOf(metadata.error),
   };
   const known = Object.entries(about).filter(([, value]) => value !== undefined);
-  say({ level, message, ...Object.fromEntries(known) }, new Date(Number(timestampNanos / 1_000_000n)));
+  writeLog({ level, message, ...Object.fromEntries(known) }, new Date(Number(timestampNanos / 1_000_000n)));
 }
 
 /** Logs the stack of a programming error, and only the message of any other error. */
@@ -74,7 +74,7 @@ const causeOf = (error: unknown): string =>
     : reasonOf(error);
 
 /** Adds the plan step to an activity's log entries. */
-export const withStep: ActivityInterceptorsFactory = () => {
+export const stepLogInterceptor: ActivityInterceptorsFactory = () => {
   let step: string | undefined;
   return {
     inbound: {

@@ -7,21 +7,25 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clients } from '../activities/cloud/aws/clients.ts';
 import { mustReadManifest } from '../activities/cloud/store/manifests.ts';
 import { putObject, readObject } from '../activities/cloud/store/objects.ts';
-import { isAlreadyThere } from '../activities/cloud/aws/errors.ts';
-import { giveGateSecrets } from '../activities/pki/gate-secrets.ts';
-import { existingRequests, signAll } from '../activities/pki/machine-document.ts';
-import { mustBeMachine } from '../activities/pki/verify-machine.ts';
-import { placedServices, profilesOfServices, secretsOn } from '../activities/pki/placed-services.ts';
-import { forgetClients } from '../activities/pki/oauth2-clients.ts';
-import { giveResourceSecrets } from '../activities/pki/resource-secrets.ts';
-import { giveSecrets } from '../activities/pki/service-secrets.ts';
+import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
+import { deliverMetricGateSecrets } from '../activities/pki/gate-secrets.ts';
+import { readExistingCsrs, signMachineCsrs } from '../activities/pki/machine-document.ts';
+import { verifyMachineIdentity } from '../activities/pki/verify-machine.ts';
+import {
+  servicesPlacedOnMachine,
+  serviceCertificateProfiles,
+  secretsForMachine,
+} from '../activities/pki/placed-services.ts';
+import { deleteUnusedClients } from '../activities/pki/oauth2-clients.ts';
+import { deliverResourceSecrets } from '../activities/pki/resource-secrets.ts';
+import { deliverSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
 import { FORMAT_METADATA, parseStored } from '../domain/store/formats.ts';
 import { machineCertificates } from '../domain/resources/machine-certificates.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
 import { manifestKey } from '../domain/zone/state/manifest.ts';
-import { say } from './log.ts';
+import { writeLog } from './log.ts';
 
 type Signer = Pick<Clients, 'ec2' | 's3' | 'kms'>;
 
@@ -42,7 +46,7 @@ export interface Renewals {
 }
 
 /** Signs requests until `signal` aborts. A refused request is logged once and does not block the others. */
-export async function keepRenewed(clients: Signer, bucket: string, signal: AbortSignal): Promise<void> {
+export async function runRenewalLoop(clients: Signer, bucket: string, signal: AbortSignal): Promise<void> {
   const logRefused = problemLogger('cannot renew certificates');
   let busyUntil = 0;
   while (!signal.aborted) {
@@ -61,14 +65,16 @@ export async function keepRenewed(clients: Signer, bucket: string, signal: Abort
 /**
  * Deletes the OAuth 2.0 clients of removed services. A separate loop, so that a slow provider delays no certificate.
  */
-export async function keepClientsForgotten(
+export async function runOAuthCleanupLoop(
   clients: Signer,
   bucket: string,
   signal: AbortSignal,
 ): Promise<void> {
   const logProblems = problemLogger('cannot remove an OAuth 2.0 client');
   while (!signal.aborted) {
-    const problems = await forgetClients(clients, bucket, signal).catch((error: unknown) => [String(error)]);
+    const problems = await deleteUnusedClients(clients, bucket, signal).catch((error: unknown) => [
+      String(error),
+    ]);
     if (!signal.aborted) logProblems(problems);
     await sleep(CLEANUP_PAUSE_MS, undefined, { signal }).catch(() => undefined);
   }
@@ -78,7 +84,7 @@ export async function keepClientsForgotten(
 function problemLogger(message: string): (problems: readonly string[]) => void {
   let logged: readonly string[] = [];
   return (problems) => {
-    for (const error of problems) if (!logged.includes(error)) say({ level: 'WARN', message, error });
+    for (const error of problems) if (!logged.includes(error)) writeLog({ level: 'WARN', message, error });
     logged = problems;
   };
 }
@@ -101,7 +107,7 @@ export async function signRenewals(clients: Signer, bucket: string, signal: Abor
       signed += 1;
     } catch (error) {
       // A write conflict means that another worker signed first.
-      if (!isAlreadyThere(error)) problems.push(`"${key}": ${(error as Error).message}`);
+      if (!isAlreadyExists(error)) problems.push(`"${key}": ${(error as Error).message}`);
     }
   }
   return { signed, problems };
@@ -122,11 +128,11 @@ async function renew(
     throw new ZonewrightError('ForeignResource', `it is not in the manifest of zone "${zone}"`);
   const plan = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   const { operation = '' } = manifest;
-  await mustBeMachine(clients, plan, { ...entry.owner, zone: manifest.zone, operation }, signal);
-  const services = await placedServices(clients.s3, manifest.zone, plan, signal);
-  const profiles = profilesOfServices(plan, services);
-  const requests = await existingRequests(clients, plan, profiles, signal);
-  const document = JSON.stringify(await signAll(clients, plan, requests, signal));
+  await verifyMachineIdentity(clients, plan, { ...entry.owner, zone: manifest.zone, operation }, signal);
+  const services = await servicesPlacedOnMachine(clients.s3, manifest.zone, plan, signal);
+  const profiles = serviceCertificateProfiles(plan, services);
+  const requests = await readExistingCsrs(clients, plan, profiles, signal);
+  const document = JSON.stringify(await signMachineCsrs(clients, plan, requests, signal));
   await putObject(
     clients.s3,
     name,
@@ -134,7 +140,7 @@ async function renew(
     { ifMatch: object.etag },
     { signal, tags: object.tags, metadata: FORMAT_METADATA },
   );
-  await giveSecrets(clients, plan, secretsOn(manifest, plan, services), signal)
-    .finally(() => giveGateSecrets(clients, manifest.zone, plan, signal))
-    .finally(() => giveResourceSecrets(clients, manifest, plan, signal));
+  await deliverSecrets(clients, plan, secretsForMachine(manifest, plan, services), signal)
+    .finally(() => deliverMetricGateSecrets(clients, manifest.zone, plan, signal))
+    .finally(() => deliverResourceSecrets(clients, manifest, plan, signal));
 }

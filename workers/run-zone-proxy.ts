@@ -4,10 +4,10 @@ import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
-import { connectionOf } from '../connections/roles.ts';
+import { awsConnectionOf } from '../connections/roles.ts';
 import { connectionOptions, connectTemporal } from '../connections/temporal.ts';
-import { say } from './log.ts';
-import { AuthoritiesOfZones } from './zone-proxy/authorities.ts';
+import { writeLog } from './log.ts';
+import { ZoneCaCache } from './zone-proxy/authorities.ts';
 import { readIdentity } from './zone-proxy/identity.ts';
 import { openZoneProxy } from './zone-proxy/server.ts';
 
@@ -27,10 +27,10 @@ export async function run(): Promise<never> {
   }
   const { connection } = await connectTemporal(context);
   const s3 = new S3Client({
-    ...connectionOf(context, 'zone-proxy'),
+    ...awsConnectionOf(context, 'zone-proxy'),
     forcePathStyle: context.aws.endpoint !== undefined,
   });
-  const authorities = new AuthoritiesOfZones(s3, store.bucket);
+  const authorities = new ZoneCaCache(s3, store.bucket);
   let identity = readIdentity(zoneProxy);
   const proxy = await openZoneProxy({
     listen: zoneProxy.listen,
@@ -49,13 +49,15 @@ export async function run(): Promise<never> {
       proxy.present(read);
       identity = read;
       const { validTo } = new X509Certificate(read.certificate);
-      say({ level: 'INFO', message: `zone proxy reloaded its certificate: valid until ${validTo}` });
+      writeLog({ level: 'INFO', message: `zone proxy reloaded its certificate: valid until ${validTo}` });
     }),
-    warningOnce("cannot read the zones' CA certificates", async () => proxy.admit(await authorities.look())),
+    warningOnce("cannot read the zones' CA certificates", async () =>
+      proxy.admit(await authorities.refresh()),
+    ),
   ];
 
   for (const task of tasks) await task();
-  say({ level: 'INFO', message: `zone proxy ready: port ${proxy.port}` });
+  writeLog({ level: 'INFO', message: `zone proxy ready: port ${proxy.port}` });
   // Separate loops: a request to the zone store that hangs must not hold up a renewed certificate.
   return Promise.race(tasks.map(repeat));
 }
@@ -76,7 +78,7 @@ function warningOnce(message: string, task: () => Promise<void>): () => Promise<
       lastError = '';
     } catch (cause) {
       const error = (cause as Error).message;
-      if (error !== lastError) say({ level: 'WARN', message, error });
+      if (error !== lastError) writeLog({ level: 'WARN', message, error });
       lastError = error;
     }
   };

@@ -1,7 +1,7 @@
 /** The Temporal runtime that all workers of a process share: logging, metrics and shutdown signals. */
 import { DefaultLogger, Runtime, type RuntimeOptions } from '@temporalio/worker';
 import { REQUEST_SECONDS } from '../activities/cloud/aws/request-metrics.ts';
-import { sayEntry } from './log.ts';
+import { writeSdkLog } from './log.ts';
 
 /** Histogram buckets in seconds. Most AWS requests take under a second, and they time out after thirty. */
 const BUCKETS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
@@ -16,7 +16,7 @@ export function installRuntime(metrics?: string): void {
   const options: RuntimeOptions = {
     workerHeartbeatInterval: '30 seconds',
     shutdownSignals: ['SIGTERM', 'SIGINT'],
-    logger: new DefaultLogger(level, sayEntry),
+    logger: new DefaultLogger(level, writeSdkLog),
   };
   if (metrics === undefined) {
     Runtime.install({ ...options, telemetryOptions: { logging } });

@@ -3,7 +3,13 @@ import { SpanKind, trace, type Context } from '@opentelemetry/api';
 import { ApplicationFailure, type Headers } from '@temporalio/common';
 import type { ActivityInterceptorsFactory, InjectedSinks } from '@temporalio/worker';
 import type { RequestListener } from '../activities/cloud/aws/request-metrics.ts';
-import { beginSpan, contextIn, failed, inSpan, startTracing } from '../connections/tracing.ts';
+import {
+  beginSpan,
+  extractTraceContext,
+  markSpanFailed,
+  inSpan,
+  startTracing,
+} from '../connections/tracing.ts';
 import { spanOfRun, type TraceSinks } from '../domain/tracing.ts';
 
 export interface WorkerTracing {
@@ -28,9 +34,14 @@ const sinks: InjectedSinks<TraceSinks> = {
     ended: {
       fn: ({ workflowType, workflowId, runId, runStartTime: startTime }, headers, error) => {
         const attributes = { 'temporal.workflow.id': workflowId, 'temporal.run.id': runId };
-        const place = { startTime, attributes, id: spanOfRun(runId), ...parentOption(contextIn(headers)) };
+        const place = {
+          startTime,
+          attributes,
+          id: spanOfRun(runId),
+          ...parentOption(extractTraceContext(headers)),
+        };
         const span = beginSpan(`RunWorkflow:${workflowType}`, place);
-        if (error !== undefined) failed(span, error);
+        if (error !== undefined) markSpanFailed(span, error);
         span.end();
       },
     },
@@ -61,7 +72,7 @@ const isFailure = (error: unknown): boolean =>
 
 /** The context of the activity's workflow run, as the parent of its span. */
 function runContext(headers: Headers, runId = ''): Context | undefined {
-  const parent = contextIn(headers);
+  const parent = extractTraceContext(headers);
   const spanContext = parent && trace.getSpanContext(parent);
   return spanContext && trace.setSpanContext(parent, { ...spanContext, spanId: spanOfRun(runId) });
 }

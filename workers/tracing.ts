@@ -1,5 +1,5 @@
 /** Sets up a worker's tracing, if it is enabled. */
-import { isTraced } from '../connections/traced.ts';
+import { isTracingEnabled } from '../connections/traced.ts';
 import type { WorkerTracing } from './spans.ts';
 
 /** A client can trace an operation whose workers do not, so the sink must exist even then. */
@@ -11,4 +11,4 @@ const UNTRACED: WorkerTracing = {
 };
 
 export const tracingOfWorker = async (): Promise<WorkerTracing> =>
-  isTraced() ? (await import('./spans.ts')).traceWorker() : UNTRACED;
+  isTracingEnabled() ? (await import('./spans.ts')).traceWorker() : UNTRACED;

@@ -27,7 +27,7 @@ export const deploymentOptions = (version: string): WorkerDeploymentOptions => (
  * Whether a starting worker's version should become the current one. That is true only for a new release, and only once:
  * not for an older release, nor for one that was rolled back.
  */
-export function shallLead(version: string, versions: readonly WorkerVersion[]): boolean {
+export function shouldBecomeCurrent(version: string, versions: readonly WorkerVersion[]): boolean {
   const own = versions.find((one) => one.version === version);
   const current = versions.find(({ state }) => state === 'current');
   if (own === undefined || own === current || own.activeSince !== undefined) return false;
@@ -41,7 +41,7 @@ const POLL_MS = 200;
  *
  * @param takesOver make it current in any case; for setups that run one release at a time
  */
-export async function introduce(client: Client, version: string, takesOver = false): Promise<void> {
+export async function registerVersion(client: Client, version: string, takesOver = false): Promise<void> {
   // First, because at its limit Temporal would never list the new version.
   await deleteOldVersions(client);
   for (;;) {
@@ -49,7 +49,7 @@ export async function introduce(client: Client, version: string, takesOver = fal
     const { versions } = known;
     const own = versions.find((one) => one.version === version);
     if (own !== undefined) {
-      const isToBePromoted = takesOver ? own.state !== 'current' : shallLead(version, versions);
+      const isToBePromoted = takesOver ? own.state !== 'current' : shouldBecomeCurrent(version, versions);
       if (!isToBePromoted || (await promoteVersion(client, version, known))) return;
     }
     await sleep(POLL_MS);
@@ -60,7 +60,7 @@ export async function introduce(client: Client, version: string, takesOver = fal
 const RECHECK_MS = 10_000;
 
 /** Registers the version again if Temporal has lost its state and has no current version. */
-export async function keepIntroduced(
+export async function keepVersionRegistered(
   client: Client,
   version: string,
   takesOver: boolean,
@@ -70,7 +70,8 @@ export async function keepIntroduced(
     try {
       await sleep(RECHECK_MS, undefined, { signal: ended });
       const { versions } = await workerVersions(client);
-      if (!versions.some(({ state }) => state === 'current')) await introduce(client, version, takesOver);
+      if (!versions.some(({ state }) => state === 'current'))
+        await registerVersion(client, version, takesOver);
     } catch {
       // Temporal is unreachable, or the process is stopping. The next iteration, if any, tries again.
     }

@@ -3,7 +3,7 @@
  */
 import { createServer, type Server } from 'node:http';
 import type { ServicesAccess } from '../activities/service/access.ts';
-import { targetsIn } from '../activities/service/metrics-targets.ts';
+import { listScrapeTargets } from '../activities/service/metrics-targets.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -16,7 +16,7 @@ const TIMEOUT_MS = 10_000;
 export function serveTargets(access: ServicesAccess, zone: string, address: string): Server {
   const [host, port] = address.split(':');
   return createServer((_, response) => {
-    targetsIn(access, zone, AbortSignal.timeout(TIMEOUT_MS)).then(
+    listScrapeTargets(access, zone, AbortSignal.timeout(TIMEOUT_MS)).then(
       (groups) => response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(groups)),
       (error: unknown) => response.writeHead(503).end(reasonOf(error)),
     );

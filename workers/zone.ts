@@ -5,23 +5,23 @@
 import { S3Client } from '@aws-sdk/client-s3';
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
 import { readFileSync } from 'node:fs';
-import { asking } from '../activities/cloud/aws/read-requests.ts';
-import { overfullMetric } from '../activities/cloud/aws/request-metrics.ts';
-import { fenceReader, LONGEST_REQUEST_MS, permitsOf } from '../activities/cloud/fences.ts';
-import { limitCoordination } from '../activities/service/coordination-quota.ts';
-import { keepHostGroups } from '../activities/service/host-groups.ts';
+import { withMutationCheck } from '../activities/cloud/aws/read-requests.ts';
+import { etcdQuotaMetric } from '../activities/cloud/aws/request-metrics.ts';
+import { fenceReader, LONGEST_REQUEST_MS, cachedLeaseChecks } from '../activities/cloud/fences.ts';
+import { enforceCoordinationQuota } from '../activities/service/coordination-quota.ts';
+import { syncHostGroups } from '../activities/service/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
 import { openMachineStore } from '../agents/host/store.ts';
 import { isMonitored, LOCAL_METRICS } from '../domain/machines/monitoring.ts';
-import { WORK_SOURCE } from '../domain/machines/zone-worker.ts';
-import { MACHINE_CONFIG_PATH, parseMachineConfig, settingsIn } from '../domain/machine-config.ts';
+import { ZONE_WORKER_SETTINGS } from '../domain/machines/zone-worker.ts';
+import { MACHINE_CONFIG_PATH, parseMachineConfig, readAgentSettings } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { RESOURCE_SECRETS } from '../domain/zone/kubernetes/resource-secrets.ts';
 import { GateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
-import { keepLimited } from './keep-limited.ts';
-import { say, withStep } from './log.ts';
+import { runQuotaLoop } from './keep-limited.ts';
+import { writeLog, stepLogInterceptor } from './log.ts';
 import { installRuntime } from './runtime.ts';
 import { serveTargets } from './zone-targets.ts';
 
@@ -31,10 +31,10 @@ const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PK
 const config = parseMachineConfig(readFileSync(MACHINE_CONFIG_PATH, 'utf8'));
 const { cluster, domain } = config;
 const caFile = (id: AuthorityId): string => authorityProfile(id, domain).path;
-const workSource = settingsIn(config, WORK_SOURCE);
+const workSource = readAgentSettings(config, ZONE_WORKER_SETTINGS);
 
 /** The border's role may only read the fence, and read and write its own zone's backups. */
-const s3 = asking(
+const s3 = withMutationCheck(
   new S3Client({
     region: config.region,
     maxAttempts: 1,
@@ -68,7 +68,7 @@ const access = {
 const settings = {
   consistencyWindowMs: 0,
   pollMs: 1_000,
-  permits: permitsOf(fenceReader(s3, config.bucket)),
+  permits: cachedLeaseChecks(fenceReader(s3, config.bucket)),
 };
 
 export interface ZoneWorkerProcess {
@@ -101,17 +101,17 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
     maxHeartbeatThrottleInterval: '2 seconds',
     ...options,
     activities: wrap ? wrap(activities) : activities,
-    interceptors: { activity: [withStep] },
+    interceptors: { activity: [stepLogInterceptor] },
   });
-  say({ level: 'INFO', message: 'worker ready', queue: taskQueue });
+  writeLog({ level: 'INFO', message: 'worker ready', queue: taskQueue });
   const ended = new AbortController();
-  void keepLimited(
-    () => limitCoordination(access.discovery),
-    isMonitored(config) ? overfullMetric(Runtime.instance().metricMeter) : undefined,
+  void runQuotaLoop(
+    () => enforceCoordinationQuota(access.discovery),
+    isMonitored(config) ? etcdQuotaMetric(Runtime.instance().metricMeter) : undefined,
     ended.signal,
   );
-  void keepHostGroups(access, ended.signal, (error) =>
-    say({ level: 'WARN', message: "cannot write the services' host groups", error: reasonOf(error) }),
+  void syncHostGroups(access, ended.signal, (error) =>
+    writeLog({ level: 'WARN', message: "cannot write the services' host groups", error: reasonOf(error) }),
   );
   process.once('SIGTERM', () => exitOnceStopped(worker));
   await worker.run();

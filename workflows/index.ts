@@ -16,7 +16,7 @@ export { nodeReplace as NodeReplace } from './node/node-replace.ts';
 export { promoteZone as PromoteZone } from './zone/promote-zone.ts';
 export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-service-update.ts';
 export { labelNode as LabelNode } from './node/label-node.ts';
-export { letIn as LetIn } from './zone/grant-access.ts';
+export { grantAccess as LetIn } from './zone/grant-access.ts';
 export {
   lookAtClusterMade as LookAtClusterMade,
   lookAtDiscovery as LookAtDiscovery,

@@ -2,22 +2,22 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   fenceKey,
-  isOfServices,
-  isSame,
+  isServiceStateKey,
+  isSameFence,
   zoneOfKey,
   type Fence,
   type Lease,
 } from '../../domain/lock/fence.ts';
-import { holdingSchema, isOpen, type Open } from '../../domain/lock/leases.ts';
+import { lockStateSchema, isFenceValid, type CurrentLease } from '../../domain/lock/leases.ts';
 import { readStored } from '../../domain/store/formats.ts';
-import type { MustHold } from './mutation-guard.ts';
+import type { MutationCheck } from './mutation-guard.ts';
 import { readObject } from './store/objects.ts';
 
 /** Reads a zone's current fence, never a cached one. */
-export type ReadFence = (zone: string, signal: AbortSignal) => Promise<Open | undefined>;
+export type ReadFence = (zone: string, signal: AbortSignal) => Promise<CurrentLease | undefined>;
 
-const parseFence = (text: string, zone: string): Open =>
-  readStored(holdingSchema, text, `fence "${fenceKey(zone)}"`);
+const parseFence = (text: string, zone: string): CurrentLease =>
+  readStored(lockStateSchema, text, `fence "${fenceKey(zone)}"`);
 
 export const fenceReader =
   (s3: S3Client, bucket: string): ReadFence =>
@@ -36,7 +36,7 @@ export async function checkFence(
   if (fence === undefined) return;
   if (readFence === undefined) throw new TypeError(`Cannot ${action}: this worker cannot read fences`);
   const current = await readFence(fence.zone, signal);
-  if (current && isOpen(current, fence)) return;
+  if (current && isFenceValid(current, fence)) return;
   throw new ZonewrightError(
     'Fenced',
     `Cannot ${action}: "${holderOf(fence)}" has lost its lease on zone "${fence.zone}" (fence ${numberOf(fence)}); ${describeHolder(current)}`,
@@ -48,7 +48,7 @@ const holderOf = ({ operation, turn }: Fence): string => turn?.operation ?? oper
 const numberOf = ({ number, turn }: Fence): string =>
   `${number}${turn ? `, shared lock ${turn.number}` : ''}`;
 
-function describeHolder(current: Open | undefined): string {
+function describeHolder(current: CurrentLease | undefined): string {
   if (current === undefined) return 'the fence no longer exists';
   return current.operation === ''
     ? 'the zone is now unlocked'
@@ -59,7 +59,7 @@ function describeHolder(current: Open | undefined): string {
 export const LONGEST_REQUEST_MS = 60_000;
 
 /** How long a fence check stays valid. The next lock holder waits longer, and also for requests sent in that time. */
-export const FRESH_MS = 2_000;
+export const FENCE_CHECK_TTL_MS = 2_000;
 
 /**
  * Returns the check that runs before each mutating request under a lease. It rereads the fence if the last read began
@@ -68,11 +68,11 @@ export const FRESH_MS = 2_000;
  * The check throws `Fenced` if the lease has ended, or if the request writes a zone store object that the lease does
  * not cover (a shared lock covers only service objects). Operations that need no lock may send any other request.
  */
-export function permit(readFence: ReadFence | undefined, lease: Lease): MustHold {
+export function createLeaseCheck(readFence: ReadFence | undefined, lease: Lease): MutationCheck {
   const mustBeOpen = 'none' in lease ? () => Promise.resolve() : openLeaseCheck(readFence, lease);
   return async (request, key = '') => {
     const zone = zoneOfKey(key);
-    const isCovered = 'zone' in lease && lease.zone === zone && (!lease.turn || isOfServices(key));
+    const isCovered = 'zone' in lease && lease.zone === zone && (!lease.turn || isServiceStateKey(key));
     if (zone === undefined || isCovered) return mustBeOpen(request);
     const operation = 'none' in lease ? lease.none : holderOf(lease);
     throw new ZonewrightError(
@@ -87,7 +87,7 @@ function openLeaseCheck(readFence: ReadFence | undefined, lease: Fence): (reques
   let elapsedMs = (): number => Infinity;
   return async (request) => {
     // A loop, because the read itself may be slow, or the process may be suspended during it.
-    while (elapsedMs() > FRESH_MS) {
+    while (elapsedMs() > FENCE_CHECK_TTL_MS) {
       const timer = stopwatch();
       await checkFence(readFence, lease, `send ${request}`, signal);
       elapsedMs = timer;
@@ -95,20 +95,20 @@ function openLeaseCheck(readFence: ReadFence | undefined, lease: Fence): (reques
   };
 }
 
-export type Permits = (lease: Lease) => MustHold;
+export type LeaseChecks = (lease: Lease) => MutationCheck;
 
 /** Cache size. Evicting an entry only costs another read of the fence. */
 const MAX_CACHED_CHECKS = 100;
 
 /** Caches the checks of a process, so that activities under the same lease share their reads of the fence. */
-export function permitsOf(readFence: ReadFence | undefined): Permits {
-  const cache = new Map<string, { readonly fence: Fence; readonly mustHold: MustHold }>();
+export function cachedLeaseChecks(readFence: ReadFence | undefined): LeaseChecks {
+  const cache = new Map<string, { readonly fence: Fence; readonly mustHold: MutationCheck }>();
   return (lease) => {
-    if ('none' in lease) return permit(readFence, lease);
+    if ('none' in lease) return createLeaseCheck(readFence, lease);
     const key = `${lease.zone} ${lease.turn?.operation ?? ''}`;
     const known = cache.get(key);
-    if (known && isSame(known.fence, lease)) return known.mustHold;
-    const mustHold = permit(readFence, lease);
+    if (known && isSameFence(known.fence, lease)) return known.mustHold;
+    const mustHold = createLeaseCheck(readFence, lease);
     if (cache.size >= MAX_CACHED_CHECKS) cache.clear();
     cache.set(key, { fence: lease, mustHold });
     return mustHold;

@@ -2,10 +2,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 
 /** Resolves if the request is allowed. `key` is the S3 key that it writes, if any. @throws {Error} if not allowed */
-export type MustHold = (request: string, key?: string) => Promise<void>;
+export type MutationCheck = (request: string, key?: string) => Promise<void>;
 
 interface Guard {
-  readonly mustHold: MustHold;
+  readonly mustHold: MutationCheck;
   /** Why the last request was blocked. The activity then fails, even if it caught the error. */
   refusal?: unknown;
   hasSent?: true;
@@ -13,7 +13,7 @@ interface Guard {
 
 const guards = new AsyncLocalStorage<Guard>();
 
-export const underLeave = <R>(mustHold: MustHold, run: () => Promise<R>): Promise<R> =>
+export const withMutationGuard = <R>(mustHold: MutationCheck, run: () => Promise<R>): Promise<R> =>
   guards.run({ mustHold }, run);
 
 /**
@@ -22,7 +22,7 @@ export const underLeave = <R>(mustHold: MustHold, run: () => Promise<R>): Promis
  * @param request the API's name for the request, e.g. `TerminateInstances`
  * @param key the S3 key that the request changes, if any
  */
-export async function mayChange(request: string, key?: string): Promise<void> {
+export async function assertMayMutate(request: string, key?: string): Promise<void> {
   const guard = guards.getStore();
   if (guard === undefined) return;
   try {
@@ -36,7 +36,7 @@ export async function mayChange(request: string, key?: string): Promise<void> {
 }
 
 /** The error with which the guard blocked the running activity's last request, if it did. */
-export const refusal = (): unknown => guards.getStore()?.refusal;
+export const blockedMutationError = (): unknown => guards.getStore()?.refusal;
 
 /** True once the running activity has sent a mutating request. */
-export const hasSent = (): boolean => guards.getStore()?.hasSent === true;
+export const hasSentMutation = (): boolean => guards.getStore()?.hasSent === true;

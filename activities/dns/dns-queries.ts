@@ -1,9 +1,9 @@
 import { Context } from '@temporalio/activity';
 import {
-  delegatedTo,
-  nearestServed,
-  parentOf,
-  plainName,
+  delegatedNameServers,
+  closestServedDomain,
+  parentDomain,
+  normalizeDnsName,
   valuesOfType,
   type Dns,
   type RecordType,
@@ -12,11 +12,11 @@ import { NotYet } from '../../domain/errors.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
-import { stillLed, type StillLed } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
-import { nameSources } from '../cloud/aws/dns-sources.ts';
-import { surelyNow } from '../runtime/clock.ts';
+import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
+import { earliestNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
@@ -37,7 +37,7 @@ interface ExpectedAnswer {
   readonly or?: readonly (readonly string[])[];
 }
 
-export interface NamesCheck {
+export interface DnsRecordsCheck {
   /** Domain whose name servers are queried, e.g. `prod.example.com`. */
   readonly domain: string;
   /** The answers expected from each name server. A deleted record has no values. */
@@ -56,10 +56,10 @@ export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'poll
    */
   'dns.delegated': asActivity('check the DNS delegation', async (check: DelegationCheck) => {
     const signal = Context.current().cancellationSignal;
-    const domain = plainName(check.domain);
-    const expected = check.nameServers.map(plainName).toSorted();
-    const parent = await requireNameServers(dns, check.startAt ?? parentOf(domain), signal);
-    const actual = await delegatedTo(dns, parent, domain, signal);
+    const domain = normalizeDnsName(check.domain);
+    const expected = check.nameServers.map(normalizeDnsName).toSorted();
+    const parent = await requireNameServers(dns, check.startAt ?? parentDomain(domain), signal);
+    const actual = await delegatedNameServers(dns, parent, domain, signal);
     if (actual.join() === expected.join()) return { parent: parent.name, nameServers: actual };
     const now = actual.length === 0 ? 'no name servers' : actual.join(', ');
     throw new NotYet(
@@ -70,7 +70,7 @@ export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'poll
   }),
 
   /** Waits until every name server of the domain returns the expected answers and cached old answers have expired. */
-  'dns.leads': asActivity('check DNS records', async ({ domain, answers, forgottenAt }: NamesCheck) => {
+  'dns.leads': asActivity('check DNS records', async ({ domain, answers, forgottenAt }: DnsRecordsCheck) => {
     const signal = Context.current().cancellationSignal;
     const { nameServers } = await requireNameServers(dns, domain, signal);
     const queries = nameServers.flatMap((server) =>
@@ -78,14 +78,14 @@ export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'poll
     );
     const [wrong] = (await Promise.all(queries)).filter((one) => one !== undefined);
     if (wrong !== undefined) throw new NotYet(wrong, pollMs);
-    const leftMs = Date.parse(forgottenAt) - surelyNow();
+    const leftMs = Date.parse(forgottenAt) - earliestNow();
     if (leftMs > 0) throw new NotYet(`resolvers may cache the old answer until ${forgottenAt}`, leftMs);
     return { nameServers };
   }),
 });
 
 async function requireNameServers(dns: Dns, domain: string, signal: AbortSignal) {
-  const served = await nearestServed(dns, domain, signal);
+  const served = await closestServedDomain(dns, domain, signal);
   if (served !== undefined) return served;
   throw new NotYet(`waiting until "${domain}" or a parent domain has name servers`, DELAY_MS);
 }
@@ -106,24 +106,24 @@ async function wrongAnswer(
 
 const textOf = (values: readonly string[]): string => values.toSorted().join(', ');
 
-export interface NamesWanted {
+export interface ZoneRecordsQuery {
   readonly bucket: string;
   readonly zone: string;
   /** Names to query, besides the wildcard and the domain itself, if the records cannot be read from Route 53. */
   readonly names: readonly string[];
 }
 
-export const stillLedQueries = (
+export const environmentDnsQueries = (
   { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => ({
   /** Finds the environment's DNS records that currently point at the zone. */
   'names.led': asActivity(
     'find the DNS records that point at the zone',
-    async ({ bucket, zone, names }: NamesWanted): Promise<StillLed> => {
+    async ({ bucket, zone, names }: ZoneRecordsQuery): Promise<LiveRecords> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
-      return stillLed(manifest, nameSources(route53, dns, signal), names);
+      return findLiveRecords(manifest, dnsRecordSources(route53, dns, signal), names);
     },
   ),
 });

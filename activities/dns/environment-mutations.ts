@@ -4,11 +4,11 @@ import { ENVIRONMENT_KEY, type EnvironmentRecord } from '../../domain/environmen
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
 import { fenceReader } from '../cloud/fences.ts';
-import { writeSeen } from '../cloud/store/objects.ts';
+import { writeIfUnchanged } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 /** An update to the environment record, which stores the zones that the environment's DNS records point at. */
-export type EnvironmentNote = Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion' | 'updatedAt'> & {
+export type EnvironmentUpdate = Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion' | 'updatedAt'> & {
   readonly bucket: string;
   readonly operation: string;
 };
@@ -20,7 +20,7 @@ export const environmentMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
    */
   'environment.note': asActivity(
     'record the promoted zone',
-    async ({ bucket, operation, ...note }: EnvironmentNote) => {
+    async ({ bucket, operation, ...note }: EnvironmentUpdate) => {
       const signal = Context.current().cancellationSignal;
       const stored = await readEnvironment(s3, bucket, signal);
       const other = stored?.record.promotion;
@@ -35,7 +35,7 @@ export const environmentMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
       // The update replaces these three fields, even if it omits them. Fields written by a newer release are preserved.
       const { promoted: _promoted, shares: _shares, promotion: _promotion, ...kept } = stored?.record ?? {};
       const record: EnvironmentRecord = { ...kept, format: 1, ...note };
-      await writeSeen(s3, { bucket, key: ENVIRONMENT_KEY }, record, stored?.etag);
+      await writeIfUnchanged(s3, { bucket, key: ENVIRONMENT_KEY }, record, stored?.etag);
     },
   ),
 });

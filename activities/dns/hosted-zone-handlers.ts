@@ -13,15 +13,15 @@ import {
   type Route53Client,
   type VPCRegion,
 } from '@aws-sdk/client-route-53';
-import { batchesOf } from '../../domain/batches.ts';
-import { allPages, everything } from '../../domain/pages.ts';
+import { chunksOf } from '../../domain/batches.ts';
+import { allPages, collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import type { Changes } from '../../domain/zone/spec/tags.ts';
+import type { TagChanges } from '../../domain/zone/spec/tags.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import { deleteAllRecords } from '../cloud/aws/record-sets.ts';
-import { differences, given, inScope, leftoverOf } from '../cloud/aws/tags.ts';
+import { describeDifferences, requiredField, isInSweepScope, leftoverOf } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Ref = RefOf<'hosted-zone'>;
@@ -34,11 +34,11 @@ export function hostedZoneHandler({
   route53,
 }: Pick<Clients, 'route53'>): ResourceHandler<PlanOf<'hosted-zone'>, Ref> {
   const details = async (Id: string, signal: AbortSignal) =>
-    orAbsent(route53.send(new GetHostedZoneCommand({ Id }), { abortSignal: signal }));
+    undefinedIfNotFound(route53.send(new GetHostedZoneCommand({ Id }), { abortSignal: signal }));
   return {
     async describe(plan, { token, signal }) {
       const named = await zonesNamed(route53, `${plan.domain}.`, signal);
-      const answers = await Promise.all(named.map(({ Id }) => details(given(Id, 'Id'), signal)));
+      const answers = await Promise.all(named.map(({ Id }) => details(requiredField(Id, 'Id'), signal)));
       return answers.flatMap((answer) => {
         const { HostedZone: zone, DelegationSet: set, VPCs = [] } = answer ?? {};
         // Each VPC can have its own private hosted zone with this name.
@@ -51,7 +51,7 @@ export function hostedZoneHandler({
           ref: { id: idOf(zone), nameServers: serversOf(set?.NameServers) },
           owned: zone.CallerReference === token,
           attempt: 0,
-          mismatch: differences({ 'delegation set': [setId, plan.delegationSetId] }),
+          mismatch: describeDifferences({ 'delegation set': [setId, plan.delegationSetId] }),
         };
       });
     },
@@ -66,7 +66,7 @@ export function hostedZoneHandler({
       });
       const { HostedZone, DelegationSet } = await route53.send(command, { abortSignal: signal });
       return {
-        id: idOf(given(HostedZone, 'HostedZone')),
+        id: idOf(requiredField(HostedZone, 'HostedZone')),
         nameServers: serversOf(DelegationSet?.NameServers),
       };
     },
@@ -78,16 +78,18 @@ export function hostedZoneHandler({
 
     /** Deletes all records first, because Route 53 only deletes empty hosted zones. */
     async remove(ref, _plan, { signal }) {
-      await unlessGone(deleteAllRecords(route53, ref.id, signal));
-      await unlessGone(route53.send(new DeleteHostedZoneCommand({ Id: ref.id }), { abortSignal: signal }));
+      await ignoreNotFound(deleteAllRecords(route53, ref.id, signal));
+      await ignoreNotFound(
+        route53.send(new DeleteHostedZoneCommand({ Id: ref.id }), { abortSignal: signal }),
+      );
     },
 
     async leftovers(scope, { signal }) {
       const pages = paginateListHostedZones({ client: route53 }, {}, { abortSignal: signal });
-      const zones = await everything(pages, (page) => page.HostedZones);
+      const zones = await collectPages(pages, (page) => page.HostedZones);
       return zones
         .map((zone) => ({ zone, tags: tagsInComment(zone.Config?.Comment) }))
-        .filter(({ tags }) => inScope(scope, tags))
+        .filter(({ tags }) => isInSweepScope(scope, tags))
         .map(({ zone, tags }) => leftoverOf({ id: idOf(zone), nameServers: [] }, tags));
     },
   };
@@ -119,7 +121,7 @@ const tagsInComment = (comment = ''): Record<string, string> =>
     comment.split(' ').map((pair) => [pair.split('=')[0] ?? '', pair.split('=').slice(1).join('=')]),
   );
 
-const idOf = (zone: HostedZone): string => given(zone.Id, 'Id').split('/').at(-1) ?? '';
+const idOf = (zone: HostedZone): string => requiredField(zone.Id, 'Id').split('/').at(-1) ?? '';
 const serversOf = (names: readonly string[] = []): string[] =>
   names.map((name) => name.replace(/\.$/, '')).toSorted();
 
@@ -130,10 +132,10 @@ const serversOf = (names: readonly string[] = []): string[] =>
 export async function tagHostedZone(
   route53: Clients['route53'],
   ResourceId: string,
-  tags: Changes,
+  tags: TagChanges,
   abortSignal: AbortSignal,
 ): Promise<void> {
-  for (const batch of batchesOf(Object.entries(tags), 10)) {
+  for (const batch of chunksOf(Object.entries(tags), 10)) {
     const AddTags = batch.flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
     const RemoveTagKeys = batch.flatMap(([key, value]) => (value === null ? [key] : []));
     const command = new ChangeTagsForResourceCommand({
@@ -166,7 +168,7 @@ export const delegationSetHandler = ({
   async create(plan, { signal }) {
     const command = new CreateReusableDelegationSetCommand({ CallerReference: plan.callerReference });
     const { DelegationSet } = await route53.send(command, { abortSignal: signal });
-    return refOf(given(DelegationSet, 'DelegationSet'));
+    return refOf(requiredField(DelegationSet, 'DelegationSet'));
   },
 
   /** Never deleted: parent domains delegate to its name servers, and a new set would get different ones. */
@@ -178,6 +180,6 @@ export const delegationSetHandler = ({
 
 /** Strips the prefix `/delegationset/` from the id; it is optional in requests. */
 const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
-  id: given(set.Id, 'Id').split('/').at(-1) ?? '',
+  id: requiredField(set.Id, 'Id').split('/').at(-1) ?? '',
   nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),
 });

@@ -10,21 +10,29 @@ import {
   type ResourceRecordSet,
 } from '@aws-sdk/client-route-53';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../domain/batches.ts';
-import { everything } from '../../domain/pages.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import {
-  changeIsPending,
+  pendingChangeReason,
   changeRecords,
   recordKey,
-  recordSetOf,
-  recordSetsOf,
-  valuesOf,
+  toRecordSet,
+  listHostedZoneRecords,
+  sortedRecordValues,
 } from '../cloud/aws/record-sets.ts';
-import { differences, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
-import { surveyed } from '../runtime/handler-context.ts';
+import {
+  describeDifferences,
+  requiredField,
+  isInSweepScope,
+  lacksField,
+  leftoverOf,
+  tagList,
+  tagsOf,
+} from '../cloud/aws/tags.ts';
+import { cachedRead } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'dns-records'>;
@@ -43,26 +51,35 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
   ): Promise<Ref> => {
     const changes = [
       ...obsolete.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set })),
-      ...plan.records.map((record): Change => ({ Action, ResourceRecordSet: recordSetOf(record) })),
+      ...plan.records.map((record): Change => ({ Action, ResourceRecordSet: toRecordSet(record) })),
     ];
     const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
     return { id: refId(plan), ...(changeId === undefined ? {} : { changeId }) };
   };
   return {
     async describe(plan, context) {
-      const read = () => orAbsent(recordSetsOf(route53, plan.hostedZoneId, context.signal));
-      const sets = (await surveyed(context, plan.hostedZoneId, read)) ?? [];
+      const read = () =>
+        undefinedIfNotFound(listHostedZoneRecords(route53, plan.hostedZoneId, context.signal));
+      const sets = (await cachedRead(context, plan.hostedZoneId, read)) ?? [];
       const existing = planned(plan, sets);
       if (existing.length === 0) return [];
       const mismatch = existing.flatMap(({ set, wanted }) =>
-        differences({ [recordKey(set.Name, set.Type)]: [valuesOf(set), valuesOf(wanted)] }),
+        describeDifferences({
+          [recordKey(set.Name, set.Type)]: [sortedRecordValues(set), sortedRecordValues(wanted)],
+        }),
       );
       const keys = new Set(sets.map(setKey));
       const lacks = plan.records
-        .filter((record) => !keys.has(setKey(recordSetOf(record))))
+        .filter((record) => !keys.has(setKey(toRecordSet(record))))
         .map(({ name }) => name);
       return [
-        { ref: { id: refId(plan) }, owned: mismatch.length === 0, attempt: 0, mismatch, ...lacking(lacks) },
+        {
+          ref: { id: refId(plan) },
+          owned: mismatch.length === 0,
+          attempt: 0,
+          mismatch,
+          ...lacksField(lacks),
+        },
       ];
     },
 
@@ -75,10 +92,10 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
 
     /** Uses a single change batch, so every name keeps resolving throughout. */
     async amend(_ref, plan, former, { signal }) {
-      const wanted = plan.records.map(recordSetOf);
-      const obsolete = new Set(former.flatMap(({ records }) => records.map(recordSetOf).map(setKey)));
+      const wanted = plan.records.map(toRecordSet);
+      const obsolete = new Set(former.flatMap(({ records }) => records.map(toRecordSet).map(setKey)));
       for (const set of wanted) obsolete.delete(setKey(set));
-      const sets = await recordSetsOf(route53, plan.hostedZoneId, signal);
+      const sets = await listHostedZoneRecords(route53, plan.hostedZoneId, signal);
       return change(
         plan,
         'UPSERT',
@@ -89,14 +106,14 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
 
     async remove(ref, plan, { signal }) {
       const [zoneId = '', names = ''] = ref.id.split('/');
-      const sets = (await orAbsent(recordSetsOf(route53, zoneId, signal))) ?? [];
+      const sets = (await undefinedIfNotFound(listHostedZoneRecords(route53, zoneId, signal))) ?? [];
       const mine = plan
         ? planned(plan, sets)
-            .filter(({ set, wanted }) => valuesOf(set).join() === valuesOf(wanted).join())
+            .filter(({ set, wanted }) => sortedRecordValues(set).join() === sortedRecordValues(wanted).join())
             .map(({ set }) => set)
         : sets.filter(({ Name, Type }) => names.split(',').includes(recordKey(Name, Type)));
       const changes = mine.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set }));
-      await unlessGone(changeRecords(route53, zoneId, changes, signal));
+      await ignoreNotFound(changeRecords(route53, zoneId, changes, signal));
     },
 
     /**
@@ -109,12 +126,12 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
         ? scope.zone
         : `${scope.zone}.${scope.environment}`;
       const pages = paginateListHostedZones({ client: route53 }, {}, { abortSignal: signal });
-      const zones = await everything(pages, (page) => page.HostedZones);
+      const zones = await collectPages(pages, (page) => page.HostedZones);
       const parents = zones.filter(({ Name = '' }) => `${domain}.`.endsWith(`.${Name}`));
       const found = await Promise.all(
         parents.map(async ({ Id }) => {
-          const zoneId = given(Id, 'Id').split('/').at(-1) ?? '';
-          const sets = (await orAbsent(recordSetsOf(route53, zoneId, signal))) ?? [];
+          const zoneId = requiredField(Id, 'Id').split('/').at(-1) ?? '';
+          const sets = (await undefinedIfNotFound(listHostedZoneRecords(route53, zoneId, signal))) ?? [];
           const below = sets.filter(({ Name = '' }) => `.${Name}`.endsWith(`.${domain}.`));
           return below.map(({ Name, Type }) => `${zoneId}/${recordKey(Name, Type)}`);
         }),
@@ -122,7 +139,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
       return found.flat().map((id) => ({ id, ref: { id } }));
     },
 
-    pending: ({ changeId }, _plan, { signal }) => changeIsPending(route53, changeId, signal),
+    pending: ({ changeId }, _plan, { signal }) => pendingChangeReason(route53, changeId, signal),
   };
 }
 
@@ -135,7 +152,7 @@ const refId = (plan: Plan): string =>
 
 /** Pairs each existing record set with its counterpart in the plan. */
 function planned(plan: Plan, sets: readonly ResourceRecordSet[]) {
-  const wanted = new Map(plan.records.map(recordSetOf).map((set) => [setKey(set), set]));
+  const wanted = new Map(plan.records.map(toRecordSet).map((set) => [setKey(set), set]));
   return sets.flatMap((set) => {
     const record = wanted.get(setKey(set));
     return record ? [{ set, wanted: record }] : [];
@@ -157,7 +174,7 @@ export function environmentNamesHandler({
     signal: AbortSignal,
   ) => {
     const keys = [...records, ...before].map(({ name, type }) => recordKey(name, type));
-    const sets = (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [];
+    const sets = (await undefinedIfNotFound(listHostedZoneRecords(route53, hostedZoneId, signal))) ?? [];
     return textOf(sets.filter(({ Name, Type }) => keys.includes(recordKey(Name, Type))));
   };
   const replace = async (
@@ -173,8 +190,8 @@ export function environmentNamesHandler({
   return {
     async describe(plan, { signal }) {
       const existing = await currentRecords(plan, signal);
-      if (existing === textOf(plan.before.map(recordSetOf))) return [];
-      const isMoved = existing === textOf(plan.records.map(recordSetOf));
+      if (existing === textOf(plan.before.map(toRecordSet))) return [];
+      const isMoved = existing === textOf(plan.records.map(toRecordSet));
       const mismatch = isMoved
         ? []
         : [`the records were changed outside this operation: found ${existing || 'none'}`];
@@ -190,7 +207,7 @@ export function environmentNamesHandler({
     async remove(_ref, plan, { signal }) {
       if (
         plan === undefined ||
-        (await currentRecords(plan, signal)) !== textOf(plan.records.map(recordSetOf))
+        (await currentRecords(plan, signal)) !== textOf(plan.records.map(toRecordSet))
       )
         return;
       await replace(plan, plan.records, plan.before, signal);
@@ -198,12 +215,12 @@ export function environmentNamesHandler({
 
     leftovers: 'with its parent',
 
-    pending: ({ changeId }, _plan, { signal }) => changeIsPending(route53, changeId, signal),
+    pending: ({ changeId }, _plan, { signal }) => pendingChangeReason(route53, changeId, signal),
   };
 }
 
 const changesOf = (Action: 'DELETE' | 'CREATE', records: EnvironmentNamesPlan['records']): Change[] =>
-  records.map((record) => ({ Action, ResourceRecordSet: recordSetOf(record) }));
+  records.map((record) => ({ Action, ResourceRecordSet: toRecordSet(record) }));
 
 /** Formats record sets as canonical text, for comparison. */
 const textOf = (sets: readonly ResourceRecordSet[]): string =>
@@ -212,7 +229,7 @@ const textOf = (sets: readonly ResourceRecordSet[]): string =>
       [
         recordKey(set.Name, set.Type),
         set.TTL,
-        ...valuesOf(set),
+        ...sortedRecordValues(set),
         set.SetIdentifier,
         set.Weight,
         set.HealthCheckId,
@@ -233,7 +250,7 @@ export function healthCheckHandler({
   route53,
 }: Pick<Clients, 'route53'>): ResourceHandler<HealthCheckPlan, RefOf<'health-check'>> {
   const all = (signal: AbortSignal) =>
-    everything(
+    collectPages(
       paginateListHealthChecks({ client: route53 }, {}, { abortSignal: signal }),
       (page) => page.HealthChecks,
     );
@@ -243,10 +260,10 @@ export function healthCheckHandler({
       return (await all(signal))
         .filter(({ CallerReference }) => CallerReference === token)
         .map(({ Id, HealthCheckConfig: config }) => ({
-          ref: { id: given(Id, 'Id') },
+          ref: { id: requiredField(Id, 'Id') },
           owned: true,
           attempt: 0,
-          mismatch: differences({
+          mismatch: describeDifferences({
             domain: [config?.FullyQualifiedDomainName, domain],
             port: [config?.Port, port],
           }),
@@ -262,7 +279,7 @@ export function healthCheckHandler({
       } as const;
       const command = new CreateHealthCheckCommand({ CallerReference: token, HealthCheckConfig });
       const { HealthCheck: created } = await route53.send(command, { abortSignal: signal });
-      return { id: given(created?.Id, 'Id') };
+      return { id: requiredField(created?.Id, 'Id') };
     },
 
     async complete(ref, _plan, { tags, signal }) {
@@ -276,17 +293,19 @@ export function healthCheckHandler({
     },
 
     remove: ({ id }, _plan, { signal }) =>
-      unlessGone(route53.send(new DeleteHealthCheckCommand({ HealthCheckId: id }), { abortSignal: signal })),
+      ignoreNotFound(
+        route53.send(new DeleteHealthCheckCommand({ HealthCheckId: id }), { abortSignal: signal }),
+      ),
 
     async leftovers(scope, { signal }) {
       const tagged = async ({ Id }: HealthCheck) => {
-        const id = given(Id, 'Id');
+        const id = requiredField(Id, 'Id');
         const command = new ListTagsForResourceCommand({ ResourceType, ResourceId: id });
         const { ResourceTagSet } = await route53.send(command, { abortSignal: signal });
         return { id, tags: tagsOf(ResourceTagSet?.Tags) };
       };
-      return (await pMap(await all(signal), tagged, SOME_AT_ONCE))
-        .filter(({ tags }) => inScope(scope, tags))
+      return (await pMap(await all(signal), tagged, BOUNDED_CONCURRENCY))
+        .filter(({ tags }) => isInSweepScope(scope, tags))
         .map(({ id, tags }) => leftoverOf({ id }, tags));
     },
   };

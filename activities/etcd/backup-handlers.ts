@@ -5,22 +5,22 @@ import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { readRetention } from '../../domain/etcd/retention-record.ts';
 import { BUMP_METADATA, machineKeys } from '../../domain/machine-config.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { storeOf } from '../cloud/store/backups.ts';
+import { s3BackupStore } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent } from '../cloud/aws/errors.ts';
+import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { COPY_PART_BYTES, copyVersion } from '../cloud/store/multipart-copy.ts';
 import {
   attemptOfObject,
   deleteVersion,
-  metadataOf,
+  tagsToMetadata,
   ownsObject,
   putObject,
   readObject,
   tagsOfMetadata,
-  versionsBelow,
+  listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
-import { differences, leftoverOf } from '../cloud/aws/tags.ts';
+import { describeDifferences, leftoverOf } from '../cloud/aws/tags.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
@@ -56,7 +56,7 @@ export const etcdBackupHandler = (
   async remove({ id }, plan, { signal }) {
     const bucket = plan?.bucket ?? store;
     const [zone = '', , backup = ''] = id.split('/').slice(-4);
-    const pin = (await readRetention(storeOf(s3, bucket, signal), zone)).pins[backup];
+    const pin = (await readRetention(s3BackupStore(s3, bucket, signal), zone)).pins[backup];
     if (pin !== undefined)
       throw new ZonewrightError('Conflict', `Cannot remove backup "${backup}": ${pin.actor} has pinned it`);
     await removeBackup(s3, bucket, id, signal);
@@ -65,10 +65,10 @@ export const etcdBackupHandler = (
   /** Only applies to an operation's scope, because backups outlive their zone. A pinned backup is not a leftover. */
   async leftovers(scope, { signal }) {
     if (!('operation' in scope) || scope.zone === undefined) return [];
-    const { pins } = await readRetention(storeOf(s3, store, signal), scope.zone);
+    const { pins } = await readRetention(s3BackupStore(s3, store, signal), scope.zone);
     if (pins[scope.operation] !== undefined) return [];
     const folder = backupFolder(scope.zone, scope.operation);
-    const versions = await versionsBelow(s3, store, folder, signal);
+    const versions = await listObjectVersions(s3, store, folder, signal);
     return versions.length === 0 ? [] : [{ id: folder, ref: { id: folder }, operation: scope.operation }];
   },
 });
@@ -83,7 +83,7 @@ export async function removeBackup(
   await abortUploads(s3, bucket, folder, signal);
   const { record, claim } = backupKeys(folder);
   const rank = (key: string): number => (key === record ? 0 : key === claim ? 2 : 1);
-  const versions = await versionsBelow(s3, bucket, folder, signal);
+  const versions = await listObjectVersions(s3, bucket, folder, signal);
   for (const { key, versionId } of versions.toSorted((a, b) => rank(a.key) - rank(b.key))) {
     await deleteVersion(s3, { bucket, key }, versionId, signal);
   }
@@ -106,7 +106,7 @@ export const snapshotCopyHandler = (
   async describe(plan, { owner, signal }) {
     const Key = keyOf(plan);
     const command = new HeadObjectCommand({ Bucket: plan.bucket, Key, ChecksumMode: 'ENABLED' });
-    const head = await orAbsent(s3.send(command, { abortSignal: signal }));
+    const head = await undefinedIfNotFound(s3.send(command, { abortSignal: signal }));
     if (head === undefined) return [];
     const tags = tagsOfMetadata(head.Metadata);
     return [
@@ -114,7 +114,7 @@ export const snapshotCopyHandler = (
         ref: { id: Key, versionId: head.VersionId ?? 'null' },
         owned: ownsObject(owner, { tags }),
         attempt: attemptOfObject({ tags }),
-        mismatch: differences({
+        mismatch: describeDifferences({
           ...(plan.bytes > partBytes ? {} : { 'SHA-256': [hex(head.ChecksumSHA256), plan.sha256] }),
           bytes: [String(head.ContentLength), String(plan.bytes)],
           bump: [head.Metadata?.[BUMP_METADATA], String(plan.bumpRevision)],
@@ -127,7 +127,7 @@ export const snapshotCopyHandler = (
     const { bucket, from, sha256, bytes, bumpRevision } = plan;
     const to = { bucket, key: keyOf(plan) };
     if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
-    const metadata = { ...metadataOf(tags), [BUMP_METADATA]: String(bumpRevision) };
+    const metadata = { ...tagsToMetadata(tags), [BUMP_METADATA]: String(bumpRevision) };
     const source = { ...from, bucket, bytes };
     const { versionId, ...copy } = await copyVersion(s3, source, to, { metadata, signal, partBytes });
     const copied = hex(copy.sha256);

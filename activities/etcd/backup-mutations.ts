@@ -11,20 +11,32 @@ import {
   type SnapshotRecord,
   type StateHash,
 } from '../../domain/etcd/backup.ts';
-import { checksOf, verdictOf, type ProofEvidence, type RestoredState } from '../../domain/etcd/proof.ts';
+import {
+  proofChecks,
+  proofVerdict,
+  type ProofEvidence,
+  type RestoredState,
+} from '../../domain/etcd/proof.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { uploadStream } from '../cloud/store/upload.ts';
-import { amount, say, sayOften } from './progress.ts';
+import { formatMegabytes, reportProgress, throttledProgress } from './progress.ts';
 import {
-  requireRoom,
-  SnapshotRefused,
-  withRestored,
+  requireDiskSpace,
+  SnapshotRejected,
+  withRestoredEtcd,
   withScratchFolder,
   type ScratchSettings,
 } from './scratch.ts';
-import { markNow, snapshotBytes, stateAt, withMember, type Mark, type SourceMember } from './snapshot.ts';
-import { hashAt, keysAt } from './state.ts';
-import { fetchVersion, readRecord } from './stored-snapshot.ts';
+import {
+  writeSnapshotMarker,
+  streamSnapshot,
+  readStateAtRevision,
+  withSourceMember,
+  type SnapshotMarker,
+  type SourceMember,
+} from './snapshot.ts';
+import { hashAtRevision, countKeysAtRevision } from './state.ts';
+import { downloadSnapshot, readSnapshotRecord } from './stored-snapshot.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { BackupAccess } from '../zone-access.ts';
 
@@ -47,8 +59,8 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
    */
   'etcd.snapshot': asActivity('back up etcd', async (input: SnapshotInput): Promise<SnapshotRecord> => {
     const signal = Context.current().cancellationSignal;
-    const mark = await markNow(etcd);
-    return withMember(etcd, mark, (member) => takeSnapshot(s3, input, member, mark, signal));
+    const mark = await writeSnapshotMarker(etcd);
+    return withSourceMember(etcd, mark, (member) => takeSnapshot(s3, input, member, mark, signal));
   }),
 
   /**
@@ -59,16 +71,16 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
     const signal = Context.current().cancellationSignal;
     const startedAt = new Date().toISOString();
     const name = { bucket: input.bucket, key: backupKeys(input.folder).record };
-    const record = await readRecord(s3, name, signal);
+    const record = await readSnapshotRecord(s3, name, signal);
     if (!record)
       throw new ZonewrightError('GateFailed', `Cannot prove backup "${input.backup}": it has no snapshot`);
     const evidence = await gatherEvidence(s3, scratch, input.bucket, record, signal);
-    const checks = checksOf(record, evidence);
+    const checks = proofChecks(record, evidence);
     return {
       format: 1,
       backup: input.backup,
       operation: input.operation,
-      verdict: verdictOf(checks),
+      verdict: proofVerdict(checks),
       checks,
       object: {
         key: record.key,
@@ -87,7 +99,7 @@ async function takeSnapshot(
   s3: S3Client,
   { bucket, folder, backup }: SnapshotInput,
   member: SourceMember,
-  mark: Mark,
+  mark: SnapshotMarker,
   signal: AbortSignal,
 ): Promise<SnapshotRecord> {
   const { activityId, attempt: tried } = Context.current().info;
@@ -95,10 +107,12 @@ async function takeSnapshot(
   // The random suffix keeps keys unique even if a restored Temporal server dispatches the same attempt twice.
   const attempt = `${activityId}-${tried}-${randomBytes(4).toString('hex')}`;
   const key = backupKeys(folder).snapshot(attempt);
-  const onBytes = sayOften((bytes) => `${amount(bytes)} of about ${amount(member.dbBytes)} uploaded`);
-  const bytes = snapshotBytes(member, signal);
+  const onBytes = throttledProgress(
+    (bytes) => `${formatMegabytes(bytes)} of about ${formatMegabytes(member.dbBytes)} uploaded`,
+  );
+  const bytes = streamSnapshot(member, signal);
   const first = await bytes.next();
-  const state = stateAt(member, mark.revision);
+  const state = readStateAtRevision(member, mark.revision);
   // The query runs while the member streams the snapshot. An error surfaces when it is awaited, after the upload.
   state.catch(() => undefined);
   const uploaded = await uploadStream(s3, { bucket, key }, prepend(first, bytes), { signal, onBytes });
@@ -132,21 +146,21 @@ async function gatherEvidence(
   record: SnapshotRecord,
   signal: AbortSignal,
 ): Promise<ProofEvidence> {
-  await requireRoom(scratch.folder, 2 * record.bytes + WAL_BYTES);
+  await requireDiskSpace(scratch.folder, 2 * record.bytes + WAL_BYTES);
   return withScratchFolder(scratch, async (workDir) => {
     const file = join(workDir, 'snapshot.db');
-    const object = await fetchVersion(s3, { bucket, record, file }, signal);
+    const object = await downloadSnapshot(s3, { bucket, record, file }, signal);
     if (object === undefined) return {};
-    say('restoring the snapshot into a scratch etcd');
+    reportProgress('restoring the snapshot into a scratch etcd');
     try {
-      const restored = await withRestored(scratch, workDir, file, signal, async (client) => {
+      const restored = await withRestoredEtcd(scratch, workDir, file, signal, async (client) => {
         await rm(file);
-        say('verifying the restored data');
+        reportProgress('verifying the restored data');
         return stateOf(client, record);
       });
       return { object, restored };
     } catch (error) {
-      if (!(error instanceof SnapshotRefused)) throw error;
+      if (!(error instanceof SnapshotRejected)) throw error;
       return { object, refused: error.message.replaceAll(`${workDir}/`, '') };
     }
   });
@@ -158,7 +172,7 @@ async function stateOf(client: Etcd3, { nonce, revision, hash }: SnapshotRecord)
   return {
     revision: header.revision,
     nonce: nonce && (await nonceAt(client, nonce)),
-    keys: await keysAt(client, revision).catch(asReason),
+    keys: await countKeysAtRevision(client, revision).catch(asReason),
     hash: await hashAsOf(client, revision, hash).catch(asReason),
   };
 }
@@ -175,8 +189,8 @@ async function nonceAt(client: Etcd3, { key, revision }: NonNullable<SnapshotRec
 
 /** The source may have compacted further before it was hashed, so this compacts the copy to the same revision. */
 async function hashAsOf(client: Etcd3, revision: string, { compactRevision }: StateHash): Promise<StateHash> {
-  const hash = await hashAt(client, revision);
+  const hash = await hashAtRevision(client, revision);
   if (BigInt(hash.compactRevision) >= BigInt(compactRevision)) return hash;
   await client.kv.compact({ revision: compactRevision });
-  return hashAt(client, revision);
+  return hashAtRevision(client, revision);
 }

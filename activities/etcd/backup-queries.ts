@@ -4,7 +4,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 /** Backup queries. They only read the zone store, so they work while the zone is down. */
-export const backupsQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const backupQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Reads a backup's records from the zone store. */
   'backup.describe': asActivity('describe the backup', (name: BackupName) =>
     describeBackup(s3, name, Context.current().cancellationSignal),

@@ -5,24 +5,24 @@ import type { DiscoveryUser } from '../../domain/discovery/access.ts';
 import { borderKey, memberKey, nodePrefix, nodeRouterKey, routerKey } from '../../domain/discovery/keys.ts';
 import { borderSchema, memberSchema } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { projectChange } from '../../domain/etcd/quorum.ts';
+import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
 import { discoveryUsers } from '../../domain/machines/agent.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import type { MemberOf } from '../../domain/resources/etcd-member.ts';
+import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { ensureUser, removeUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { ensureDiscoveryUser, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
 import {
-  examineMembers,
+  listMembersWithHealth,
   listMembers,
-  memberAt,
+  findMemberByPeerUrl,
   removeMember,
-  requireProjection,
+  requireSafeMembershipChange,
   withEtcd,
 } from '../cloud/etcd/members.ts';
-import type { EtcdAccess, EtcdOf } from '../cloud/etcd/client.ts';
-import type { Found } from '../cloud/aws/found.ts';
-import { differences } from '../cloud/aws/tags.ts';
+import type { EtcdAccess, EtcdAccessLookup } from '../cloud/etcd/client.ts';
+import type { FoundResource } from '../cloud/aws/found.ts';
+import { describeDifferences } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'etcd-member'>;
@@ -33,13 +33,13 @@ const ownerKey = (name: string): string => `/zonewright/members/${name}`;
 const ownerSchema = z.object({ operation: z.string() });
 
 /** Handler that adds an etcd member as a learner, before its machine starts. Learners do not count towards quorum. */
-export const etcdMemberHandler = (etcdOf: EtcdOf): ResourceHandler<Plan, Ref> => ({
+export const etcdMemberHandler = (etcdOf: EtcdAccessLookup): ResourceHandler<Plan, Ref> => ({
   describe: (plan, { owner }) => describeMember(etcdOf(plan.cluster), plan, owner),
 
   async create(plan, { owner, signal }) {
     const access = etcdOf(plan.cluster);
     const action = `add etcd member "${plan.name}"`;
-    await requireProjection(
+    await requireSafeMembershipChange(
       access,
       action,
       (members) => {
@@ -58,7 +58,7 @@ export const etcdMemberHandler = (etcdOf: EtcdOf): ResourceHandler<Plan, Ref> =>
   },
 
   async remove(_ref, plan, { signal }) {
-    if (plan) await forgetMember(etcdOf(plan.cluster), plan, signal);
+    if (plan) await removeMemberAndOwner(etcdOf(plan.cluster), plan, signal);
   },
 
   leftovers: 'with its parent',
@@ -85,17 +85,17 @@ function requirePlannedMembers(
 /** Finds the member at the planned peer URL, and checks whether this operation added it. */
 async function describeMember(
   access: EtcdAccess,
-  member: MemberOf,
+  member: EtcdMembership,
   { operation }: Owner,
-): Promise<(Found<Ref> & { readonly isLearner: boolean; readonly started: boolean })[]> {
-  const found = memberAt(await listMembers(access), member);
+): Promise<(FoundResource<Ref> & { readonly isLearner: boolean; readonly started: boolean })[]> {
+  const found = findMemberByPeerUrl(await listMembers(access), member);
   if (!found) return [];
   const { id, name, started, isLearner } = found;
   const text = await withEtcd(access, 'read the owner of an etcd member', (client) =>
     client.get(ownerKey(member.name)).string(),
   );
   const owned = text !== null && ownerSchema.parse(JSON.parse(text)).operation === operation;
-  const mismatch = started ? differences({ name: [name, member.name] }) : [];
+  const mismatch = started ? describeDifferences({ name: [name, member.name] }) : [];
   return [{ ref: { id }, owned, attempt: 0, mismatch, isLearner, started }];
 }
 
@@ -104,7 +104,11 @@ async function describeMember(
  *
  * @throws {ZonewrightError} `GateFailed` if quorum would be lost
  */
-export const forgetMember = (access: EtcdAccess, member: MemberOf, signal: AbortSignal): Promise<void> =>
+export const removeMemberAndOwner = (
+  access: EtcdAccess,
+  member: EtcdMembership,
+  signal: AbortSignal,
+): Promise<void> =>
   removeMember(access, member, signal, async (client) => {
     await client.delete().key(ownerKey(member.name));
   });
@@ -113,7 +117,7 @@ type VoterPlan = PlanOf<'etcd-voter'>;
 
 /** Handler that promotes a learner once it has caught up; etcd refuses earlier. The undo removes the member. */
 export const etcdVoterHandler = (
-  etcdOf: EtcdOf,
+  etcdOf: EtcdAccessLookup,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<VoterPlan, RefOf<'etcd-voter'>> => ({
   async describe(plan, { owner }) {
@@ -123,14 +127,14 @@ export const etcdVoterHandler = (
 
   async create(plan) {
     const access = etcdOf(plan.cluster);
-    const members = await examineMembers(access);
-    const member = memberAt(members, plan);
+    const members = await listMembersWithHealth(access);
+    const member = findMemberByPeerUrl(members, plan);
     if (!member)
       throw new ZonewrightError(
         'GateFailed',
         `Cannot promote etcd member "${plan.name}": no member has peer URL ${plan.peerUrl}`,
       );
-    const { allowed, reasons } = projectChange(members, { change: 'promote', id: member.id });
+    const { allowed, reasons } = projectMembershipChange(members, { change: 'promote', id: member.id });
     if (!allowed)
       throw new NotYet(`waiting to promote etcd member "${plan.name}": ${reasons.join('; ')}`, pollMs);
     await withEtcd(access, `promote etcd member "${plan.name}"`, (client) =>
@@ -140,7 +144,7 @@ export const etcdVoterHandler = (
   },
 
   async remove(_ref, plan, { signal }) {
-    if (plan) await forgetMember(etcdOf(plan.cluster), plan, signal);
+    if (plan) await removeMemberAndOwner(etcdOf(plan.cluster), plan, signal);
   },
 
   leftovers: 'with its parent',
@@ -160,7 +164,7 @@ export function discoveryMemberHandler(
       const { key, value } = memberOf(plan);
       const stored = await withDiscovery(access, (client) => client.get(key).string());
       if (stored === null) return [];
-      const mismatch = differences({ value: [stored, value] });
+      const mismatch = describeDifferences({ value: [stored, value] });
       return [{ ref: { id: key }, owned: true, attempt: 0, mismatch }];
     },
 
@@ -172,7 +176,7 @@ export function discoveryMemberHandler(
 
     async complete(ref, plan) {
       await withDiscovery(access, async (client) => {
-        for (const user of memberOf(plan).users) await ensureUser(client, user);
+        for (const user of memberOf(plan).users) await ensureDiscoveryUser(client, user);
       });
       return ref;
     },
@@ -211,7 +215,7 @@ function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }:
 
 async function removeUsersAndKeys(client: Etcd3, plan: DiscoveryMemberPlan): Promise<void> {
   // Delete the users first, so the machine's agents cannot write the keys again.
-  for (const user of memberOf(plan).users) await removeUser(client, user);
+  for (const user of memberOf(plan).users) await removeDiscoveryUser(client, user);
   if (plan.podCidr === undefined) {
     await client.delete().key(routerKey(plan.instanceId)).exec();
     return;

@@ -1,9 +1,14 @@
 import { Context } from '@temporalio/activity';
 import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import type { MemberOf } from '../../domain/resources/etcd-member.ts';
-import { alarmsOf, lendEtcd, type EtcdAccess, type EtcdOf } from '../cloud/etcd/client.ts';
-import { forgetMember } from './member-handlers.ts';
+import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
+import {
+  listEtcdAlarms,
+  withEtcdVoters,
+  type EtcdAccess,
+  type EtcdAccessLookup,
+} from '../cloud/etcd/client.ts';
+import { removeMemberAndOwner } from './member-handlers.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export type { EtcdAccess } from '../cloud/etcd/client.ts';
@@ -16,12 +21,12 @@ export interface EtcdHealth {
   readonly members: readonly { readonly id: string; readonly name: string; readonly isLearner: boolean }[];
 }
 
-export const etcdMutations = (access: EtcdAccess) => ({
+export const etcdHealthMutations = (access: EtcdAccess) => ({
   /** Waits until all members have started, no alarm is active, and a written value can be read back. */
   'etcd.health': asActivity(
     'check etcd',
     ({ members: expected }: { readonly members?: number }): Promise<EtcdHealth> =>
-      lendEtcd(access, (client) => checkHealth(client, expected)),
+      withEtcdVoters(access, (client) => checkHealth(client, expected)),
   ),
 });
 
@@ -34,7 +39,7 @@ async function checkHealth(client: Etcd3, expected: number | undefined): Promise
       DELAY_MS,
     );
   }
-  const alarms = await alarmsOf(client);
+  const alarms = await listEtcdAlarms(client);
   if (alarms.length > 0) throw new ZonewrightError('GateFailed', `etcd has alarms: ${alarms.join(', ')}`);
   // Unique per run and attempt, so concurrent checks write different values.
   const { activityId, attempt, workflowExecution } = Context.current().info;
@@ -56,9 +61,9 @@ async function checkHealth(client: Etcd3, expected: number | undefined): Promise
   };
 }
 
-export const etcdMemberMutations = (etcdFor: EtcdOf) => ({
+export const etcdMemberMutations = (etcdFor: EtcdAccessLookup) => ({
   /** Removes an etcd member, whatever added it, after checking quorum again. Succeeds if it is already gone. */
-  'etcd.remove': asActivity('remove an etcd member', (member: MemberOf) =>
-    forgetMember(etcdFor(member.cluster), member, Context.current().cancellationSignal),
+  'etcd.remove': asActivity('remove an etcd member', (member: EtcdMembership) =>
+    removeMemberAndOwner(etcdFor(member.cluster), member, Context.current().cancellationSignal),
   ),
 });

@@ -1,7 +1,7 @@
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { Etcd3 } from 'etcd3';
-import { alarmsOf, lendEtcd, type EtcdAccess } from '../cloud/etcd/client.ts';
+import { listEtcdAlarms, withEtcdVoters, type EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { HEALTH_KEY } from './member-mutations.ts';
 
@@ -12,7 +12,7 @@ const API_SERVER_LEASES = '/registry/masterleases/';
 /** Deadline for defragmentation, which rewrites all live data. It must fit into one activity attempt. */
 const DEFRAGMENT_MS = 50_000;
 
-export interface RestoredInput {
+export interface RestoreCheck {
   /** The nonce written before the backup. Absent if an alarm made etcd read-only at the time. */
   readonly nonce?: SnapshotRecord['nonce'];
   /** The marker that `etcd.mark` wrote. Absent if etcd could not be written to. */
@@ -21,23 +21,23 @@ export interface RestoredInput {
   readonly servers: readonly string[];
 }
 
-export interface Marked {
+export interface RestoreMarker {
   readonly mark?: string;
   readonly revision: string;
 }
 
-export const restoredMutations = (access: EtcdAccess) => ({
+export const restoreMutations = (access: EtcdAccess) => ({
   /**
    * Writes a marker that must be absent after the restore, and returns its revision. Idempotent.
    * An etcd with an active alarm rejects writes, so it gets no marker.
    */
   'etcd.mark': asActivity(
     'write the restore marker',
-    ({ mark }: { readonly mark: string }): Promise<Marked> =>
-      lendEtcd(
+    ({ mark }: { readonly mark: string }): Promise<RestoreMarker> =>
+      withEtcdVoters(
         access,
         async (client) => {
-          if ((await alarmsOf(client)).length > 0)
+          if ((await listEtcdAlarms(client)).length > 0)
             return { revision: (await client.get(MARK_KEY).exec()).header.revision };
           const written = client.put(MARK_KEY).value(mark);
           await client.if(MARK_KEY, 'Value', '==', mark).else(written).commit();
@@ -58,8 +58,8 @@ export const restoredMutations = (access: EtcdAccess) => ({
    * Verifies a restore: the nonce written before the backup is present, and the marker written after it is absent.
    * Also clears alarms inherited from the backup, and deletes the leases of API servers that no longer exist.
    */
-  'etcd.restored': asActivity('verify the restored etcd', ({ nonce, mark, servers }: RestoredInput) =>
-    lendEtcd(access, async (client) => {
+  'etcd.restored': asActivity('verify the restored etcd', ({ nonce, mark, servers }: RestoreCheck) =>
+    withEtcdVoters(access, async (client) => {
       await clearAlarms(client);
       const [written, marked] = await Promise.all([
         client.get(nonce?.key ?? MARK_KEY).exec(),

@@ -3,12 +3,12 @@ import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/
 import { readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
 import { changeRetention } from '../../domain/etcd/retention-record.ts';
 import { combinedRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
-import { storeOf, type BackupsOf } from '../cloud/store/backups.ts';
+import { s3BackupStore, type ZoneBackupsRef } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { deleteVersion, putObject, putOnce, versionsBelow } from '../cloud/store/objects.ts';
+import { deleteVersion, putObject, putOnce, listObjectVersions } from '../cloud/store/objects.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import { removeBackup } from './backup-handlers.ts';
-import { surelyNow, temporalNow } from '../runtime/clock.ts';
+import { earliestNow, temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 interface BackupFolder {
@@ -17,7 +17,7 @@ interface BackupFolder {
 }
 
 /** Records and deletes backups. These run outside the zone, so a compromised border cannot alter a backup. */
-export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const retentionMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Records which snapshot attempt succeeded, and deletes the incomplete uploads and objects of the others. */
   'backup.settle': asActivity(
     'record the backup',
@@ -25,7 +25,7 @@ export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
       const signal = Context.current().cancellationSignal;
       await putOnce(s3, { bucket, key: backupKeys(folder).record }, record);
       const ended = await abortUploads(s3, bucket, folder, signal);
-      const versions = await versionsBelow(s3, bucket, folder, signal);
+      const versions = await listObjectVersions(s3, bucket, folder, signal);
       const strays = versions.filter(
         ({ key, versionId }) =>
           key.endsWith('/snapshot.db') && !(key === record.key && versionId === record.versionId),
@@ -51,7 +51,9 @@ export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
    * Deletes the backups that no retention rule or pin keeps, oldest first. The selection is based on the current
    * listing and is recorded before the first deletion; from then on, those backups cannot be pinned.
    */
-  'backup.retain': asActivity('remove old backups', (backups: BackupsOf) => removeOldBackups(s3, backups)),
+  'backup.retain': asActivity('remove old backups', (backups: ZoneBackupsRef) =>
+    removeOldBackups(s3, backups),
+  ),
 
   /**
    * Like `backup.retain`, but also keeps the backups that `rules` select. It is a separate activity because an older
@@ -59,22 +61,22 @@ export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
    */
   'backup.retainAtLeast': asActivity(
     'remove old backups',
-    ({ rules, ...backups }: BackupsOf & { readonly rules: Retention }) =>
+    ({ rules, ...backups }: ZoneBackupsRef & { readonly rules: Retention }) =>
       removeOldBackups(s3, backups, rules),
   ),
 });
 
 async function removeOldBackups(
   s3: Clients['s3'],
-  { bucket, zone }: BackupsOf,
+  { bucket, zone }: ZoneBackupsRef,
   alsoKeep?: Retention,
 ): Promise<{ removed: string[] }> {
   const signal = Context.current().cancellationSignal;
-  const store = storeOf(s3, bucket, signal);
+  const store = s3BackupStore(s3, bucket, signal);
   let expired: readonly Backup[] = [];
   await changeRetention(store, zone, async (record) => {
     // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
-    const backups = await readBackups(store, zone, surelyNow());
+    const backups = await readBackups(store, zone, earliestNow());
     const rules = alsoKeep === undefined ? record.rules : combinedRules(record.rules, alsoKeep);
     const { remove } = planRetention(backups, { ...record, rules }, Math.max(Date.now(), temporalNow()));
     expired = backups.filter(({ backup }) => remove.includes(backup)).toReversed();

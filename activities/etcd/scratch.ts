@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { connectSocket, readingMs } from './state.ts';
+import { connectEtcdSocket, fullReadTimeoutMs } from './state.ts';
 
 /** Working directory and binaries for the scratch etcd that proves a backup. The binaries are the zone image's. */
 export interface ScratchSettings {
@@ -16,7 +16,7 @@ export interface ScratchSettings {
 }
 
 /** etcd or etcdutl rejected the snapshot. This is a result of the proof, not a failure of the activity. */
-export class SnapshotRefused extends Error {}
+export class SnapshotRejected extends Error {}
 
 const PREFIX = 'proof-';
 const EXIT_WAIT_MS = 15_000;
@@ -63,7 +63,7 @@ async function processStartTime(pid: string): Promise<string> {
 }
 
 /** @throws {ZonewrightError} `GateFailed` if the disk has less than `bytes` free */
-export async function requireRoom(folder: string, bytes: number): Promise<void> {
+export async function requireDiskSpace(folder: string, bytes: number): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const { bavail, bsize } = await statfs(folder);
   if (bavail * bsize >= bytes) return;
@@ -77,16 +77,16 @@ export async function requireRoom(folder: string, bytes: number): Promise<void> 
  * Restores a snapshot, starts an etcd on it, runs `body`, and stops the etcd.
  *
  * @param workDir directory provided by `withScratchFolder`
- * @throws {SnapshotRefused} if etcdutl rejects the snapshot or etcd does not start on it
+ * @throws {SnapshotRejected} if etcdutl rejects the snapshot or etcd does not start on it
  */
-export async function withRestored<T>(
+export async function withRestoredEtcd<T>(
   tools: ScratchSettings,
   workDir: string,
   snapshot: string,
   signal: AbortSignal,
   body: (client: Etcd3) => Promise<T>,
 ): Promise<T> {
-  const timeoutMs = readingMs((await stat(snapshot)).size);
+  const timeoutMs = fullReadTimeoutMs((await stat(snapshot)).size);
   const peer = `unix://${workDir}/peer.sock`;
   const member = ['--name=proof', `--data-dir=${workDir}/data`, `--initial-cluster=proof=${peer}`];
   const advertised = `--initial-advertise-peer-urls=${peer}`;
@@ -112,7 +112,7 @@ export async function withRestored<T>(
         .get('/')
         .exec()
         .catch(() => Promise.race([etcd.ended, sleep(EXIT_WAIT_MS, 0, { ref: false })]));
-      etcd.mustBeUndisturbed();
+      etcd.throwIfInterrupted();
       return found;
     } finally {
       client.close();
@@ -130,11 +130,11 @@ async function restore(etcdutl: string, args: readonly string[], signal: AbortSi
     const code = await program.ended;
     signal.throwIfAborted();
     if (code === 0) return;
-    program.mustBeUndisturbed();
-    const errorLine = program.lastWords();
+    program.throwIfInterrupted();
+    const errorLine = program.lastErrorLine();
     if (/no space left/i.test(errorLine))
       throw new ZonewrightError('GateFailed', `Cannot restore: ${errorLine}`);
-    throw new SnapshotRefused(`etcdutl rejected the snapshot: ${errorLine}`);
+    throw new SnapshotRejected(`etcdutl rejected the snapshot: ${errorLine}`);
   } finally {
     signal.removeEventListener('abort', stop);
   }
@@ -150,11 +150,11 @@ async function connectWhenReady(
   let problem = '';
   while (Date.now() < deadline) {
     signal.throwIfAborted();
-    etcd.mustBeUndisturbed();
+    etcd.throwIfInterrupted();
     if (etcd.hasEnded)
-      throw new SnapshotRefused(`etcd failed to start from the snapshot: ${etcd.lastWords()}`);
+      throw new SnapshotRejected(`etcd failed to start from the snapshot: ${etcd.lastErrorLine()}`);
     // Use a new client for each try: after three failures, a client backs off for five seconds.
-    const client = connectSocket(socket);
+    const client = connectEtcdSocket(socket);
     try {
       await client.maintenance.status();
       // This read only succeeds once a leader is elected.
@@ -166,7 +166,7 @@ async function connectWhenReady(
       await sleep(100, undefined, { signal });
     }
   }
-  throw new SnapshotRefused(
+  throw new SnapshotRejected(
     `the restored etcd did not respond within ${Math.round(timeoutMs / 1000)} s: ${problem}`,
   );
 }
@@ -202,16 +202,16 @@ class Program {
   }
 
   /** @throws {ZonewrightError} `CloudUnavailable` if the binary cannot run or the process was killed from outside */
-  mustBeUndisturbed(): void {
+  throwIfInterrupted(): void {
     const { signalCode, exitCode } = this.#child;
     const isMissing = exitCode === 126 || exitCode === 127;
     if (!isMissing && !EXTERNAL_SIGNALS.includes(signalCode ?? '')) return;
-    const why = isMissing ? this.lastWords() : `it was killed by ${signalCode}`;
+    const why = isMissing ? this.lastErrorLine() : `it was killed by ${signalCode}`;
     throw new ZonewrightError('CloudUnavailable', `Cannot run "${this.#path}": ${why}`);
   }
 
   /** Returns the last error line of the output, or else the last non-empty line. */
-  lastWords(): string {
+  lastErrorLine(): string {
     const lines = this.#output.split('\n').map((line) => line.trim());
     const errorLine = lines.findLast((line) =>
       /^(Error|panic|fatal)|"level":"(fatal|panic|error)"/i.test(line),

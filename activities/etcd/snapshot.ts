@@ -5,14 +5,14 @@ import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import {
-  alarmsOf,
+  listEtcdAlarms,
   connectEtcd,
-  dialMember,
-  lendEtcd,
-  waitingFor,
+  getMemberStatus,
+  withEtcdVoters,
+  toEtcdNotYet,
   type EtcdAccess,
 } from '../cloud/etcd/client.ts';
-import { hashAt, keysAt } from './state.ts';
+import { hashAtRevision, countKeysAtRevision } from './state.ts';
 
 const NONCE_KEY = '/zonewright/backup';
 const DELAY_MS = 2_000;
@@ -30,17 +30,17 @@ export interface SourceMember {
 }
 
 /** What a snapshot must contain to be up to date. */
-export type Mark = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms'>;
+export type SnapshotMarker = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms'>;
 
 /**
  * Writes a nonce that no earlier snapshot can contain. An etcd with an active alarm is read-only;
  * in that case its current revision serves as the marker.
  */
-export const markNow = (access: EtcdAccess): Promise<Mark> =>
-  lendEtcd(
+export const writeSnapshotMarker = (access: EtcdAccess): Promise<SnapshotMarker> =>
+  withEtcdVoters(
     access,
     async (client) => {
-      const alarms = await alarmsOf(client);
+      const alarms = await listEtcdAlarms(client);
       if (alarms.length > 0) {
         const { header } = await client.get(NONCE_KEY).exec();
         return { revision: header.revision, alarms };
@@ -49,7 +49,7 @@ export const markNow = (access: EtcdAccess): Promise<Mark> =>
       const { revision } = (await client.put(NONCE_KEY).value(value)).header;
       return { nonce: { key: NONCE_KEY, value, revision }, revision, alarms: [] };
     },
-    waitingFor('etcd', access, DELAY_MS),
+    toEtcdNotYet('etcd', access, DELAY_MS),
   );
 
 /**
@@ -58,9 +58,9 @@ export const markNow = (access: EtcdAccess): Promise<Mark> =>
  *
  * @throws {NotYet} if no member qualifies, with the reason for each
  */
-export async function withMember<T>(
+export async function withSourceMember<T>(
   access: EtcdAccess,
-  { revision, alarms }: Mark,
+  { revision, alarms }: SnapshotMarker,
   body: (member: SourceMember) => Promise<T>,
 ): Promise<T> {
   const candidates = await Promise.all(
@@ -85,7 +85,7 @@ interface Leading {
 type Candidate = (SourceMember & Leading) | { readonly endpoint: string; readonly because: string };
 
 async function inspect(access: EtcdAccess, endpoint: string, revision: string): Promise<Candidate> {
-  const status = await dialMember(access, endpoint);
+  const status = await getMemberStatus(access, endpoint);
   if (status === undefined) return { endpoint, because: 'it does not respond' };
   if (status.isLearner) return { endpoint, because: 'it is a learner' };
   if (status.leader === undefined) return { endpoint, because: 'it has no leader' };
@@ -110,13 +110,16 @@ async function inspect(access: EtcdAccess, endpoint: string, revision: string): 
  *
  * @throws {NotYet} if the revision has been compacted; the next attempt uses a later one
  */
-export async function stateAt(
+export async function readStateAtRevision(
   { client, endpoint }: SourceMember,
   revision: string,
 ): Promise<Pick<SnapshotRecord, 'keys' | 'hash' | 'lastRevision'>> {
   try {
     const { header } = await client.maintenance.status();
-    const [keys, hash] = [await keysAt(client, revision), await hashAt(client, revision)];
+    const [keys, hash] = [
+      await countKeysAtRevision(client, revision),
+      await hashAtRevision(client, revision),
+    ];
     return { lastRevision: header.revision, keys, hash };
   } catch (error) {
     throw new NotYet(`waiting for the hash of ${endpoint}: ${(error as Error).message}`, DELAY_MS);
@@ -127,7 +130,7 @@ export async function stateAt(
  * Streams a snapshot with backpressure, including etcd's checksum trailer.
  * Each chunk is only valid until the next one is requested.
  */
-export async function* snapshotBytes(
+export async function* streamSnapshot(
   { access, endpoint }: Pick<SourceMember, 'access' | 'endpoint'>,
   signal: AbortSignal,
 ): AsyncGenerator<Buffer, void> {

@@ -3,7 +3,7 @@ import { Etcd3, type IHashKVResponse } from 'etcd3';
 const DEADLINE_MS = 10_000;
 
 /** Connects to a scratch etcd over its private Unix socket. */
-export const connectSocket = (path: string): Etcd3 =>
+export const connectEtcdSocket = (path: string): Etcd3 =>
   new Etcd3({
     hosts: `unix:${path}`,
     grpcOptions: { 'grpc.default_authority': 'localhost' },
@@ -14,10 +14,10 @@ export const connectSocket = (path: string): Etcd3 =>
 const BYTES_PER_MS = 10_000;
 
 /** Timeout in milliseconds for etcd to read a whole database of this size. */
-export const readingMs = (bytes: number): number => 120_000 + bytes / BYTES_PER_MS;
+export const fullReadTimeoutMs = (bytes: number): number => 120_000 + bytes / BYTES_PER_MS;
 
 const fullReadDeadline = async (client: Etcd3) => ({
-  deadline: Date.now() + readingMs(Number((await client.maintenance.status()).dbSize)),
+  deadline: Date.now() + fullReadTimeoutMs(Number((await client.maintenance.status()).dbSize)),
 });
 
 /**
@@ -25,7 +25,7 @@ const fullReadDeadline = async (client: Etcd3) => ({
  *
  * @throws {Error} a gRPC error if the revision has been compacted or is in the future
  */
-export async function hashAt(client: Etcd3, revision: string) {
+export async function hashAtRevision(client: Etcd3, revision: string) {
   // etcd3 calls `hashKV`, but the method generated from the proto file is named `HashKV`, so call it directly.
   const { client: pool } = client.maintenance as unknown as {
     client: { exec(service: string, method: string, input: object, options: object): Promise<unknown> };
@@ -36,7 +36,7 @@ export async function hashAt(client: Etcd3, revision: string) {
 }
 
 /** Counts the keys at a revision. */
-export async function keysAt(client: Etcd3, revision: string): Promise<string> {
+export async function countKeysAtRevision(client: Etcd3, revision: string): Promise<string> {
   const everything = Buffer.from([0]);
   const range = { key: everything, range_end: everything, count_only: true, revision };
   return (await client.kv.range(range, await fullReadDeadline(client))).count;

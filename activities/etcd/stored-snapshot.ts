@@ -4,14 +4,19 @@ import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { backupKeys, folderOf, snapshotRecordSchema, type SnapshotRecord } from '../../domain/etcd/backup.ts';
+import {
+  backupKeys,
+  backupFolderOfKey,
+  snapshotRecordSchema,
+  type SnapshotRecord,
+} from '../../domain/etcd/backup.ts';
 import { readStored } from '../../domain/store/formats.ts';
-import { cloudErrorCode, orAbsent } from '../cloud/aws/errors.ts';
+import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readObject, type ObjectName } from '../cloud/store/objects.ts';
-import { amount, sayOften } from './progress.ts';
+import { formatMegabytes, throttledProgress } from './progress.ts';
 
 /** Returns `undefined` if the record does not exist. */
-export async function readRecord(
+export async function readSnapshotRecord(
   s3: S3Client,
   name: ObjectName,
   signal: AbortSignal,
@@ -27,7 +32,7 @@ interface Fetch {
 }
 
 /** Downloads the recorded version to a file and returns its hash and size, or `undefined` if it does not exist. */
-export async function fetchVersion(s3: S3Client, { bucket, record, file }: Fetch, signal: AbortSignal) {
+export async function downloadSnapshot(s3: S3Client, { bucket, record, file }: Fetch, signal: AbortSignal) {
   const { key: Key, versionId } = record;
   const version = versionId === 'null' ? {} : { VersionId: versionId };
   const command = new GetObjectCommand({ Bucket: bucket, Key, ...version });
@@ -36,7 +41,9 @@ export async function fetchVersion(s3: S3Client, { bucket, record, file }: Fetch
   if (answer === undefined) return undefined;
   const hash = createHash('sha256');
   let bytes = 0;
-  const onBytes = sayOften((done) => `${amount(done)} of ${amount(record.bytes)} downloaded`);
+  const onBytes = throttledProgress(
+    (done) => `${formatMegabytes(done)} of ${formatMegabytes(record.bytes)} downloaded`,
+  );
   const counted = async function* (source: AsyncIterable<Uint8Array>) {
     for await (const chunk of source) {
       hash.update(chunk);
@@ -63,7 +70,7 @@ async function orUnlisted<T>(
     return await call;
   } catch (error) {
     if (cloudErrorCode(error) !== 'AccessDenied') throw error;
-    const claim = { bucket, key: backupKeys(folderOf(key)).claim };
+    const claim = { bucket, key: backupKeys(backupFolderOfKey(key)).claim };
     const mayRead = await readObject(s3, claim, signal).catch(() => undefined);
     if (mayRead === undefined) throw error;
     return undefined;
@@ -73,7 +80,7 @@ async function orUnlisted<T>(
 /** S3 reports a version id that never existed as `InvalidArgument`. */
 async function orNoVersion<T>(call: Promise<T>): Promise<T | undefined> {
   try {
-    return await orAbsent(call);
+    return await undefinedIfNotFound(call);
   } catch (error) {
     if ((error as Error).name === 'InvalidArgument') return undefined;
     throw error;

@@ -1,7 +1,7 @@
 import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { Context } from '@temporalio/activity';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { given } from '../cloud/aws/tags.ts';
+import { requiredField } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 /** Input type of activities that take no arguments. */
@@ -12,6 +12,6 @@ export const accountQueries = ({ sts }: Pick<Clients, 'sts'>) => ({
   'account.identity': asActivity('get the AWS caller identity', async (_input: NoInput) => {
     const abortSignal = Context.current().cancellationSignal;
     const answer = await sts.send(new GetCallerIdentityCommand({}), { abortSignal });
-    return { accountId: given(answer.Account, 'Account'), arn: given(answer.Arn, 'Arn') };
+    return { accountId: requiredField(answer.Account, 'Account'), arn: requiredField(answer.Arn, 'Arn') };
   }),
 });

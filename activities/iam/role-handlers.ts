@@ -18,13 +18,21 @@ import {
   type Role,
 } from '@aws-sdk/client-iam';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
 import { allPages } from '../../domain/pages.ts';
 import { ec2Principal } from '../../domain/aws/partitions.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone, unlessNowhere } from '../cloud/aws/errors.ts';
-import { foundByTags, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
+import { undefinedIfNotFound, ignoreNotFound, ignoreIamNotFound } from '../cloud/aws/errors.ts';
+import {
+  foundByTags,
+  requiredField,
+  isInSweepScope,
+  lacksField,
+  leftoverOf,
+  tagList,
+  tagsOf,
+} from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'role'>;
@@ -51,10 +59,10 @@ export function roleHandler(
   { permissionsBoundary: PermissionsBoundary }: RoleSettings = {},
 ): ResourceHandler<Plan, RefOf<'role'>> {
   const getRole = async (RoleName: string, signal: AbortSignal): Promise<Role | undefined> =>
-    (await orAbsent(iam.send(new GetRoleCommand({ RoleName }), { abortSignal: signal })))?.Role;
+    (await undefinedIfNotFound(iam.send(new GetRoleCommand({ RoleName }), { abortSignal: signal })))?.Role;
   const getPolicy = async (RoleName: string, signal: AbortSignal): Promise<unknown> => {
     const command = new GetRolePolicyCommand({ RoleName, PolicyName: POLICY_NAME });
-    const answer = await orAbsent(iam.send(command, { abortSignal: signal }));
+    const answer = await undefinedIfNotFound(iam.send(command, { abortSignal: signal }));
     return answer && parseDocument(answer.PolicyDocument);
   };
   return {
@@ -70,7 +78,7 @@ export function roleHandler(
         policy: policy === undefined || isDeepStrictEqual(policy, planned) ? [1, 1] : [policy, planned],
       });
       return [
-        { ...found, ...lacking(policy === undefined && plan.statements.length > 0 ? ['its policy'] : []) },
+        { ...found, ...lacksField(policy === undefined && plan.statements.length > 0 ? ['its policy'] : []) },
       ];
     },
 
@@ -83,7 +91,7 @@ export function roleHandler(
         Tags: tagList(tags),
       });
       const { Role } = await iam.send(command, { abortSignal: signal });
-      return roleRefOf(given(Role, 'Role'));
+      return roleRefOf(requiredField(Role, 'Role'));
     },
 
     async complete(ref, plan, { signal }) {
@@ -101,8 +109,8 @@ export function roleHandler(
     async remove({ roleName: RoleName }, _plan, { signal }) {
       const reread = () => getRole(RoleName, signal);
       const policy = new DeleteRolePolicyCommand({ RoleName, PolicyName: POLICY_NAME });
-      await unlessNowhere(iam.send(policy, { abortSignal: signal }), reread);
-      await unlessNowhere(iam.send(new DeleteRoleCommand({ RoleName }), { abortSignal: signal }), reread);
+      await ignoreIamNotFound(iam.send(policy, { abortSignal: signal }), reread);
+      await ignoreIamNotFound(iam.send(new DeleteRoleCommand({ RoleName }), { abortSignal: signal }), reread);
     },
 
     async leftovers(scope, { signal }) {
@@ -115,13 +123,13 @@ export function roleHandler(
         roles,
         async (role) => {
           const command = new ListRoleTagsCommand({ RoleName: role.RoleName });
-          const answer = await orAbsent(iam.send(command, { abortSignal: signal }));
+          const answer = await undefinedIfNotFound(iam.send(command, { abortSignal: signal }));
           return { role, tags: tagsOf(answer?.Tags) };
         },
-        SOME_AT_ONCE,
+        BOUNDED_CONCURRENCY,
       );
       return tagged
-        .filter(({ tags }) => inScope(scope, tags))
+        .filter(({ tags }) => isInSweepScope(scope, tags))
         .map(({ role, tags }) => leftoverOf(roleRefOf(role), tags));
     },
   };
@@ -129,16 +137,16 @@ export function roleHandler(
 
 /** IAM returns policy documents as URL-encoded JSON. */
 const parseDocument = (encoded: string | undefined): unknown => {
-  const text = given(encoded, 'PolicyDocument');
+  const text = requiredField(encoded, 'PolicyDocument');
   return JSON.parse(text.trimStart().startsWith('{') ? text : decodeURIComponent(text));
 };
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 const roleRefOf = (role: Role) => ({
-  id: given(role.RoleId, 'RoleId'),
-  arn: given(role.Arn, 'Arn'),
-  roleName: given(role.RoleName, 'RoleName'),
+  id: requiredField(role.RoleId, 'RoleId'),
+  arn: requiredField(role.Arn, 'Arn'),
+  roleName: requiredField(role.RoleName, 'RoleName'),
 });
 
 /** Handler for instance profiles. `complete` adds the role. A profile with a different role is not adopted. */
@@ -147,7 +155,7 @@ export function instanceProfileHandler({
 }: Pick<Clients, 'iam'>): ResourceHandler<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {
   const get = async (InstanceProfileName: string, signal: AbortSignal) => {
     const command = new GetInstanceProfileCommand({ InstanceProfileName });
-    return (await orAbsent(iam.send(command, { abortSignal: signal })))?.InstanceProfile;
+    return (await undefinedIfNotFound(iam.send(command, { abortSignal: signal })))?.InstanceProfile;
   };
   return {
     async describe(plan, { owner, signal }) {
@@ -158,7 +166,7 @@ export function instanceProfileHandler({
         path: [profile.Path, IAM_PATH],
         role: [role ?? plan.roleName, plan.roleName],
       });
-      return [{ ...found, ...lacking(role === undefined ? [`role ${plan.roleName}`] : []) }];
+      return [{ ...found, ...lacksField(role === undefined ? [`role ${plan.roleName}`] : []) }];
     },
 
     async create(plan, { tags, signal }) {
@@ -168,7 +176,7 @@ export function instanceProfileHandler({
         Tags: tagList(tags),
       });
       const { InstanceProfile } = await iam.send(command, { abortSignal: signal });
-      return profileRefOf(given(InstanceProfile, 'InstanceProfile'));
+      return profileRefOf(requiredField(InstanceProfile, 'InstanceProfile'));
     },
 
     async complete(ref, plan, { signal }) {
@@ -186,10 +194,12 @@ export function instanceProfileHandler({
       const profile = await get(InstanceProfileName, signal);
       for (const { RoleName } of profile?.Roles ?? []) {
         const command = new RemoveRoleFromInstanceProfileCommand({ InstanceProfileName, RoleName });
-        await unlessGone(iam.send(command, { abortSignal: signal }));
+        await ignoreNotFound(iam.send(command, { abortSignal: signal }));
       }
       const command = new DeleteInstanceProfileCommand({ InstanceProfileName });
-      await unlessNowhere(iam.send(command, { abortSignal: signal }), () => get(InstanceProfileName, signal));
+      await ignoreIamNotFound(iam.send(command, { abortSignal: signal }), () =>
+        get(InstanceProfileName, signal),
+      );
     },
 
     async leftovers(scope, { signal }) {
@@ -204,20 +214,20 @@ export function instanceProfileHandler({
       const tagged = await pMap(
         profiles,
         async (profile) => {
-          const found = await get(given(profile.InstanceProfileName, 'InstanceProfileName'), signal);
+          const found = await get(requiredField(profile.InstanceProfileName, 'InstanceProfileName'), signal);
           return { profile, tags: tagsOf(found?.Tags) };
         },
-        SOME_AT_ONCE,
+        BOUNDED_CONCURRENCY,
       );
       return tagged
-        .filter(({ tags }) => inScope(scope, tags))
+        .filter(({ tags }) => isInSweepScope(scope, tags))
         .map(({ profile, tags }) => leftoverOf(profileRefOf(profile), tags));
     },
   };
 }
 
 const profileRefOf = (profile: InstanceProfile) => ({
-  id: given(profile.InstanceProfileId, 'InstanceProfileId'),
-  arn: given(profile.Arn, 'Arn'),
-  profileName: given(profile.InstanceProfileName, 'InstanceProfileName'),
+  id: requiredField(profile.InstanceProfileId, 'InstanceProfileId'),
+  arn: requiredField(profile.Arn, 'Arn'),
+  profileName: requiredField(profile.InstanceProfileName, 'InstanceProfileName'),
 });

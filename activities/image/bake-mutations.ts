@@ -2,14 +2,14 @@ import { GetConsoleOutputCommand } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { bootTestResultSchema, type BootTestResult } from '../../domain/image/bake.ts';
-import { endedText, lastWords } from '../../domain/failures/exit-reason.ts';
+import { programExitText, lastOutputLines } from '../../domain/failures/exit-reason.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { cloudErrorCode, orAbsent } from '../cloud/aws/errors.ts';
+import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { putObject, readObject, type ObjectName } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface BakeSaid {
+export interface BakeResultInput {
   readonly bucket: string;
   /** Key of the result that the builder or boot-test instance uploaded before it powered off. */
   readonly key: string;
@@ -23,26 +23,29 @@ export const bakeMutations = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
    * Reads the result of a builder or boot-test instance that has powered off. If the result is negative or missing,
    * saves the console output and fails with `MachineFailed`.
    */
-  'bake.result': asActivity('read the bake result', async (input: BakeSaid): Promise<BootTestResult> => {
-    const { bucket, key, instanceId, consoleKey } = input;
-    const signal = Context.current().cancellationSignal;
-    const object = await readObject(clients.s3, { bucket, key }, signal);
-    const result = object && readStored(bootTestResultSchema, object.text, `result "${key}"`);
-    if (result?.ok) return result;
-    const printed = await keepConsole(clients, instanceId, { bucket, key: consoleKey }, signal);
-    throw new ZonewrightError('MachineFailed', failureText(instanceId, result, printed), {
-      details: { instanceId, key, consoleKey },
-    });
-  }),
+  'bake.result': asActivity(
+    'read the bake result',
+    async (input: BakeResultInput): Promise<BootTestResult> => {
+      const { bucket, key, instanceId, consoleKey } = input;
+      const signal = Context.current().cancellationSignal;
+      const object = await readObject(clients.s3, { bucket, key }, signal);
+      const result = object && readStored(bootTestResultSchema, object.text, `result "${key}"`);
+      if (result?.ok) return result;
+      const printed = await saveConsoleOutput(clients, instanceId, { bucket, key: consoleKey }, signal);
+      throw new ZonewrightError('MachineFailed', failureText(instanceId, result, printed), {
+        details: { instanceId, key, consoleKey },
+      });
+    },
+  ),
 });
 
 function failureText(instanceId: string, result: BootTestResult | undefined, consoleTail: string): string {
   if (!result) {
-    const words = lastWords(consoleTail);
+    const words = lastOutputLines(consoleTail);
     return `Instance "${instanceId}" powered off without a result; its console ends with: ${words}\n${consoleTail}`;
   }
   const { ended, error = 'it failed', lastLines = [] } = result;
-  const because = ended === undefined ? error : endedText(ended);
+  const because = ended === undefined ? error : programExitText(ended);
   return [`Instance "${instanceId}" failed: ${because}`, tailOf(lastLines.join('\n'))].join('\n').trimEnd();
 }
 
@@ -54,7 +57,7 @@ const TAIL_BYTES = 2_048;
  *
  * @returns the tail of the output
  */
-export async function keepConsole(
+export async function saveConsoleOutput(
   { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
   instanceId: string,
   store: ObjectName,
@@ -64,7 +67,7 @@ export async function keepConsole(
     ec2.send(new GetConsoleOutputCommand({ InstanceId: instanceId, ...(Latest ? { Latest } : {}) }), {
       abortSignal: signal,
     });
-  const answer = await orAbsent(
+  const answer = await undefinedIfNotFound(
     // Only newer instance types support fetching the latest output.
     getOutput(true).catch((error: unknown) => {
       if (cloudErrorCode(error) !== 'UnsupportedOperation') throw error;

@@ -15,17 +15,17 @@ import {
   type Snapshot,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import type { Found } from '../cloud/aws/found.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import type { FoundResource } from '../cloud/aws/found.ts';
 import {
-  differences,
+  describeDifferences,
   foundByTags,
-  given,
+  requiredField,
   leftoverOf,
   ownerFilters,
   scopeFilters,
@@ -50,8 +50,8 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
     const lists = await Promise.all(
       [ownerFilters(owner), byName].map((Filters) => imagesOf(ec2, { Filters }, signal)),
     );
-    const images = new Map(lists.flat().map((image) => [given(image.ImageId, 'ImageId'), image]));
-    const found = [...images.values()].map((image): Found<Ref> =>
+    const images = new Map(lists.flat().map((image) => [requiredField(image.ImageId, 'ImageId'), image]));
+    const found = [...images.values()].map((image): FoundResource<Ref> =>
       foundByTags(owner, image.Tags, refOf(image), {
         name: [image.Name, plan.imageName],
         'source instance': [tagsOf(image.Tags)[SOURCE_TAG], plan.instanceId],
@@ -73,7 +73,7 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       TagSpecifications: tagAtCreation(tags, 'image', 'snapshot'),
     });
     const { ImageId } = await ec2.send(command, { abortSignal: context.signal });
-    return { id: given(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
+    return { id: requiredField(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
   },
 
   /** EC2 reports snapshot ids only later, so they are omitted to make every attempt return the same ref. */
@@ -86,11 +86,11 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
     const snapshots = image ? refOf(image).snapshotIds : ref.snapshotIds;
     if (isImage) {
       const command = new DeregisterImageCommand({ ImageId: ref.id });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     }
     for (const SnapshotId of snapshots) {
       const command = new DeleteSnapshotCommand({ SnapshotId });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     }
   },
 
@@ -126,13 +126,13 @@ const imageTags = (plan: Plan, { tags }: HandlerContext) => ({
 async function imagesOf(ec2: EC2Client, request: DescribeImagesCommandInput, signal: AbortSignal) {
   const own = { ...request, Owners: ['self'] };
   const pages = paginateDescribeImages({ client: ec2 }, own, { abortSignal: signal });
-  return (await orAbsent(everything(pages, (page) => page.Images))) ?? [];
+  return (await undefinedIfNotFound(collectPages(pages, (page) => page.Images))) ?? [];
 }
 
 async function snapshotsOf(ec2: EC2Client, Filters: Filter[], signal: AbortSignal): Promise<Snapshot[]> {
   const own = { Filters, OwnerIds: ['self'] };
   const pages = paginateDescribeSnapshots({ client: ec2 }, own, { abortSignal: signal });
-  return everything(pages, (page) => page.Snapshots);
+  return collectPages(pages, (page) => page.Snapshots);
 }
 
 /** Returns the snapshots whose image is gone. Returns none while an image is pending, as it lists no snapshots yet. */
@@ -140,13 +140,13 @@ function orphansAmong(snapshots: readonly Snapshot[], images: readonly Image[]):
   if (images.some(({ State }) => State === 'pending')) return [];
   const used = new Set(images.flatMap((image) => refOf(image).snapshotIds));
   return snapshots
-    .map(({ SnapshotId }) => given(SnapshotId, 'SnapshotId'))
+    .map(({ SnapshotId }) => requiredField(SnapshotId, 'SnapshotId'))
     .filter((id) => !used.has(id))
     .map((id) => ({ id, snapshotIds: [id], imageName: '' }));
 }
 
 const refOf = (image: Image): Ref => ({
-  id: given(image.ImageId, 'ImageId'),
+  id: requiredField(image.ImageId, 'ImageId'),
   snapshotIds: (image.BlockDeviceMappings ?? []).flatMap(({ Ebs }) => Ebs?.SnapshotId ?? []),
   imageName: image.Name ?? '',
 });
@@ -157,10 +157,10 @@ export const imageVerificationHandler = ({
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'image-verification'>, RefOf<'image-verification'>> => ({
   async describe(plan, { signal }) {
     const command = new DescribeImagesCommand({ ImageIds: [plan.imageId] });
-    const image = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.Images?.[0];
+    const image = (await undefinedIfNotFound(ec2.send(command, { abortSignal: signal })))?.Images?.[0];
     const digest = tagsOf(image?.Tags)[VERIFIED_TAG];
     if (digest === undefined) return [];
-    const mismatch = differences({ digest: [digest, plan.digest] });
+    const mismatch = describeDifferences({ digest: [digest, plan.digest] });
     return [{ ref: { id: plan.imageId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
   },
 
@@ -181,7 +181,7 @@ export const imageVerificationHandler = ({
   async remove(ref, plan, { signal }) {
     const Tags = [{ Key: VERIFIED_TAG, ...(plan ? { Value: plan.digest } : {}) }];
     const command = new DeleteTagsCommand({ Resources: [ref.id], Tags });
-    await unlessGone(ec2.send(command, { abortSignal: signal }));
+    await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
   },
 
   leftovers: 'with its parent',

@@ -1,9 +1,9 @@
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { given } from '../cloud/aws/tags.ts';
+import { requiredField } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export const imageQueries = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
@@ -18,8 +18,8 @@ export const imageQueries = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
     };
     const abortSignal = Context.current().cancellationSignal;
     const pages = paginateDescribeImages({ client: ec2 }, wanted, { abortSignal });
-    const images = await everything(pages, (page) => page.Images);
+    const images = await collectPages(pages, (page) => page.Images);
     const [found] = images.toSorted((a, b) => (b.CreationDate ?? '').localeCompare(a.CreationDate ?? ''));
-    return found && { id: given(found.ImageId, 'ImageId'), name: found.Name ?? '' };
+    return found && { id: requiredField(found.ImageId, 'ImageId'), name: found.Name ?? '' };
   }),
 });

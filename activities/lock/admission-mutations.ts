@@ -5,22 +5,22 @@ import { isHolder, keeperId, type AdmissionRequest } from '../../domain/lock/lea
 import {
   KEEPER_MESSAGES,
   KEEPER_TYPE,
-  type Answer,
+  type LockReply,
   type Release,
-  type Standing,
+  type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readHolding } from '../cloud/store/locks.ts';
+import { readLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { beat } from '../runtime/heartbeat.ts';
-import { formerTimes } from './temporal-namespace.ts';
+import { sendHeartbeat } from '../runtime/heartbeat.ts';
+import { staleOperationDetector } from './temporal-namespace.ts';
 
 /** How often a queued operation checks again, in poll intervals: 20 s by default, backing off on long waits. */
 const QUEUE_CHECK_POLLS = 10;
 
 /** Activities that an operation uses to talk to its zone's lock manager. */
-export const admissionMutations = (
+export const lockRequestMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
@@ -51,9 +51,9 @@ async function rejectStaleOperation(
   request: AdmissionRequest,
 ): Promise<void> {
   const signal = Context.current().cancellationSignal;
-  const { holding } = await readHolding(s3, bucket, request.zone, signal);
+  const { holding } = await readLockRecord(s3, bucket, request.zone, signal);
   if (isHolder(holding, request)) return;
-  const why = await formerTimes({ s3 }, temporal, bucket).whyNever(holding, request, signal);
+  const why = await staleOperationDetector({ s3 }, temporal, bucket).whyNever(holding, request, signal);
   if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot lock zone "${request.zone}": ${why}`);
 }
 
@@ -78,7 +78,7 @@ async function signalLockManager(
 async function queryRequestStatus(
   temporal: Client,
   { zone, operation }: AdmissionRequest,
-): Promise<Standing | undefined> {
+): Promise<QueuePosition | undefined> {
   const handle = temporal.workflow.getHandle(keeperId(zone));
   try {
     // Check the status first, because a terminated workflow still answers queries.
@@ -87,7 +87,7 @@ async function queryRequestStatus(
     const isFailing = (raw.pendingWorkflowTask?.attempt ?? 0) > 1;
     if (isFailing && (await terminateIfFromFirstRelease(temporal.workflow.getHandle(keeperId(zone), runId))))
       return undefined;
-    return await handle.query<Standing, [string]>(KEEPER_MESSAGES.standing, operation);
+    return await handle.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation);
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;
@@ -111,12 +111,12 @@ async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise
 async function notifyHolderChange(
   temporal: Client,
   { operation, workflowId }: AdmissionRequest,
-  { by }: Standing,
+  { by }: QueuePosition,
 ): Promise<void> {
   const { heartbeatDetails } = Context.current().info;
   const holder = JSON.stringify(by);
   if (by === undefined || (heartbeatDetails as { by?: string } | undefined)?.by === holder) return;
-  const answer: Answer = { operation, kind: 'in line', by };
+  const answer: LockReply = { operation, kind: 'in line', by };
   await temporal.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
-  beat({ by: holder });
+  sendHeartbeat({ by: holder });
 }

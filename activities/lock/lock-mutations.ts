@@ -1,25 +1,25 @@
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import { NotYet } from '../../domain/errors.ts';
-import { isAdoption, keptBy, notOfNow } from '../../domain/lock/epoch.ts';
+import { isAdoption, owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
   fenceOf,
   isHeld,
   isHolder,
-  isOver,
-  next,
+  isTurnOver,
+  nextLockState,
   type AdmissionRequest,
-  type Findings,
+  type LockObservations,
   type Holder,
-  type Holding,
-  type Life,
+  type LockState,
+  type Liveness,
 } from '../../domain/lock/leases.ts';
-import type { Settle, Settled } from '../../domain/lock/messages.ts';
+import type { SettleLockInput, SettleLockResult } from '../../domain/lock/messages.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readHolding, writeHolding } from '../cloud/store/locks.ts';
+import { readLockRecord, writeLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { formerTimes, namespaceOf } from './temporal-namespace.ts';
-import { livesOf, withGivenUp } from './operation-liveness.ts';
+import { staleOperationDetector, getNamespaceId } from './temporal-namespace.ts';
+import { getOperationLiveness, markAbandonedAsLost } from './operation-liveness.ts';
 
 interface Settings {
   readonly bucket: string;
@@ -34,18 +34,18 @@ const HOLDER_CHECK_POLLS = 10;
 const ENDING = { everyMs: 100, attempts: 20 };
 
 /** Activities of the zone lock manager. The lock state is kept only in the zone store. */
-export const keeperMutations = (
+export const lockManagerMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket, pollMs, quietMs }: Settings,
 ) => {
   const signalOf = () => Context.current().cancellationSignal;
-  const staleCheck = formerTimes({ s3 }, temporal, bucket);
+  const staleCheck = staleOperationDetector({ s3 }, temporal, bucket);
   const currentLiveness = async (
     holders: readonly Holder[],
     requesters: readonly AdmissionRequest[] = [],
   ) => {
-    const lives = await livesOf(temporal, [...holders, ...requesters]);
+    const lives = await getOperationLiveness(temporal, [...holders, ...requesters]);
     return staleCheck.withEnded(lives, { holders, closingMs: quietMs }, signalOf());
   };
   return {
@@ -56,37 +56,38 @@ export const keeperMutations = (
      */
     'keeper.settle': asActivity(
       'update the zone lock',
-      async ({ zone, requests, ending, quiet, last = false }: Settle): Promise<Settled> => {
-        const namespace = await namespaceOf(temporal);
-        for (let stored = await readHolding(s3, bucket, zone, signalOf()); ;) {
+      async ({ zone, requests, ending, quiet, last = false }: SettleLockInput): Promise<SettleLockResult> => {
+        const namespace = await getNamespaceId(temporal);
+        for (let stored = await readLockRecord(s3, bucket, zone, signalOf()); ;) {
           const { holding } = stored;
           const { holders } = holding;
           const present = requests.filter(
-            (one) => isHolder(holding, one) || !notOfNow(holding, one, namespace),
+            (one) => isHolder(holding, one) || !staleEpochReason(holding, one, namespace),
           );
           if (isForeign(holding, namespace) && !present.some(isAdoption))
             return managedElsewhere(holding, requests);
           const found = await currentLiveness(holders, present);
           awaitEnd(ending, found);
-          const over = isHeld(holding) ? holders.filter(isOver) : holders;
-          const lives = over.length === 0 ? found : await withGivenUp(temporal, over, found, quietMs);
-          const updated = next(holding, present, { lives, quiet, at: new Date().toISOString() });
+          const over = isHeld(holding) ? holders.filter(isTurnOver) : holders;
+          const lives = over.length === 0 ? found : await markAbandonedAsLost(temporal, over, found, quietMs);
+          const updated = nextLockState(holding, present, { lives, quiet, at: new Date().toISOString() });
           if (updated === holding) return settledOf(holding, requests, lives, quietMs);
           const { namespace: _, ...withoutNamespace } = updated;
-          const kept = { ...updated, namespace: keptBy(holding, updated, namespace) };
+          const kept = { ...updated, namespace: owningNamespace(holding, updated, namespace) };
           const written = last && !isHeld(updated) ? withoutNamespace : kept;
-          stored = await writeHolding(s3, bucket, written, stored, signalOf());
+          stored = await writeLockRecord(s3, bucket, written, stored, signalOf());
         }
       },
     ),
 
     /** Waits until an operation that holds the zone lock, or a shared lock, is no longer running. */
     'keeper.watch': asActivity('watch the lock holders', async ({ zone }: { readonly zone: string }) => {
-      const { holding } = await readHolding(s3, bucket, zone, signalOf());
-      const open = { ...holding, holders: holding.holders.filter((one) => !isOver(one)) };
-      const isOurs = !isForeign(holding, await namespaceOf(temporal));
-      const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, Life>();
-      const hasChanged = isOurs && open.holders.length > 0 && next(open, [], { lives, at: '' }) !== open;
+      const { holding } = await readLockRecord(s3, bucket, zone, signalOf());
+      const open = { ...holding, holders: holding.holders.filter((one) => !isTurnOver(one)) };
+      const isOurs = !isForeign(holding, await getNamespaceId(temporal));
+      const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, Liveness>();
+      const hasChanged =
+        isOurs && open.holders.length > 0 && nextLockState(open, [], { lives, at: '' }) !== open;
       if (!isHeld(holding) || hasChanged) return;
       throw new NotYet(
         `"${holding.operation}" holds the lock on zone "${zone}"`,
@@ -96,26 +97,26 @@ export const keeperMutations = (
   };
 };
 
-const isForeign = ({ namespace }: Holding, own: string): boolean =>
+const isForeign = ({ namespace }: LockState, own: string): boolean =>
   namespace !== undefined && namespace !== own;
 
 /** @throws {NotYet} for a limited number of attempts, while an operation that is about to end is still running */
-function awaitEnd(ending: readonly string[], lives: Findings['lives']): void {
+function awaitEnd(ending: readonly string[], lives: LockObservations['lives']): void {
   const open = ending.find((operation) => lives.get(operation) === 'at work');
   if (open === undefined || Context.current().info.attempt > ENDING.attempts) return;
   throw new NotYet(`"${open}" is about to end`, ENDING.everyMs);
 }
 
 function settledOf(
-  holding: Holding,
+  holding: LockState,
   requests: readonly AdmissionRequest[],
-  lives: Findings['lives'],
+  lives: LockObservations['lives'],
   quietMs: number,
-): Settled {
+): SettleLockResult {
   const { holders, since } = holding;
   const [first] = holders;
   const turns = holders.filter(({ turn }) => turn !== undefined);
-  const over = holders.find(isOver)?.over;
+  const over = holders.find(isTurnOver)?.over;
   const present = requests.filter(({ operation }) => lives.get(operation) === 'at work');
   return {
     fence: fenceOf(holding),
@@ -130,7 +131,7 @@ function settledOf(
 }
 
 /** Result for a zone managed by another Temporal namespace: every request is dropped. */
-const managedElsewhere = (holding: Holding, requests: readonly AdmissionRequest[]): Settled => {
+const managedElsewhere = (holding: LockState, requests: readonly AdmissionRequest[]): SettleLockResult => {
   const { holders, since } = holding;
   const [first] = holders;
   return {

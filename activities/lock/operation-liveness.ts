@@ -5,7 +5,7 @@ import {
   type WorkflowHandle,
 } from '@temporalio/client';
 import proto from '@temporalio/proto';
-import type { AdmissionRequest, Holder, Life } from '../../domain/lock/leases.ts';
+import type { AdmissionRequest, Holder, Liveness } from '../../domain/lock/leases.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { QUEUES } from '../../domain/queues.ts';
 
@@ -15,10 +15,10 @@ const ORDERLY_ENDINGS: readonly string[] = ['COMPLETED', 'FAILED', 'CANCELLED'];
 type Known = Holder & Partial<Pick<AdmissionRequest, 'under'>>;
 
 /** Returns each operation's liveness according to Temporal. One that does not match its request counts as ended. */
-export async function livesOf(
+export async function getOperationLiveness(
   temporal: Client,
   operations: readonly Known[],
-): Promise<ReadonlyMap<string, Life>> {
+): Promise<ReadonlyMap<string, Liveness>> {
   const lives = operations.map(async (one) => [one.operation, await livenessOf(temporal, one)] as const);
   return new Map(await Promise.all(lives));
 }
@@ -26,7 +26,7 @@ export async function livesOf(
 async function livenessOf(
   temporal: Client,
   { operation, workflowId, firstRunId, under }: Known,
-): Promise<Life> {
+): Promise<Liveness> {
   if (operation !== operationIdOf(workflowId, firstRunId)) return 'ended';
   const describe = (runId?: string) => temporal.workflow.getHandle(workflowId, runId).describe();
   try {
@@ -47,21 +47,21 @@ async function livenessOf(
   }
 }
 
-const endOf = ({ status }: WorkflowExecutionDescription): Life =>
+const endOf = ({ status }: WorkflowExecutionDescription): Liveness =>
   ORDERLY_ENDINGS.includes(status.name) ? 'ended' : 'lost';
 
 const wasReset = ({ raw }: WorkflowExecutionDescription): boolean =>
   Boolean(raw.workflowExtendedInfo?.resetRunId);
 
 /** Marks operations as lost if they ended normally but abandoned an activity whose requests may still take effect. */
-export async function withGivenUp(
+export async function markAbandonedAsLost(
   temporal: Client,
   holders: readonly Holder[],
-  lives: ReadonlyMap<string, Life>,
+  lives: ReadonlyMap<string, Liveness>,
   quietMs: number,
-): Promise<ReadonlyMap<string, Life>> {
+): Promise<ReadonlyMap<string, Liveness>> {
   const ended = holders.filter(({ operation }) => lives.get(operation) === 'ended');
-  const lost = ended.map(async ({ operation, workflowId, firstRunId }): Promise<[string, Life][]> => {
+  const lost = ended.map(async ({ operation, workflowId, firstRunId }): Promise<[string, Liveness][]> => {
     const runs = await runsFrom(temporal, workflowId, firstRunId);
     const histories = runs.map((run) => temporal.workflow.getHandle(workflowId, run).fetchHistory());
     const events = (await Promise.all(histories)).map((history) => history.events ?? []);

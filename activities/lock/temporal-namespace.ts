@@ -1,16 +1,16 @@
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
-import { notOfNow } from '../../domain/lock/epoch.ts';
-import type { AdmissionRequest, Holder, Holding, Life } from '../../domain/lock/leases.ts';
+import { staleEpochReason } from '../../domain/lock/epoch.ts';
+import type { AdmissionRequest, Holder, LockState, Liveness } from '../../domain/lock/leases.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent } from '../cloud/aws/errors.ts';
+import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 
 /**
  * Returns the id of the client's Temporal namespace. It is unique per installation and survives a database restore.
  * Not cached, because a different server may take over the same address.
  */
-export async function namespaceOf({ workflowService, options }: Client): Promise<string> {
+export async function getNamespaceId({ workflowService, options }: Client): Promise<string> {
   const { namespaceInfo } = await workflowService.describeNamespace({ namespace: options.namespace });
   return namespaceInfo?.id ?? '';
 }
@@ -22,16 +22,16 @@ interface Closing {
 }
 
 /** Uses the zone store to detect finished operations that a Temporal restore or workflow reset has revived. */
-export const formerTimes = ({ s3 }: Pick<Clients, 's3'>, temporal: Client, bucket: string) => {
+export const staleOperationDetector = ({ s3 }: Pick<Clients, 's3'>, temporal: Client, bucket: string) => {
   /** Returns when the operation wrote its final record, if it has. */
   const endOf = async (operation: string, abortSignal: AbortSignal): Promise<Date | undefined> => {
     const record = new HeadObjectCommand({ Bucket: bucket, Key: `${operationFolder(operation)}1.json` });
-    return (await orAbsent(s3.send(record, { abortSignal })))?.LastModified;
+    return (await undefinedIfNotFound(s3.send(record, { abortSignal })))?.LastModified;
   };
   return {
     /** Returns why the operation can never get the lock, or `undefined` if it can. */
-    async whyNever(holding: Holding, request: AdmissionRequest, signal: AbortSignal) {
-      const why = notOfNow(holding, request, await namespaceOf(temporal));
+    async whyNever(holding: LockState, request: AdmissionRequest, signal: AbortSignal) {
+      const why = staleEpochReason(holding, request, await getNamespaceId(temporal));
       if (why !== undefined || !(await endOf(request.operation, signal))) return why;
       return `this operation has already ended; its workflow was reset, or Temporal was restored from a backup`;
     },
@@ -40,7 +40,11 @@ export const formerTimes = ({ s3 }: Pick<Clients, 's3'>, temporal: Client, bucke
      * Marks operations as lost if Temporal reports them as running although they have written their final record.
      * Only lock holders get time to close; a queued operation would be granted a lease during that time.
      */
-    async withEnded(lives: ReadonlyMap<string, Life>, { holders, closingMs }: Closing, signal: AbortSignal) {
+    async withEnded(
+      lives: ReadonlyMap<string, Liveness>,
+      { holders, closingMs }: Closing,
+      signal: AbortSignal,
+    ) {
       const open = [...lives].flatMap(([operation, life]) => (life === 'at work' ? [operation] : []));
       const ends = await Promise.all(open.map((operation) => endOf(operation, signal)));
       const isClosing = (operation: string, end: Date) =>

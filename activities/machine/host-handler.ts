@@ -1,9 +1,15 @@
 import { ZonewrightError } from '../../domain/errors.ts';
 import { hostKeys } from '../../domain/hosts.ts';
-import { moment } from '../../domain/text/time.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { attemptOfObject, emptyFolders, ownsObject, putObject, readObject } from '../cloud/store/objects.ts';
+import {
+  attemptOfObject,
+  deletePrefixes,
+  ownsObject,
+  putObject,
+  readObject,
+} from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
 import { temporalNow } from '../runtime/clock.ts';
@@ -43,7 +49,7 @@ export const hostHandler = (
   /** Deletes the invitation first. If the claim were deleted first, the invitation could be used again. */
   async remove({ zone, id }, _plan, { signal }) {
     const { invitation, folder } = hostKeys(zone, id);
-    for (const prefix of [invitation, folder]) await emptyFolders(s3, bucket, [prefix], signal);
+    for (const prefix of [invitation, folder]) await deletePrefixes(s3, bucket, [prefix], signal);
   },
 
   async leftovers(scope, { signal }) {
@@ -65,10 +71,10 @@ export const hostHandler = (
   async pending({ zone, id }, { address, expiresAt }, { signal }) {
     const isLate = temporalNow() > Date.parse(expiresAt);
     if (await readObject(s3, { bucket, key: hostKeys(zone, id).claim }, signal)) return undefined;
-    if (!isLate) return `waiting until ${moment(expiresAt)} for the join script to be run on ${address}`;
+    if (!isLate) return `waiting until ${formatTime(expiresAt)} for the join script to be run on ${address}`;
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot join the host at ${address}: its token expired unused at ${moment(expiresAt)}`,
+      `Cannot join the host at ${address}: its token expired unused at ${formatTime(expiresAt)}`,
     );
   },
 });

@@ -17,16 +17,21 @@ import {
   type Volume,
 } from '@aws-sdk/client-ec2';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { cloudErrorCode, isTooEarly, orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import { textOf } from '../cloud/store/plans.ts';
-import { given, tagAtCreation } from '../cloud/aws/tags.ts';
-import { attachVolume, qualitiesOf, volumesOf } from '../cloud/aws/volumes.ts';
-import { byTags } from '../runtime/by-tags.ts';
-import { withinAttempt } from '../runtime/polling.ts';
+import {
+  cloudErrorCode,
+  isDependencyNotReady,
+  undefinedIfNotFound,
+  ignoreNotFound,
+} from '../cloud/aws/errors.ts';
+import { readPlannedText } from '../cloud/store/plans.ts';
+import { requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { attachVolume, ebsSettingsOf, launchBlockDevices } from '../cloud/aws/volumes.ts';
+import { findByTags } from '../runtime/by-tags.ts';
+import { retryWithinAttempt } from '../runtime/polling.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'instance'>;
@@ -43,11 +48,11 @@ export function instanceHandler({
 }: Pick<Clients, 'ec2' | 's3'>): ResourceHandler<Plan, RefOf<'instance'>> {
   const list = async (request: DescribeInstancesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeInstances({ client: ec2 }, request, { abortSignal: signal });
-    const reservations = await orAbsent(everything(pages, (page) => page.Reservations));
+    const reservations = await undefinedIfNotFound(collectPages(pages, (page) => page.Reservations));
     return (reservations ?? []).flatMap(({ Instances = [] }) => Instances);
   };
   return {
-    ...byTags({
+    ...findByTags({
       list: (filters, signal) => list({ Filters: [...filters, NOT_TERMINATED] }, signal),
       refOf,
       // A terminating instance gradually loses its profile, security groups and interface, so it is not compared.
@@ -60,12 +65,12 @@ export function instanceHandler({
     }),
 
     async create(plan, context) {
-      const userData = await textOf(s3, plan.userData, context.signal);
-      const BlockDeviceMappings = await volumesOf(ec2, plan, context.signal);
+      const userData = await readPlannedText(s3, plan.userData, context.signal);
+      const BlockDeviceMappings = await launchBlockDevices(ec2, plan, context.signal);
       const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
       const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
-      const { Instances = [] } = await withinAttempt(run, LAUNCH_RETRIES);
-      return refOf(given(Instances[0], 'Instances'));
+      const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES);
+      return refOf(requiredField(Instances[0], 'Instances'));
     },
 
     /** RunInstances can neither attach an existing volume nor disable the source/destination check. */
@@ -83,7 +88,7 @@ export function instanceHandler({
 
     async remove(ref, _plan, { signal }) {
       const command = new TerminateInstancesCommand({ InstanceIds: [ref.id] });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     },
 
     async pending(ref, plan, { signal }) {
@@ -107,7 +112,7 @@ const PROFILE_PROPAGATION_MS = 20_000;
  * A new attempt would first have to search for the instance.
  */
 const LAUNCH_RETRIES = {
-  isWaitedFor: isTooEarly,
+  isWaitedFor: isDependencyNotReady,
   pauseMs: 2_000,
   attemptMs: PROFILE_PROPAGATION_MS,
   youngMs: PROFILE_PROPAGATION_MS,
@@ -176,7 +181,7 @@ const comparedTo = (plan: Plan, instance: Instance) =>
 
 /** A terminating instance may no longer have an address or interface. */
 const refOf = (instance: Instance): RefOf<'instance'> => ({
-  id: given(instance.InstanceId, 'InstanceId'),
+  id: requiredField(instance.InstanceId, 'InstanceId'),
   privateIp: instance.PrivateIpAddress ?? '',
   networkInterfaceId: instance.NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
   availabilityZone: instance.Placement?.AvailabilityZone ?? '',
@@ -206,7 +211,9 @@ export const instanceHaltHandler = ({
   async remove({ id }, _plan, { signal }) {
     if (!HALTED.has(await stateOf(ec2, id, signal))) return;
     try {
-      await unlessGone(ec2.send(new StartInstancesCommand({ InstanceIds: [id] }), { abortSignal: signal }));
+      await ignoreNotFound(
+        ec2.send(new StartInstancesCommand({ InstanceIds: [id] }), { abortSignal: signal }),
+      );
     } catch (error) {
       if (cloudErrorCode(error) !== 'IncorrectInstanceState') throw error;
       throw new NotYet(`waiting until instance "${id}" can be started`, 2_000);
@@ -223,7 +230,7 @@ export const instanceHaltHandler = ({
 
 async function stateOf(ec2: EC2Client, instanceId: string, signal: AbortSignal): Promise<string> {
   const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
-  const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
+  const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal: signal }));
   return answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated';
 }
 
@@ -234,16 +241,16 @@ export function dataVolumeHandler({
 }: Pick<Clients, 'ec2'>): ResourceHandler<DataVolumePlan, RefOf<'data-volume'>> {
   const list = async (request: DescribeVolumesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeVolumes({ client: ec2 }, request, { abortSignal: signal });
-    return (await orAbsent(everything(pages, (page) => page.Volumes))) ?? [];
+    return (await undefinedIfNotFound(collectPages(pages, (page) => page.Volumes))) ?? [];
   };
   return {
-    ...byTags({
+    ...findByTags({
       // Skip volumes created by a launch: they have the instance's tags and are deleted with it.
       list: async (Filters, signal) =>
         (await list({ Filters }, signal)).filter(
           ({ Attachments = [] }) => !Attachments.some((one) => one.DeleteOnTermination === true),
         ),
-      refOf: ({ VolumeId }) => ({ id: given(VolumeId, 'VolumeId') }),
+      refOf: ({ VolumeId }) => ({ id: requiredField(VolumeId, 'VolumeId') }),
       compare: ({ Size, AvailabilityZone, Encrypted }, { volume, ...plan }: DataVolumePlan) => ({
         size: [Size, volume.sizeGib ?? Size],
         'availability zone': [AvailabilityZone, plan.availabilityZone],
@@ -257,15 +264,15 @@ export function dataVolumeHandler({
         AvailabilityZone: availabilityZone,
         ClientToken: token,
         Size: volume.sizeGib,
-        ...qualitiesOf(encrypted, volume),
+        ...ebsSettingsOf(encrypted, volume),
         TagSpecifications: tagAtCreation(tags, 'volume'),
       });
-      return { id: given((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
+      return { id: requiredField((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
     },
 
     /** EC2 refuses while the volume is attached, so the instance must be terminated first. */
     async remove({ id }, _plan, { signal }) {
-      await unlessGone(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal: signal }));
     },
 
     async pending({ id }, _plan, { signal }) {

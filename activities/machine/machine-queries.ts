@@ -6,25 +6,30 @@ import {
   type EC2Client,
 } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
-import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
+import { chunksOf, MAX_FILTER_VALUES } from '../../domain/batches.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { isHost } from '../../domain/hosts.ts';
-import { everything } from '../../domain/pages.ts';
-import { isSame } from '../../domain/same.ts';
-import { named } from '../../domain/zone/state/health.ts';
+import { collectPages } from '../../domain/pages.ts';
+import { isEqualJson } from '../../domain/same.ts';
+import { capDownMachines } from '../../domain/zone/state/health.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { machineNames, manifestKey, refsOf } from '../../domain/zone/state/manifest.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { approvalOf, type StandingApproval } from '../../domain/zone/operations/watch.ts';
-import { directorsOf, knownOf, NO_MACHINE, type MachinesSeen } from '../../domain/zone/state/witnesses.ts';
+import {
+  directorsOf,
+  knownProblemKeys,
+  NO_MACHINE,
+  type MachineStates,
+} from '../../domain/zone/state/witnesses.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent } from '../cloud/aws/errors.ts';
+import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readWatch } from '../cloud/store/schedules.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface MachinesWatched {
+export interface MachineWatchInput {
   readonly bucket: string;
   readonly zone: string;
   /** Instances already known to be down, and those known to fail their status checks (marked with `?`). */
@@ -46,9 +51,9 @@ export const machineQueries = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
   const checkMachines = async (
-    { bucket, zone }: MachinesWatched,
+    { bucket, zone }: MachineWatchInput,
     abortSignal: AbortSignal,
-  ): Promise<MachinesSeen> => {
+  ): Promise<MachineStates> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
     if (stored === undefined) return { active: false, machines: 0, off: [] };
     const { manifest } = stored;
@@ -74,17 +79,17 @@ export const machineQueries = (
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
       machines: machines.length,
-      off: named(observed.filter(({ state }) => !UP.includes(state))),
+      off: capDownMachines(observed.filter(({ state }) => !UP.includes(state))),
       names: Object.fromEntries(machines.map(({ instanceId, machine }) => [instanceId, machine])),
       directors: directorsOf(manifest),
-      impaired: named((await impairedOf(ec2, running, abortSignal)).toSorted()),
+      impaired: capDownMachines((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };
   };
   /** A Temporal database restored from a backup may contain a watch that a user has since stopped or changed. */
-  const isApproved = async ({ bucket, zone, approval }: MachinesWatched, signal: AbortSignal) => {
+  const isApproved = async ({ bucket, zone, approval }: MachineWatchInput, signal: AbortSignal) => {
     if (approval === undefined) return true;
     const kept = await readWatch(s3, bucket, zone, signal);
-    return kept !== undefined && isSame(approvalOf(kept), approval);
+    return kept !== undefined && isEqualJson(approvalOf(kept), approval);
   };
   return {
     /** Returns which of these instances are terminated and which are stopped. Skips hosts, whose state is unknown. */
@@ -105,14 +110,15 @@ export const machineQueries = (
      */
     'machines.watch': asActivity(
       'watch the machines',
-      async (input: MachinesWatched): Promise<MachinesSeen> => {
+      async (input: MachineWatchInput): Promise<MachineStates> => {
         const signal = Context.current().cancellationSignal;
         const known = input.known.toSorted().join();
         let names: string | undefined;
         for (const end = Date.now() + input.limitMs; ;) {
           const observed = await checkMachines(input, signal);
           names ??= JSON.stringify(observed.names);
-          const hasChanged = knownOf(observed).join() !== known || JSON.stringify(observed.names) !== names;
+          const hasChanged =
+            knownProblemKeys(observed).join() !== known || JSON.stringify(observed.names) !== names;
           const left = end - Date.now();
           if (!observed.active) return observed;
           if (hasChanged || left <= 0) return { ...observed, active: await isApproved(input, signal) };
@@ -134,7 +140,7 @@ async function impairedOf(
   abortSignal: AbortSignal,
 ): Promise<string[]> {
   const answers = await Promise.all(
-    batchesOf(running, 100).map((InstanceIds) =>
+    chunksOf(running, 100).map((InstanceIds) =>
       ec2.send(new DescribeInstanceStatusCommand({ InstanceIds }), { abortSignal }),
     ),
   );
@@ -146,19 +152,19 @@ async function impairedOf(
 
 /** Uses a filter instead of `InstanceIds`, because a single unknown id would fail the whole request. */
 async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: AbortSignal) {
-  const answers = batchesOf(ids, FILTER_VALUES).map((Values) => {
+  const answers = chunksOf(ids, MAX_FILTER_VALUES).map((Values) => {
     const pages = paginateDescribeInstances(
       { client },
       { Filters: [{ Name: 'instance-id', Values }] },
       { abortSignal },
     );
-    return everything(pages, ({ Reservations }) => Reservations);
+    return collectPages(pages, ({ Reservations }) => Reservations);
   });
   const found = (await Promise.all(answers)).flat().flatMap(({ Instances = [] }) => Instances);
   return new Map(found.map((one) => [one.InstanceId, one.State?.Name]));
 }
 
-export interface InstanceState {
+export interface InstanceStateWait {
   readonly instanceId: string;
   readonly until: 'running' | 'stopped' | 'terminated';
 }
@@ -168,10 +174,10 @@ export const instanceQueries = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => ({
   /** Waits until the instance reaches a state. Fails with `MachineFailed` if it is terminated instead. */
-  'instance.state': asActivity('wait for instance', async ({ instanceId, until }: InstanceState) => {
+  'instance.state': asActivity('wait for instance', async ({ instanceId, until }: InstanceStateWait) => {
     const abortSignal = Context.current().cancellationSignal;
     const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
-    const answer = await orAbsent(ec2.send(command, { abortSignal }));
+    const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal }));
     const instance = answer?.Reservations?.[0]?.Instances?.[0];
     const state = instance?.State?.Name ?? (until === 'terminated' ? 'terminated' : 'not visible yet');
     const { Code: code = '', Message: reason = '' } = instance?.StateReason ?? {};
@@ -194,7 +200,7 @@ export const instanceQueries = (
       if (isHost(instanceId)) return { state: 'running' as const };
       const abortSignal = Context.current().cancellationSignal;
       const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
-      const answer = await orAbsent(ec2.send(command, { abortSignal }));
+      const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal }));
       return { state: answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated' };
     },
   ),

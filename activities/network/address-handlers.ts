@@ -9,23 +9,23 @@ import {
   ReleaseAddressCommand,
   type Address,
 } from '@aws-sdk/client-ec2';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import { differences, given, tagAtCreation } from '../cloud/aws/tags.ts';
-import { byTags } from '../runtime/by-tags.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { describeDifferences, requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { findByTags } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 export function elasticIpHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>> {
   const refOf = (address: { AllocationId?: string | undefined; PublicIp?: string | undefined }) => ({
-    id: given(address.AllocationId, 'AllocationId'),
-    publicIp: given(address.PublicIp, 'PublicIp'),
+    id: requiredField(address.AllocationId, 'AllocationId'),
+    publicIp: requiredField(address.PublicIp, 'PublicIp'),
   });
   return {
-    ...byTags<Address, PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>>({
+    ...findByTags<Address, PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>>({
       list: async (Filters, abortSignal) =>
         (await ec2.send(new DescribeAddressesCommand({ Filters }), { abortSignal })).Addresses ?? [],
       refOf,
@@ -43,7 +43,7 @@ export function elasticIpHandler({
     /** EC2 refuses while the address is in use, so the resource that uses it must be deleted first. */
     async remove(ref, _plan, { signal }) {
       const command = new ReleaseAddressCommand({ AllocationId: ref.id });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     },
   };
 }
@@ -57,10 +57,10 @@ export const elasticIpAssociationHandler = ({
 > => ({
   async describe(plan, { signal }) {
     const command = new DescribeAddressesCommand({ AllocationIds: [plan.allocationId] });
-    const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
+    const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal: signal }));
     const address = answer?.Addresses?.[0];
     if (!address?.AssociationId) return [];
-    const mismatch = differences({
+    const mismatch = describeDifferences({
       'network interface': [address.NetworkInterfaceId, plan.networkInterfaceId],
     });
     return [{ ref: { id: address.AssociationId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
@@ -74,12 +74,12 @@ export const elasticIpAssociationHandler = ({
       AllowReassociation: false,
     });
     const { AssociationId } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(AssociationId, 'AssociationId') };
+    return { id: requiredField(AssociationId, 'AssociationId') };
   },
 
   async remove(ref, _plan, { signal }) {
     const command = new DisassociateAddressCommand({ AssociationId: ref.id });
-    await unlessGone(ec2.send(command, { abortSignal: signal }));
+    await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
   },
 
   leftovers: 'with its parent',
@@ -90,16 +90,16 @@ type Plan = PlanOf<'network-interface'>;
 export const networkInterfaceHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-interface'>> => ({
-  ...byTags({
+  ...findByTags({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal });
-      const all = await everything(pages, (page) => page.NetworkInterfaces);
+      const all = await collectPages(pages, (page) => page.NetworkInterfaces);
       // Skip interfaces created by a launch: they have the instance's tags and are deleted with it.
       return all
         .filter(({ Attachment }) => Attachment?.DeleteOnTermination !== true)
         .map(({ TagSet, ...one }) => ({ ...one, Tags: TagSet }));
     },
-    refOf: ({ NetworkInterfaceId }) => ({ id: given(NetworkInterfaceId, 'NetworkInterfaceId') }),
+    refOf: ({ NetworkInterfaceId }) => ({ id: requiredField(NetworkInterfaceId, 'NetworkInterfaceId') }),
     compare: ({ SubnetId, PrivateIpAddress, Groups = [] }, plan: Plan) => ({
       subnet: [SubnetId, plan.subnetId],
       address: [PrivateIpAddress, plan.privateIp],
@@ -119,12 +119,12 @@ export const networkInterfaceHandler = ({
       TagSpecifications: tagAtCreation(tags, 'network-interface'),
     });
     const { NetworkInterface } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
+    return { id: requiredField(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
   },
 
   /** EC2 refuses while the interface is attached, so the instance must be terminated first. */
   async remove({ id }, _plan, { signal }) {
     const command = new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id });
-    await unlessGone(ec2.send(command, { abortSignal: signal }));
+    await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
   },
 });

@@ -6,19 +6,27 @@ import {
   type LoadBalancer,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import {
-  allGroups,
-  BalancedPorts,
-  balancerOf,
-  targetsOf,
-  type BalancedPort,
+  listTargetGroups,
+  LoadBalancerPorts,
+  loadBalancerNameOf,
+  activeTargetsOf,
+  type LoadBalancerPort,
 } from '../cloud/aws/load-balancer-ports.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import { foundByTags, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import {
+  foundByTags,
+  requiredField,
+  isInSweepScope,
+  lacksField,
+  leftoverOf,
+  tagList,
+  tagsOf,
+} from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'load-balancer'>;
@@ -40,7 +48,9 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       ],
       'security groups': [balancer.SecurityGroups, [plan.securityGroupId]],
     });
-    return [{ ...found, ...lacking(lacks(plan, await new BalancedPorts(elb, found.ref.id, signal).list())) }];
+    return [
+      { ...found, ...lacksField(lacks(plan, await new LoadBalancerPorts(elb, found.ref.id, signal).list())) },
+    ];
   },
 
   async create(plan, { tags, signal }) {
@@ -53,16 +63,16 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       SecurityGroups: [plan.securityGroupId],
     });
     const { LoadBalancers = [] } = await elb.send(command, { abortSignal: signal });
-    return refOf(given(LoadBalancers[0], 'LoadBalancers'));
+    return refOf(requiredField(LoadBalancers[0], 'LoadBalancers'));
   },
 
   async complete(ref, plan, { tags, signal }) {
-    await new BalancedPorts(elb, ref.id, signal).open(plan, tags);
+    await new LoadBalancerPorts(elb, ref.id, signal).open(plan, tags);
     return ref;
   },
 
   async amend(ref, plan, former, { signal }) {
-    const ports = new BalancedPorts(elb, ref.id, signal);
+    const ports = new LoadBalancerPorts(elb, ref.id, signal);
     await ports.open(plan, tagsOf(await tagsAt(elb, ref, signal)));
     const obsolete = former.flatMap(({ targets }) => targets).filter((one) => !plan.targets.includes(one));
     for (const existing of await ports.list())
@@ -71,19 +81,19 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
   },
 
   async remove({ id }, _plan, { signal }) {
-    const ports = new BalancedPorts(elb, id, signal);
+    const ports = new LoadBalancerPorts(elb, id, signal);
     if (id.includes(':targetgroup/')) return ports.close({ group: id });
     for (const existing of await ports.list()) await ports.close(existing);
-    await unlessGone(
+    await ignoreNotFound(
       elb.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }), { abortSignal: signal }),
     );
   },
 
   /** Includes target groups whose load balancer was deleted outside zonewright. */
   async leftovers(scope, { signal }) {
-    const [balancers, groups] = await Promise.all([list(elb, signal), allGroups(elb, signal)]);
+    const [balancers, groups] = await Promise.all([list(elb, signal), listTargetGroups(elb, signal)]);
     const orphans = groups.filter(
-      (group) => !balancers.some((one) => one.LoadBalancerName === balancerOf(group)),
+      (group) => !balancers.some((one) => one.LoadBalancerName === loadBalancerNameOf(group)),
     );
     const refs = [
       ...balancers.map(refOf),
@@ -93,7 +103,7 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       .filter(({ id }) => id.includes(`/${BALANCER_PREFIX}`))
       .map(async (ref) => ({ ref, tags: tagsOf(await tagsAt(elb, ref, signal)) }));
     return (await Promise.all(found))
-      .filter(({ tags }) => inScope(scope, tags))
+      .filter(({ tags }) => isInSweepScope(scope, tags))
       .map(({ ref, tags }) => leftoverOf(ref, tags));
   },
 
@@ -104,7 +114,9 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
     if (Code === 'failed')
       throw new ZonewrightError('Broken', `Cannot use load balancer "${name}": ${Reason}`);
     if (!Code.startsWith('active')) return `load balancer "${name}" is ${Code}`;
-    const targets = (await new BalancedPorts(elb, id, signal).list()).flatMap((port) => [...port.targets]);
+    const targets = (await new LoadBalancerPorts(elb, id, signal).list()).flatMap((port) => [
+      ...port.targets,
+    ]);
     const [address, state] = targets.find(([, is]) => is === 'initial' || is === 'draining') ?? [];
     return address && `target ${address} of load balancer "${name}" is ${state}`;
   },
@@ -118,24 +130,28 @@ async function list(
   const pages = paginateDescribeLoadBalancers({ client }, name === undefined ? {} : { Names: [name] }, {
     abortSignal,
   });
-  return (await orAbsent(everything(pages, (page) => page.LoadBalancers))) ?? [];
+  return (await undefinedIfNotFound(collectPages(pages, (page) => page.LoadBalancers))) ?? [];
 }
 
 /** Returns `undefined` if the resource has been deleted in the meantime. */
 async function tagsAt(elb: Clients['elb'], { id }: Ref, abortSignal: AbortSignal) {
-  const answer = await orAbsent(elb.send(new DescribeTagsCommand({ ResourceArns: [id] }), { abortSignal }));
+  const answer = await undefinedIfNotFound(
+    elb.send(new DescribeTagsCommand({ ResourceArns: [id] }), { abortSignal }),
+  );
   return answer && (answer.TagDescriptions?.[0]?.Tags ?? []);
 }
 
-const lacks = ({ ports, targets }: Plan, all: readonly BalancedPort[]): string[] =>
+const lacks = ({ ports, targets }: Plan, all: readonly LoadBalancerPort[]): string[] =>
   ports.flatMap((port) => {
     const existing = all.find((one) => one.port === port);
     if (existing?.listener === undefined) return [`port ${port}`];
-    return targets.filter((one) => !targetsOf(existing).includes(one)).map((one) => `target ${one}:${port}`);
+    return targets
+      .filter((one) => !activeTargetsOf(existing).includes(one))
+      .map((one) => `target ${one}:${port}`);
   });
 
 const refOf = ({ LoadBalancerArn, DNSName = '', CanonicalHostedZoneId = '' }: LoadBalancer): Ref => ({
-  id: given(LoadBalancerArn, 'LoadBalancerArn'),
+  id: requiredField(LoadBalancerArn, 'LoadBalancerArn'),
   dnsName: DNSName.toLowerCase(),
   hostedZoneId: CanonicalHostedZoneId,
 });

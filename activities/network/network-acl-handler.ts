@@ -11,12 +11,12 @@ import {
   type NetworkAclEntry,
 } from '@aws-sdk/client-ec2';
 import { NotYet } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import { given, tagAtCreation } from '../cloud/aws/tags.ts';
-import { byTags } from '../runtime/by-tags.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { findByTags } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'network-acl'>;
@@ -25,9 +25,9 @@ type Plan = PlanOf<'network-acl'>;
 export const networkAclHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-acl'>> => ({
-  ...byTags({
+  ...findByTags({
     list: (Filters, signal) => list(ec2, { Filters }, signal),
-    refOf: ({ NetworkAclId }) => ({ id: given(NetworkAclId, 'NetworkAclId') }),
+    refOf: ({ NetworkAclId }) => ({ id: requiredField(NetworkAclId, 'NetworkAclId') }),
     compare: (acl, plan: Plan) => ({
       VPC: [acl.VpcId, plan.vpcId],
       'unplanned entries': [subtract(entriesOf(acl), planned(plan)).map(textOf), []],
@@ -44,7 +44,7 @@ export const networkAclHandler = ({
       TagSpecifications: tagAtCreation(tags, 'network-acl'),
     });
     const { NetworkAcl: created } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(created?.NetworkAclId, 'NetworkAclId') };
+    return { id: requiredField(created?.NetworkAclId, 'NetworkAclId') };
   },
 
   /** Adds the entries before associating subnets, because an empty ACL blocks all traffic. */
@@ -68,12 +68,14 @@ export const networkAclHandler = ({
   async remove(ref, _plan, { signal }) {
     const [own] = await list(ec2, { NetworkAclIds: [ref.id] }, signal);
     if (own?.Associations?.length) {
-      const defaultAcl = (await list(ec2, inVpc(given(own.VpcId, 'VpcId')), signal)).find(
+      const defaultAcl = (await list(ec2, inVpc(requiredField(own.VpcId, 'VpcId')), signal)).find(
         ({ IsDefault }) => IsDefault,
       );
-      await unlessGone(move(ec2, own.Associations, given(defaultAcl?.NetworkAclId, 'NetworkAclId'), signal));
+      await ignoreNotFound(
+        move(ec2, own.Associations, requiredField(defaultAcl?.NetworkAclId, 'NetworkAclId'), signal),
+      );
     }
-    await unlessGone(
+    await ignoreNotFound(
       ec2.send(new DeleteNetworkAclCommand({ NetworkAclId: ref.id }), { abortSignal: signal }),
     );
   },
@@ -87,7 +89,7 @@ async function list(
   abortSignal: AbortSignal,
 ) {
   const pages = paginateDescribeNetworkAcls({ client: ec2 }, request, { abortSignal });
-  return (await orAbsent(everything(pages, ({ NetworkAcls }) => NetworkAcls))) ?? [];
+  return (await undefinedIfNotFound(collectPages(pages, ({ NetworkAcls }) => NetworkAcls))) ?? [];
 }
 
 async function move(

@@ -16,14 +16,14 @@ import {
   type RouteTable,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import { differences, given, tagAtCreation } from '../cloud/aws/tags.ts';
-import { byTags } from '../runtime/by-tags.ts';
-import { surveyed } from '../runtime/handler-context.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { describeDifferences, requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { findByTags } from '../runtime/by-tags.ts';
+import { cachedRead } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Handler for route tables. `complete` associates the subnets, with one call each. */
@@ -32,12 +32,12 @@ export function routeTableHandler({
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'route-table'>, RefOf<'route-table'>> {
   const list = async (request: { Filters?: Filter[]; RouteTableIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeRouteTables({ client: ec2 }, request, { abortSignal: signal });
-    return (await orAbsent(everything(pages, (page) => page.RouteTables))) ?? [];
+    return (await undefinedIfNotFound(collectPages(pages, (page) => page.RouteTables))) ?? [];
   };
   return {
-    ...byTags({
+    ...findByTags({
       list: (Filters, signal) => list({ Filters }, signal),
-      refOf: ({ RouteTableId }) => ({ id: given(RouteTableId, 'RouteTableId') }),
+      refOf: ({ RouteTableId }) => ({ id: requiredField(RouteTableId, 'RouteTableId') }),
       compare: (table, plan: PlanOf<'route-table'>) => ({
         VPC: [table.VpcId, plan.vpcId],
         'unplanned subnets': [subnetsOf(table).filter((id) => !plan.subnetIds.includes(id)), []],
@@ -52,7 +52,7 @@ export function routeTableHandler({
         TagSpecifications: tagAtCreation(tags, 'route-table'),
       });
       const { RouteTable } = await ec2.send(command, { abortSignal: signal });
-      return { id: given(RouteTable?.RouteTableId, 'RouteTableId') };
+      return { id: requiredField(RouteTable?.RouteTableId, 'RouteTableId') };
     },
 
     async complete(ref, plan, { signal }) {
@@ -70,10 +70,10 @@ export function routeTableHandler({
       for (const { RouteTableAssociationId: AssociationId, Main } of table?.Associations ?? []) {
         if (AssociationId === undefined || Main) continue;
         const command = new DisassociateRouteTableCommand({ AssociationId });
-        await unlessGone(ec2.send(command, { abortSignal: signal }));
+        await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
       }
       const command = new DeleteRouteTableCommand({ RouteTableId: ref.id });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     },
   };
 }
@@ -92,13 +92,13 @@ export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       RouteTableIds: [plan.routeTableId],
       ...(context.survey ? {} : only),
     });
-    const answer = await surveyed(context, plan.routeTableId, () =>
-      orAbsent(ec2.send(command, { abortSignal: context.signal })),
+    const answer = await cachedRead(context, plan.routeTableId, () =>
+      undefinedIfNotFound(ec2.send(command, { abortSignal: context.signal })),
     );
     const routes = answer?.RouteTables?.[0]?.Routes ?? [];
     const route = routes.find(({ DestinationCidrBlock }) => DestinationCidrBlock === plan.destination);
     if (!route) return [];
-    const mismatch = differences({ target: [targetOf(route), Object.values(plan.target)[0]] });
+    const mismatch = describeDifferences({ target: [targetOf(route), Object.values(plan.target)[0]] });
     return [{ ref: refOf(plan), owned: mismatch.length === 0, attempt: 0, mismatch }];
   },
 
@@ -123,7 +123,7 @@ export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       RouteTableId: table,
       DestinationCidrBlock: destination.join('/'),
     });
-    await unlessGone(ec2.send(command, { abortSignal: signal }));
+    await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
   },
 
   leftovers: 'with its parent',
@@ -143,12 +143,12 @@ export function natGatewayHandler({
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'nat-gateway'>, RefOf<'nat-gateway'>> {
   const list = async (request: { Filter?: Filter[]; NatGatewayIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeNatGateways({ client: ec2 }, request, { abortSignal: signal });
-    return (await orAbsent(everything(pages, (page) => page.NatGateways))) ?? [];
+    return (await undefinedIfNotFound(collectPages(pages, (page) => page.NatGateways))) ?? [];
   };
   return {
-    ...byTags({
+    ...findByTags({
       list: (filters, signal) => list({ Filter: [...filters, NOT_DELETED] }, signal),
-      refOf: ({ NatGatewayId }) => ({ id: given(NatGatewayId, 'NatGatewayId') }),
+      refOf: ({ NatGatewayId }) => ({ id: requiredField(NatGatewayId, 'NatGatewayId') }),
       compare: (gateway, plan: PlanOf<'nat-gateway'>) => ({
         subnet: [gateway.SubnetId, plan.subnetId],
         'Elastic IP': [allocationOf(gateway) ?? plan.allocationId, plan.allocationId],
@@ -165,12 +165,12 @@ export function natGatewayHandler({
         TagSpecifications: tagAtCreation(tags, 'natgateway'),
       });
       const { NatGateway } = await ec2.send(command, { abortSignal: signal });
-      return { id: given(NatGateway?.NatGatewayId, 'NatGatewayId') };
+      return { id: requiredField(NatGateway?.NatGatewayId, 'NatGatewayId') };
     },
 
     async remove(ref, _plan, { signal }) {
       const command = new DeleteNatGatewayCommand({ NatGatewayId: ref.id });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     },
 
     async pending(ref, _plan, { signal }) {

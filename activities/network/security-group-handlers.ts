@@ -6,22 +6,22 @@ import {
   type Filter,
   type SecurityGroup,
 } from '@aws-sdk/client-ec2';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
-import { deleteNamingBlockers } from '../cloud/aws/dependency-violations.ts';
+import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import {
-  authorize,
+  authorizeRules,
   DEFAULT_EGRESS,
-  revoke,
+  revokeRules,
   ruleKey,
-  rulesOf,
-  type Rule,
+  securityGroupRulesOf,
+  type SecurityGroupRule,
 } from '../cloud/aws/security-rules.ts';
-import { given, lacking, tagAtCreation } from '../cloud/aws/tags.ts';
-import { byTags } from '../runtime/by-tags.ts';
+import { requiredField, lacksField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { findByTags } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Handler for security groups. Names are unique per VPC, so a group is also found by name if its tags differ. */
@@ -30,16 +30,16 @@ export function securityGroupHandler({
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'security-group'>, RefOf<'security-group'>> {
   const list = async (request: { Filters?: Filter[]; GroupIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeSecurityGroups({ client: ec2 }, request, { abortSignal: signal });
-    return (await orAbsent(everything(pages, (page) => page.SecurityGroups))) ?? [];
+    return (await undefinedIfNotFound(collectPages(pages, (page) => page.SecurityGroups))) ?? [];
   };
   return {
-    ...byTags({
+    ...findByTags({
       list: (Filters, signal) => list({ Filters }, signal),
       name: ({ vpcId, groupName }) => [
         { Name: 'vpc-id', Values: [vpcId] },
         { Name: 'group-name', Values: [groupName] },
       ],
-      refOf: ({ GroupId }) => ({ id: given(GroupId, 'GroupId') }),
+      refOf: ({ GroupId }) => ({ id: requiredField(GroupId, 'GroupId') }),
       compare: (group, plan: PlanOf<'security-group'>) => ({
         VPC: [group.VpcId, plan.vpcId],
         name: [group.GroupName, plan.groupName],
@@ -55,31 +55,33 @@ export function securityGroupHandler({
         TagSpecifications: tagAtCreation(tags, 'security-group'),
       });
       const { GroupId } = await ec2.send(command, { abortSignal: signal });
-      return { id: given(GroupId, 'GroupId') };
+      return { id: requiredField(GroupId, 'GroupId') };
     },
 
     /** Revokes the allow-all egress rule that EC2 adds to a new group, so only the planned rules apply. */
     async complete(ref, _plan, { signal }) {
       const [group] = await list({ GroupIds: [ref.id] }, signal);
       // If the group is not visible yet, revoke anyway; otherwise the rule would remain.
-      const isDefault = group === undefined || rulesOf(group).some(isDefaultEgress);
-      if (isDefault) await unlessGone(revoke(ec2, ref.id, [DEFAULT_EGRESS], signal));
+      const isDefault = group === undefined || securityGroupRulesOf(group).some(isDefaultEgress);
+      if (isDefault) await ignoreNotFound(revokeRules(ec2, ref.id, [DEFAULT_EGRESS], signal));
       return ref;
     },
 
     /** Revokes the rules first, because two groups that reference each other cannot be deleted in any order. */
     async remove(ref, _plan, { signal }) {
       const [group] = await list({ GroupIds: [ref.id] }, signal);
-      if (group) await unlessGone(revoke(ec2, ref.id, rulesOf(group), signal));
-      await deleteNamingBlockers(ec2, { name: 'group-id', id: ref.id }, signal, () =>
-        unlessGone(ec2.send(new DeleteSecurityGroupCommand({ GroupId: ref.id }), { abortSignal: signal })),
+      if (group) await ignoreNotFound(revokeRules(ec2, ref.id, securityGroupRulesOf(group), signal));
+      await deleteOrReportBlockers(ec2, { name: 'group-id', id: ref.id }, signal, () =>
+        ignoreNotFound(
+          ec2.send(new DeleteSecurityGroupCommand({ GroupId: ref.id }), { abortSignal: signal }),
+        ),
       );
     },
   };
 }
 
 /** Our rules have a description; EC2's default egress rule does not. */
-const isDefaultEgress = (rule: ReturnType<typeof rulesOf>[number]): boolean =>
+const isDefaultEgress = (rule: ReturnType<typeof securityGroupRulesOf>[number]): boolean =>
   rule.direction === 'egress' &&
   rule.protocol === DEFAULT_EGRESS.protocol &&
   rule.description === undefined &&
@@ -92,15 +94,16 @@ type Plan = PlanOf<'security-group-rules'>;
 export function securityGroupRulesHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'security-group-rules'>> {
-  const currentRules = async (groupId: string, signal: AbortSignal): Promise<Rule[]> => {
+  const currentRules = async (groupId: string, signal: AbortSignal): Promise<SecurityGroupRule[]> => {
     const command = new DescribeSecurityGroupsCommand({ GroupIds: [groupId] });
-    const group = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.SecurityGroups?.[0];
-    return group ? rulesOf(group).filter((rule) => !isCloudControllerRule(group, rule)) : [];
+    const group = (await undefinedIfNotFound(ec2.send(command, { abortSignal: signal })))
+      ?.SecurityGroups?.[0];
+    return group ? securityGroupRulesOf(group).filter((rule) => !isCloudControllerRule(group, rule)) : [];
   };
   const authorizeMissing = async (plan: Plan, signal: AbortSignal) => {
     const existing = new Set((await currentRules(plan.groupId, signal)).map(ruleKey));
     const missing = plannedRules(plan).filter((rule) => !existing.has(ruleKey(rule)));
-    await authorize(ec2, plan.groupId, missing, signal);
+    await authorizeRules(ec2, plan.groupId, missing, signal);
     return { id: plan.groupId };
   };
   return {
@@ -113,12 +116,18 @@ export function securityGroupRulesHandler({
       const existing = new Set(rules.map(ruleKey));
       const lacks = [...planned].filter((key) => !existing.has(key)).map((key) => `rule "${key}"`);
       return [
-        { ref: { id: plan.groupId }, owned: mismatch.length === 0, attempt: 0, mismatch, ...lacking(lacks) },
+        {
+          ref: { id: plan.groupId },
+          owned: mismatch.length === 0,
+          attempt: 0,
+          mismatch,
+          ...lacksField(lacks),
+        },
       ];
     },
 
     async create(plan, { signal }) {
-      await authorize(ec2, plan.groupId, plannedRules(plan), signal);
+      await authorizeRules(ec2, plan.groupId, plannedRules(plan), signal);
       return { id: plan.groupId };
     },
 
@@ -131,7 +140,7 @@ export function securityGroupRulesHandler({
       const obsolete = new Set(former.flatMap(plannedRules).map(ruleKey));
       for (const rule of plannedRules(plan)) obsolete.delete(ruleKey(rule));
       const rules = (await currentRules(ref.id, signal)).filter((rule) => obsolete.has(ruleKey(rule)));
-      await unlessGone(revoke(ec2, ref.id, rules, signal));
+      await ignoreNotFound(revokeRules(ec2, ref.id, rules, signal));
       return ref;
     },
 
@@ -140,19 +149,22 @@ export function securityGroupRulesHandler({
       const rules = (await currentRules(ref.id, signal)).filter(
         (rule) => planned?.has(ruleKey(rule)) ?? true,
       );
-      await unlessGone(revoke(ec2, ref.id, rules, signal));
+      await ignoreNotFound(revokeRules(ec2, ref.id, rules, signal));
     },
 
     leftovers: 'with its parent',
   };
 }
 
-const plannedRules = (plan: Plan): Rule[] => [
+const plannedRules = (plan: Plan): SecurityGroupRule[] => [
   ...plan.ingress.map((rule) => ({ ...rule, direction: 'ingress' as const })),
   ...plan.egress.map((rule) => ({ ...rule, direction: 'egress' as const })),
 ];
 
 /** Recognizes the rules that the Kubernetes cloud controller adds for load balancers to a cluster-tagged group. */
-const isCloudControllerRule = ({ Tags = [] }: SecurityGroup, { description = '' }: Rule): boolean =>
+const isCloudControllerRule = (
+  { Tags = [] }: SecurityGroup,
+  { description = '' }: SecurityGroupRule,
+): boolean =>
   description.startsWith('kubernetes.io/rule/nlb/') &&
   Tags.some(({ Key }) => Key?.startsWith(clusterTag('')));

@@ -20,20 +20,20 @@ import {
   type InternetGateway,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { deleteNamingBlockers } from '../cloud/aws/dependency-violations.ts';
+import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
-import { given, tagAtCreation } from '../cloud/aws/tags.ts';
-import { byTags } from '../runtime/by-tags.ts';
+import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { findByTags } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
-  ...byTags({
+  ...findByTags({
     list: (Filters, abortSignal) =>
-      everything(paginateDescribeVpcs({ client: ec2 }, { Filters }, { abortSignal }), (page) => page.Vpcs),
-    refOf: ({ VpcId }) => ({ id: given(VpcId, 'VpcId') }),
+      collectPages(paginateDescribeVpcs({ client: ec2 }, { Filters }, { abortSignal }), (page) => page.Vpcs),
+    refOf: ({ VpcId }) => ({ id: requiredField(VpcId, 'VpcId') }),
     compare: ({ CidrBlock }, plan: PlanOf<'vpc'>) => ({ cidr: [CidrBlock, plan.cidr] }),
   }),
 
@@ -43,7 +43,7 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
       TagSpecifications: tagAtCreation(tags, 'vpc'),
     });
     const { Vpc } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(Vpc?.VpcId, 'VpcId') };
+    return { id: requiredField(Vpc?.VpcId, 'VpcId') };
   },
 
   /** Enables DNS hostnames, which takes a separate call. DNS resolution is enabled by default. */
@@ -54,8 +54,8 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
   },
 
   async remove(ref, _plan, { signal }) {
-    await deleteNamingBlockers(ec2, { name: 'vpc-id', id: ref.id }, signal, () =>
-      unlessGone(ec2.send(new DeleteVpcCommand({ VpcId: ref.id }), { abortSignal: signal })),
+    await deleteOrReportBlockers(ec2, { name: 'vpc-id', id: ref.id }, signal, () =>
+      ignoreNotFound(ec2.send(new DeleteVpcCommand({ VpcId: ref.id }), { abortSignal: signal })),
     );
   },
 });
@@ -63,13 +63,13 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
 export const subnetHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
-  ...byTags({
+  ...findByTags({
     list: (Filters, abortSignal) =>
-      everything(
+      collectPages(
         paginateDescribeSubnets({ client: ec2 }, { Filters }, { abortSignal }),
         (page) => page.Subnets,
       ),
-    refOf: ({ SubnetId }) => ({ id: given(SubnetId, 'SubnetId') }),
+    refOf: ({ SubnetId }) => ({ id: requiredField(SubnetId, 'SubnetId') }),
     compare: (subnet, plan: PlanOf<'subnet'>) => ({
       VPC: [subnet.VpcId, plan.vpcId],
       cidr: [subnet.CidrBlock, plan.cidr],
@@ -85,7 +85,7 @@ export const subnetHandler = ({
       TagSpecifications: tagAtCreation(tags, 'subnet'),
     });
     const { Subnet } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(Subnet?.SubnetId, 'SubnetId') };
+    return { id: requiredField(Subnet?.SubnetId, 'SubnetId') };
   },
 
   async complete(ref, { reserved }, { signal: abortSignal }) {
@@ -104,8 +104,8 @@ export const subnetHandler = ({
   },
 
   async remove(ref, _plan, { signal }) {
-    await deleteNamingBlockers(ec2, { name: 'subnet-id', id: ref.id }, signal, () =>
-      unlessGone(ec2.send(new DeleteSubnetCommand({ SubnetId: ref.id }), { abortSignal: signal })),
+    await deleteOrReportBlockers(ec2, { name: 'subnet-id', id: ref.id }, signal, () =>
+      ignoreNotFound(ec2.send(new DeleteSubnetCommand({ SubnetId: ref.id }), { abortSignal: signal })),
     );
   },
 });
@@ -119,12 +119,12 @@ export function internetGatewayHandler({
     signal: AbortSignal,
   ) => {
     const pages = paginateDescribeInternetGateways({ client: ec2 }, request, { abortSignal: signal });
-    return (await orAbsent(everything(pages, (page) => page.InternetGateways))) ?? [];
+    return (await undefinedIfNotFound(collectPages(pages, (page) => page.InternetGateways))) ?? [];
   };
   return {
-    ...byTags({
+    ...findByTags({
       list: (Filters, signal) => list({ Filters }, signal),
-      refOf: ({ InternetGatewayId }) => ({ id: given(InternetGatewayId, 'InternetGatewayId') }),
+      refOf: ({ InternetGatewayId }) => ({ id: requiredField(InternetGatewayId, 'InternetGatewayId') }),
       compare: (gateway, plan: PlanOf<'internet-gateway'>) => ({
         VPC: [vpcOf(gateway) ?? plan.vpcId, plan.vpcId],
       }),
@@ -136,7 +136,7 @@ export function internetGatewayHandler({
         TagSpecifications: tagAtCreation(tags, 'internet-gateway'),
       });
       const { InternetGateway } = await ec2.send(command, { abortSignal: signal });
-      return { id: given(InternetGateway?.InternetGatewayId, 'InternetGatewayId') };
+      return { id: requiredField(InternetGateway?.InternetGatewayId, 'InternetGatewayId') };
     },
 
     async complete(ref, plan, { signal }) {
@@ -152,10 +152,10 @@ export function internetGatewayHandler({
       const VpcId = gateway && vpcOf(gateway);
       if (VpcId !== undefined) {
         const detach = new DetachInternetGatewayCommand({ InternetGatewayId: ref.id, VpcId });
-        await unlessGone(ec2.send(detach, { abortSignal: signal }));
+        await ignoreNotFound(ec2.send(detach, { abortSignal: signal }));
       }
       const command = new DeleteInternetGatewayCommand({ InternetGatewayId: ref.id });
-      await unlessGone(ec2.send(command, { abortSignal: signal }));
+      await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     },
   };
 }
@@ -168,13 +168,13 @@ const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.
 export const s3EndpointHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
-  ...byTags({
+  ...findByTags({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeVpcEndpoints({ client: ec2 }, { Filters }, { abortSignal });
-      const endpoints = await everything(pages, ({ VpcEndpoints }) => VpcEndpoints);
+      const endpoints = await collectPages(pages, ({ VpcEndpoints }) => VpcEndpoints);
       return endpoints.filter(({ State = '' }) => State.toLowerCase() !== 'deleted');
     },
-    refOf: ({ VpcEndpointId }) => ({ id: given(VpcEndpointId, 'VpcEndpointId') }),
+    refOf: ({ VpcEndpointId }) => ({ id: requiredField(VpcEndpointId, 'VpcEndpointId') }),
     compare: ({ VpcId, ServiceName, RouteTableIds = [] }, plan: PlanOf<'s3-endpoint'>) => ({
       VPC: [VpcId, plan.vpcId],
       service: [ServiceName, serviceOf(plan)],
@@ -193,13 +193,14 @@ export const s3EndpointHandler = ({
       TagSpecifications: tagAtCreation(tags, 'vpc-endpoint'),
     });
     const { VpcEndpoint } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
+    return { id: requiredField(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
   },
 
   /** EC2 reports failures in the `Unsuccessful` list of the response instead of failing the request. */
   async remove(ref, _plan, { signal }) {
     const command = new DeleteVpcEndpointsCommand({ VpcEndpointIds: [ref.id] });
-    const { Unsuccessful = [] } = (await orAbsent(ec2.send(command, { abortSignal: signal }))) ?? {};
+    const { Unsuccessful = [] } =
+      (await undefinedIfNotFound(ec2.send(command, { abortSignal: signal }))) ?? {};
     const refused = Unsuccessful.find(({ Error: why }) => !why?.Code?.endsWith('NotFound'))?.Error;
     if (refused !== undefined)
       throw new ZonewrightError(

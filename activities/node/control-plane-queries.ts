@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Lease } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
-import { connectKubernetes, getPath, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { instanceOf, unreadiness } from '../cloud/kubernetes/nodes.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { connectKubernetes, getApiServerPath, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { instanceIdOfNode, nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 const DELAY_MS = 1_000;
@@ -24,14 +24,14 @@ export interface NodeCheck {
   readonly instanceId: string;
 }
 
-export const kubernetesQueries = (access: KubernetesAccess) => ({
+export const controlPlaneQueries = (access: KubernetesAccess) => ({
   /**
    * Waits until the API server's `/readyz` passes, and reports the failing checks until then.
    * If `address` is given, queries that director directly instead of going through the proxy.
    */
   'apiserver.ready': asActivity('check the API server', async ({ address }: ApiServerCheck) => {
     const server = address === undefined ? access.server : `https://${address}:6443`;
-    const { status, body } = await getPath(
+    const { status, body } = await getApiServerPath(
       { ...access, server },
       '/readyz?verbose',
       Context.current().cancellationSignal,
@@ -50,8 +50,9 @@ export const kubernetesQueries = (access: KubernetesAccess) => ({
     const { coordination } = connectKubernetes(access, Context.current().cancellationSignal);
     const leaders = await Promise.all(
       ['kube-controller-manager', 'kube-scheduler'].map(async (name) => {
-        const read = () => orNoObject(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
-        return { name, holder: await leaderOf(read) };
+        const read = () =>
+          undefinedIf404(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
+        return { name, holder: await findLiveLeader(read) };
       }),
     );
     // The holder identity starts with the leader's hostname, which starts with its instance id.
@@ -65,16 +66,16 @@ export const kubernetesQueries = (access: KubernetesAccess) => ({
     const { core } = connectKubernetes(access, Context.current().cancellationSignal);
     const node =
       name === undefined
-        ? (await core.listNode()).items.find((one) => instanceOf(one) === instanceId)
-        : await orNoObject(core.readNode({ name }));
+        ? (await core.listNode()).items.find((one) => instanceIdOfNode(one) === instanceId)
+        : await undefinedIf404(core.readNode({ name }));
     if (!node) throw new NotYet(`waiting for node "${name ?? instanceId}" to register`, DELAY_MS);
-    if (instanceOf(node) !== instanceId) {
+    if (instanceIdOfNode(node) !== instanceId) {
       throw new ZonewrightError(
         'GateFailed',
-        `Node "${node.metadata?.name}" belongs to instance "${instanceOf(node) ?? 'none'}", expected "${instanceId}"`,
+        `Node "${node.metadata?.name}" belongs to instance "${instanceIdOfNode(node) ?? 'none'}", expected "${instanceId}"`,
       );
     }
-    const because = unreadiness(node);
+    const because = nodeNotReadyReason(node);
     if (because !== undefined)
       throw new NotYet(`waiting for node "${node.metadata?.name}" to be ready: ${because}`, DELAY_MS);
     return { node: node.metadata?.name ?? '', uid: node.metadata?.uid ?? '' };
@@ -94,7 +95,7 @@ const holderOf = (lease: V1Lease | undefined): string | undefined => lease?.spec
  * Returns the live holder of a Kubernetes lease, or `undefined` if there is none. The renew time comes from another
  * machine's clock, so if it is far from ours, this waits for the next renewal, which may come from a new leader.
  */
-export async function leaderOf(read: () => Promise<V1Lease | undefined>): Promise<string | undefined> {
+export async function findLiveLeader(read: () => Promise<V1Lease | undefined>): Promise<string | undefined> {
   const lease = await read();
   if (renewedAt(lease) === 0) return undefined;
   if (Math.abs(Date.now() - renewedAt(lease)) < FRESH_MS) return holderOf(lease);

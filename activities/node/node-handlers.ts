@@ -6,22 +6,26 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { CORDONED_BY } from '../../domain/resources/node-cordon.ts';
 import { OUT_OF_SERVICE } from '../../domain/resources/node-out-of-service.ts';
-import { carriesPods, NO_PODS } from '../../domain/zone/spec/node-labels.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
+import { runsPods, NO_PODS } from '../../domain/zone/spec/node-labels.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
   foundNode,
-  instanceOf,
+  instanceIdOfNode,
   labelsOn,
   patchNode,
   readNode,
-  readNodeOf,
-  uidOf,
-  unreadiness,
+  readNodeOfInstance,
+  nodeUid,
+  nodeNotReadyReason,
 } from '../cloud/kubernetes/nodes.ts';
-import { labelSuccessors, successorsOf, type Successors } from '../cloud/kubernetes/placements.ts';
-import { nameOf, podsOn, withdrawPod } from '../cloud/kubernetes/pods.ts';
-import { tellWorkers } from '../cloud/kubernetes/worker-ports.ts';
+import {
+  labelReplacementNodes,
+  chooseReplacementNodes,
+  type ReplacementNodes,
+} from '../cloud/kubernetes/placements.ts';
+import { podNameOf, listPodsOnNode, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
+import { syncWorkerPortAddresses } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'node'>;
@@ -38,14 +42,14 @@ export const nodeHandler = (
 
   async create(plan, { signal }) {
     const node = await readNode(access, plan.node, signal);
-    if (node && instanceOf(node) === plan.instanceId) return { id: uidOf(node) };
+    if (node && instanceIdOfNode(node) === plan.instanceId) return { id: nodeUid(node) };
     throw new NotYet(`waiting for node "${plan.node}" to register`, pollMs);
   },
 
   async remove(ref, plan, { signal }) {
     if (plan === undefined) return;
     const { core } = connectKubernetes(access, signal);
-    await orNoObject(core.deleteNode({ name: plan.node, body: { preconditions: { uid: ref.id } } }));
+    await undefinedIf404(core.deleteNode({ name: plan.node, body: { preconditions: { uid: ref.id } } }));
   },
 
   leftovers: 'with its parent',
@@ -72,23 +76,23 @@ export function nodeAdmissionHandler(
     async create(plan, { signal }) {
       const node = await readNode(access, plan.node, signal);
       if (!node) throw new NotYet(`waiting for node "${plan.node}" to register`, pollMs);
-      const because = unreadiness(node);
+      const because = nodeNotReadyReason(node);
       if (because !== undefined)
         throw new NotYet(`waiting for node "${plan.node}" to be ready: ${because}`, pollMs);
-      const own = carriesPods(plan.labels) ? [] : [{ key: NO_PODS, effect: 'NoSchedule' }];
+      const own = runsPods(plan.labels) ? [] : [{ key: NO_PODS, effect: 'NoSchedule' }];
       await patchNode(access, node, { labels: plan.labels, taints: [...otherTaints(node), ...own] }, signal);
-      return { id: uidOf(node) };
+      return { id: nodeUid(node) };
     },
 
     async complete(ref, _plan, { signal }) {
-      await tellWorkers(connectKubernetes(access, signal));
+      await syncWorkerPortAddresses(connectKubernetes(access, signal));
       return ref;
     },
 
     /** Removes the labels and restores the joining taint. Does nothing if the node is gone. */
     async remove(_ref, plan, { signal }) {
       const node = plan && (await readNode(access, plan.node, signal));
-      if (!plan || !node || instanceOf(node) !== plan.instanceId) return;
+      if (!plan || !node || instanceIdOfNode(node) !== plan.instanceId) return;
       const labels = Object.fromEntries(Object.keys(plan.labels).map((key) => [key, null]));
       const taints = [...otherTaints(node), { key: JOINING_TAINT, effect: 'NoSchedule' }];
       await patchNode(access, node, { labels, taints }, signal);
@@ -110,10 +114,10 @@ type CordonPlan = PlanOf<'node-cordon'>;
 /** Annotation suffix for a node that was already cordoned before the operation. The undo leaves it cordoned. */
 const ALREADY_CORDONED = ' (it was cordoned before)';
 
-/** Annotation that lists the nodes taking over this node's services: `Successors` as JSON. */
+/** Annotation that lists the nodes taking over this node's services: `ReplacementNodes` as JSON. */
 const SUCCESSORS = 'zonewright.dev/successors';
-const successorsIn = ({ metadata }: V1Node): Successors =>
-  JSON.parse(metadata?.annotations?.[SUCCESSORS] ?? '{}') as Successors;
+const successorsIn = ({ metadata }: V1Node): ReplacementNodes =>
+  JSON.parse(metadata?.annotations?.[SUCCESSORS] ?? '{}') as ReplacementNodes;
 
 /**
  * Handler that cordons a node. The same patch records the operation, so only that operation uncordons it.
@@ -124,14 +128,14 @@ export const nodeCordonHandler = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<CordonPlan, RefOf<'node-cordon'>> => ({
   async describe(plan, { owner, signal }) {
-    const node = await readNodeOf(access, plan, signal);
+    const node = await readNodeOfInstance(access, plan, signal);
     const by = node?.metadata?.annotations?.[CORDONED_BY];
     if (!node || by?.replace(ALREADY_CORDONED, '') !== owner.operation) return [];
-    return [{ ref: { id: uidOf(node) }, owned: true, attempt: 0, mismatch: [] }];
+    return [{ ref: { id: nodeUid(node) }, owned: true, attempt: 0, mismatch: [] }];
   },
 
   async create(plan, { owner, signal }) {
-    const node = await readNodeOf(access, plan, signal);
+    const node = await readNodeOfInstance(access, plan, signal);
     if (!node) throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, pollMs);
     // A cordon left behind by a terminated operation does not count as a user's cordon.
     const left = node.metadata?.annotations?.[CORDONED_BY];
@@ -142,23 +146,23 @@ export const nodeCordonHandler = (
       // Keep the successors that a terminated operation chose.
       [SUCCESSORS]:
         node.metadata?.annotations?.[SUCCESSORS] ??
-        JSON.stringify(await successorsOf(connectKubernetes(access, signal), node)),
+        JSON.stringify(await chooseReplacementNodes(connectKubernetes(access, signal), node)),
     };
     await patchNode(access, node, { annotations, unschedulable: true }, signal);
-    return { id: uidOf(node) };
+    return { id: nodeUid(node) };
   },
 
   async complete(ref, plan, { signal }) {
-    const node = await readNodeOf(access, plan, signal);
-    if (node) await labelSuccessors(connectKubernetes(access, signal), node, successorsIn(node), true);
+    const node = await readNodeOfInstance(access, plan, signal);
+    if (node) await labelReplacementNodes(connectKubernetes(access, signal), node, successorsIn(node), true);
     return ref;
   },
 
   async remove(ref, plan, { signal }) {
-    const node = plan && (await readNodeOf(access, plan, signal));
-    if (!node || uidOf(node) !== ref.id) return;
+    const node = plan && (await readNodeOfInstance(access, plan, signal));
+    if (!node || nodeUid(node) !== ref.id) return;
     const before = node.metadata?.annotations?.[CORDONED_BY]?.endsWith(ALREADY_CORDONED) ?? false;
-    await labelSuccessors(connectKubernetes(access, signal), node, successorsIn(node), false);
+    await labelReplacementNodes(connectKubernetes(access, signal), node, successorsIn(node), false);
     await patchNode(
       access,
       node,
@@ -182,23 +186,23 @@ export const nodeLabelsHandler = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<PlanOf<'node-labels'>, RefOf<'node-labels'>> => ({
   async describe(plan, { signal }) {
-    const node = await readNodeOf(access, plan, signal);
+    const node = await readNodeOfInstance(access, plan, signal);
     const now = node && labelsOn(node, Object.keys(plan.labels));
     if (!now || isDeepStrictEqual(now, plan.before)) return [];
     const owned = isDeepStrictEqual(now, plan.labels);
     const mismatch = owned ? [] : [`its labels were changed outside this operation: ${JSON.stringify(now)}`];
-    return [{ ref: { id: uidOf(node) }, owned, attempt: 0, mismatch }];
+    return [{ ref: { id: nodeUid(node) }, owned, attempt: 0, mismatch }];
   },
 
   async create(plan, { signal }) {
-    const node = await readNodeOf(access, plan, signal);
+    const node = await readNodeOfInstance(access, plan, signal);
     if (!node) throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, pollMs);
     await patchNode(access, node, { labels: plan.labels }, signal);
-    return { id: uidOf(node) };
+    return { id: nodeUid(node) };
   },
 
   async remove(_ref, plan, { signal }) {
-    const node = plan && (await readNodeOf(access, plan, signal));
+    const node = plan && (await readNodeOfInstance(access, plan, signal));
     if (!node || !isDeepStrictEqual(labelsOn(node, Object.keys(plan.labels)), plan.labels)) return;
     await patchNode(access, node, { labels: plan.before }, signal);
   },
@@ -217,22 +221,22 @@ export const nodeOutOfServiceHandler = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<OutOfServicePlan, RefOf<'node-out-of-service'>> => ({
   async describe(plan, { signal }) {
-    const node = await readNodeOf(access, plan, signal);
+    const node = await readNodeOfInstance(access, plan, signal);
     if (!node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE)) return [];
-    return [{ ref: { id: uidOf(node) }, owned: true, attempt: 0, mismatch: [] }];
+    return [{ ref: { id: nodeUid(node) }, owned: true, attempt: 0, mismatch: [] }];
   },
 
   async create(plan, { signal }) {
-    const node = await readNodeOf(access, plan, signal);
+    const node = await readNodeOfInstance(access, plan, signal);
     if (!node) throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, pollMs);
     const taint = { key: OUT_OF_SERVICE, value: 'nodeshutdown', effect: 'NoExecute' };
     await patchNode(access, node, { taints: [...(node.spec?.taints ?? []), taint] }, signal);
-    return { id: uidOf(node) };
+    return { id: nodeUid(node) };
   },
 
   async remove(ref, plan, { signal }) {
-    const node = plan && (await readNodeOf(access, plan, signal));
-    if (!node || uidOf(node) !== ref.id) return;
+    const node = plan && (await readNodeOfInstance(access, plan, signal));
+    if (!node || nodeUid(node) !== ref.id) return;
     const taints = (node.spec?.taints ?? []).filter(({ key }) => key !== OUT_OF_SERVICE);
     await patchNode(access, node, { taints }, signal);
   },
@@ -250,7 +254,7 @@ export const nodeWithdrawalHandler = (
   access: KubernetesAccess,
 ): ResourceHandler<DeregistrationPlan, RefOf<'node-withdrawal'>> => {
   const deregisteredBy = async (node: string, operation: string, signal: AbortSignal) =>
-    (await podsOn(connectKubernetes(access, signal), node)).filter(
+    (await listPodsOnNode(connectKubernetes(access, signal), node)).filter(
       ({ metadata }) => metadata?.annotations?.[WITHDRAWN_ANNOTATION] === operation,
     );
   return {
@@ -266,7 +270,7 @@ export const nodeWithdrawalHandler = (
     async remove(ref, _plan, { signal }) {
       const cluster = connectKubernetes(access, signal);
       const mine = await deregisteredBy(ref.id, ref.by, signal);
-      await Promise.all(mine.map((pod) => withdrawPod(cluster, nameOf(pod), null)));
+      await Promise.all(mine.map((pod) => setPodDeregistered(cluster, podNameOf(pod), null)));
     },
 
     leftovers: 'with its parent',

@@ -1,24 +1,29 @@
 import type { V1Node } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
-import { carriedBy, illNodes, type NodeState, type Wanted } from '../../domain/cluster.ts';
-import { loadOf, type NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
-import { mustGo, type PodView } from '../../domain/zone/kubernetes/pods.ts';
+import {
+  nodeWorkload,
+  unhealthyNodes,
+  type NodeState,
+  type ClusterStateOptions,
+} from '../../domain/cluster.ts';
+import { nodeLoadOf, type NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import { needsEviction, type PodView } from '../../domain/zone/kubernetes/pods.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
-  instanceOf,
+  instanceIdOfNode,
   labelsOn,
-  readNodeOf,
-  uidOf,
-  unreadiness,
+  readNodeOfInstance,
+  nodeUid,
+  nodeNotReadyReason,
   type NodePlan,
 } from '../cloud/kubernetes/nodes.ts';
-import { budgetsOfZone, podsByNode, podsOn, podView } from '../cloud/kubernetes/pods.ts';
+import { listDisruptionBudgets, podsByNode, listPodsOnNode, podView } from '../cloud/kubernetes/pods.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
-export interface NodeSeen extends NodeLoad {
+export interface NodeDescription extends NodeLoad {
   /** UID of the Node object. Absent if the instance has no node. */
   readonly uid?: string;
   readonly ready: boolean;
@@ -33,17 +38,17 @@ export const nodeQueries = (access: KubernetesAccess) => {
   const cluster = () => connectKubernetes(access, signalOf());
   return {
     /** Returns a node's status, its pods, and the disruption budgets that would block a drain. */
-    'node.look': asActivity('describe the node', async (plan: NodePlan): Promise<NodeSeen> => {
+    'node.look': asActivity('describe the node', async (plan: NodePlan): Promise<NodeDescription> => {
       const [node, pods, budgets] = await Promise.all([
-        readNodeOf(access, plan, signalOf()),
-        podsOn(cluster(), plan.node),
-        budgetsOfZone(cluster()),
+        readNodeOfInstance(access, plan, signalOf()),
+        listPodsOnNode(cluster(), plan.node),
+        listDisruptionBudgets(cluster()),
       ]);
       return {
-        ...(node === undefined ? {} : { uid: uidOf(node) }),
-        ready: node !== undefined && unreadiness(node) === undefined,
+        ...(node === undefined ? {} : { uid: nodeUid(node) }),
+        ready: node !== undefined && nodeNotReadyReason(node) === undefined,
         cordoned: node?.spec?.unschedulable === true,
-        ...loadOf(pods.map(podView), budgets, temporalNow()),
+        ...nodeLoadOf(pods.map(podView), budgets, temporalNow()),
       };
     }),
 
@@ -51,7 +56,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
     'node.labels': asActivity(
       'read the node labels',
       async ({ keys, ...plan }: NodePlan & { readonly keys: readonly string[] }) => {
-        const node = await readNodeOf(access, plan, signalOf());
+        const node = await readNodeOfInstance(access, plan, signalOf());
         if (node) return labelsOn(node, keys);
         throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, DELAY_MS);
       },
@@ -60,17 +65,17 @@ export const nodeQueries = (access: KubernetesAccess) => {
     /** Returns the readiness and workload of all nodes, or only of the unhealthy ones if `onlyIll` is set. */
     'nodes.look': asActivity(
       'describe the nodes',
-      async ({ onlyIll }: Wanted): Promise<readonly NodeState[]> => {
+      async ({ onlyIll }: ClusterStateOptions): Promise<readonly NodeState[]> => {
         const [{ items }, pods] = await Promise.all([cluster().core.listNode(), podsByNode(cluster())]);
         const all = items.map((node) => nodeState(node, pods));
-        return onlyIll ? illNodes(all) : all;
+        return onlyIll ? unhealthyNodes(all) : all;
       },
     ),
 
     /** Returns the instance ids of all registered nodes. */
     'nodes.list': asActivity('list nodes', async (_input: NoInput): Promise<readonly string[]> => {
       const { items } = await cluster().core.listNode();
-      return items.flatMap((node) => instanceOf(node) ?? []);
+      return items.flatMap((node) => instanceIdOfNode(node) ?? []);
     }),
 
     /** Waits until each of these instances has a node that is ready. */
@@ -78,11 +83,11 @@ export const nodeQueries = (access: KubernetesAccess) => {
       'check nodes',
       async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
         const nodes = new Map(
-          (await cluster().core.listNode()).items.map((node) => [instanceOf(node), node]),
+          (await cluster().core.listNode()).items.map((node) => [instanceIdOfNode(node), node]),
         );
         const late = instanceIds.flatMap((id) => {
           const node = nodes.get(id);
-          const why = node ? unreadiness(node) : 'it has not registered';
+          const why = node ? nodeNotReadyReason(node) : 'it has not registered';
           return why === undefined ? [] : [`${id}: ${why}`];
         });
         if (late.length > 0)
@@ -95,7 +100,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
 
     /** Waits until Kubernetes has deleted all evictable pods from a node whose machine is off. */
     'node.empty': asActivity('wait for the node to be empty', async (plan: NodePlan) => {
-      const pods = (await podsOn(cluster(), plan.node)).map(podView).filter(mustGo);
+      const pods = (await listPodsOnNode(cluster(), plan.node)).map(podView).filter(needsEviction);
       if (pods.length === 0) return;
       throw new NotYet(`waiting until ${pods.map(({ pod }) => pod).join(', ')} are deleted`, DELAY_MS);
     }),
@@ -104,12 +109,12 @@ export const nodeQueries = (access: KubernetesAccess) => {
 
 function nodeState(node: V1Node, pods: ReadonlyMap<string, readonly PodView[]>): NodeState {
   const name = node.metadata?.name ?? '';
-  const unready = unreadiness(node);
+  const unready = nodeNotReadyReason(node);
   return {
     node: name,
-    instanceId: instanceOf(node) ?? '',
+    instanceId: instanceIdOfNode(node) ?? '',
     ...(unready === undefined ? {} : { unready }),
     cordoned: node.spec?.unschedulable === true,
-    ...carriedBy(pods.get(name) ?? []),
+    ...nodeWorkload(pods.get(name) ?? []),
   };
 }

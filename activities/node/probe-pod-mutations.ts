@@ -4,7 +4,7 @@ import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
-import { kubernetesStatus, orNoObject } from '../cloud/kubernetes/errors.ts';
+import { kubernetesStatus, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -20,7 +20,7 @@ const DELAY_MS = 1_000;
 /** Every cluster has this service. */
 const API = 'kubernetes.default.svc.cluster.local';
 
-export const podMutations = (access: KubernetesAccess, port = PORT) => ({
+export const probePodMutations = (access: KubernetesAccess, port = PORT) => ({
   /**
    * Tests the pod network and cluster DNS: starts a pod that serves a nonce, fetches the nonce, and has the pod resolve
    * some names. Retries reuse the pod, which runs until `pod.remove` or for at most an hour.
@@ -76,7 +76,7 @@ async function runningPod(
   port: number,
 ): Promise<V1Pod> {
   const { name } = check;
-  const pod = await orNoObject(core.readNamespacedPod({ name, namespace }));
+  const pod = await undefinedIf404(core.readNamespacedPod({ name, namespace }));
   if (!pod) {
     await core.createNamespacedPod({ namespace, body: probePod(check, nonce, port) });
     throw new NotYet(`waiting for pod "${name}" to be scheduled`, DELAY_MS);

@@ -4,9 +4,9 @@ import { WorkflowNotFoundError, type Client, type WorkflowExecutionInfo } from '
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 import type { temporal } from '@temporalio/proto';
 import { z } from 'zod';
-import type { CutOff } from '../../domain/operations/terminated.ts';
-import type { Past, StepView } from '../../domain/explain.ts';
-import { operationFolder, runText } from '../../domain/store/operation-text.ts';
+import type { InterruptedOperation } from '../../domain/operations/terminated.ts';
+import type { CarriedStatus, StepView } from '../../domain/explain.ts';
+import { operationFolder, runStateName } from '../../domain/store/operation-text.ts';
 import { firstRunOf, operationOf, workflowIdOf } from '../../domain/operations/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
 import { reasonSuffix } from '../../domain/text/people.ts';
@@ -15,13 +15,13 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { FORMAT_METADATA, readStored, skipUnreadable } from '../../domain/store/formats.ts';
 import { queryMatch } from '../../domain/text/visibility-query.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { isAlreadyThere } from '../cloud/aws/errors.ts';
+import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { mustReadPages, planStore } from '../cloud/store/plans.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import { livesOf } from '../lock/operation-liveness.ts';
+import { getOperationLiveness } from '../lock/operation-liveness.ts';
 
 const QUERY = `${SEARCH_ATTRIBUTES.operation} IS NOT NULL AND (ExecutionStatus = 'Terminated' OR ExecutionStatus = 'TimedOut')`;
 
@@ -31,14 +31,17 @@ interface CleanUpInput {
 }
 
 /** Writes the final records of operations that were terminated or timed out before they could write their own. */
-export const cutOffMutations = (
+export const cleanUpMutations = (
   { s3 }: Pick<Clients, 's3'>,
-  handlers: FirstMade,
+  handlers: RootResourceHandlers,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => {
   /** Reconstructs the operation's record from its history. An existing record is never overwritten. */
-  async function writeRecord({ operation, workflowId, type, outcome, endedAt }: CutOff, runId: string) {
+  async function writeRecord(
+    { operation, workflowId, type, outcome, endedAt }: InterruptedOperation,
+    runId: string,
+  ) {
     const signal = Context.current().cancellationSignal;
     const name = { bucket, key: `${operationFolder(operation)}1.json` };
     if (await readObject(s3, name, signal)) return;
@@ -69,7 +72,7 @@ export const cutOffMutations = (
         { signal, metadata: FORMAT_METADATA },
       );
     } catch (error) {
-      if (!isAlreadyThere(error)) throw error;
+      if (!isAlreadyExists(error)) throw error;
     }
   }
 
@@ -77,12 +80,12 @@ export const cutOffMutations = (
   async function pastOf(
     operation: string,
     earlier: OperationInput['earlier'],
-  ): Promise<Pick<Past, 'decisions' | 'steps'>> {
+  ): Promise<Pick<CarriedStatus, 'decisions' | 'steps'>> {
     if (earlier === undefined) return { decisions: [], steps: [] };
-    const text = { operation, of: runText(earlier.runs) };
+    const text = { operation, of: runStateName(earlier.runs) };
     const signal = Context.current().cancellationSignal;
     const left = await mustReadPages(planStore(s3, bucket), text, earlier.pages, signal);
-    return (JSON.parse(left) as { readonly account: Past }).account;
+    return (JSON.parse(left) as { readonly account: CarriedStatus }).account;
   }
 
   return {
@@ -92,8 +95,8 @@ export const cutOffMutations = (
      */
     'records.complete': asActivity(
       'write missing operation records',
-      async ({ most, environment }: CleanUpInput): Promise<readonly CutOff[]> => {
-        const found: CutOff[] = [];
+      async ({ most, environment }: CleanUpInput): Promise<readonly InterruptedOperation[]> => {
+        const found: InterruptedOperation[] = [];
         for await (const info of temporal.workflow.list({ query: QUERY })) {
           const one = cutOffOf(info);
           if (await isRunning(temporal, info)) continue; // it was reset and is running again
@@ -102,14 +105,14 @@ export const cutOffMutations = (
           if (found.length === most) return found;
         }
         const signal = Context.current().cancellationSignal;
-        const others = await forgotten(handlers, temporal, { s3, bucket, environment }, signal);
+        const others = await findForgottenOperations(handlers, temporal, { s3, bucket, environment }, signal);
         return [...found, ...others].slice(0, most);
       },
     ),
   };
 };
 
-function cutOffOf(info: WorkflowExecutionInfo): CutOff {
+function cutOffOf(info: WorkflowExecutionInfo): InterruptedOperation {
   const [zone] = info.searchAttributes[SEARCH_ATTRIBUTES.zone] ?? [];
   return {
     operation: operationOf(info),
@@ -124,11 +127,11 @@ function cutOffOf(info: WorkflowExecutionInfo): CutOff {
 async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise<boolean> {
   const { operation, workflowId, type } = cutOffOf(info);
   const holder = { operation, workflowId, firstRunId: firstRunOf(info), type };
-  return (await livesOf(temporal, [holder])).get(operation) === 'at work';
+  return (await getOperationLiveness(temporal, [holder])).get(operation) === 'at work';
 }
 
 /** Operations without a zone create these resources first and delete them last, so they reveal any leftovers. */
-export type FirstMade = Pick<ResourceHandlers, 'vpc' | 'role'>;
+export type RootResourceHandlers = Pick<ResourceHandlers, 'vpc' | 'role'>;
 
 interface SearchScope {
   readonly s3: S3Client;
@@ -137,12 +140,12 @@ interface SearchScope {
 }
 
 /** Finds operations that left resources outside any zone and are no longer known to Temporal. */
-export async function forgotten(
-  handlers: FirstMade,
+export async function findForgottenOperations(
+  handlers: RootResourceHandlers,
   temporal: Client,
   where: SearchScope,
   signal: AbortSignal,
-): Promise<CutOff[]> {
+): Promise<InterruptedOperation[]> {
   const { environment } = where;
   const left = await Promise.all(
     [handlers.vpc, handlers.role].map(({ leftovers }) =>
@@ -150,9 +153,10 @@ export async function forgotten(
     ),
   );
   const mine = left.flat().filter(({ zone }) => zone === undefined);
-  const found: CutOff[] = [];
+  const found: InterruptedOperation[] = [];
   for (const operation of new Set(mine.flatMap((one) => one.operation ?? [])))
-    if (!(await isKnown(temporal, operation))) found.push(await asRecorded(where, operation, signal));
+    if (!(await isKnown(temporal, operation)))
+      found.push(await readRecordedOutcome(where, operation, signal));
   return found;
 }
 
@@ -173,11 +177,11 @@ async function isKnown(temporal: Client, operation: string): Promise<boolean> {
 const endingSchema = z.object({ type: z.string(), outcome: z.string() });
 
 /** Without a readable record the operation may still be running, on another Temporal server. */
-export async function asRecorded(
+export async function readRecordedOutcome(
   { s3, bucket }: SearchScope,
   operation: string,
   signal: AbortSignal,
-): Promise<CutOff> {
+): Promise<InterruptedOperation> {
   const key = `${operationFolder(operation)}1.json`;
   const reading = readObject(s3, { bucket, key }, signal).then(
     (object) => object && readStored(endingSchema, object.text, `record "${key}"`),

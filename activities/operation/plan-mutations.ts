@@ -1,9 +1,14 @@
 import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
-import { planners, type Planned, type PlanMeans, type PlannerInput } from '../../domain/planners.ts';
+import {
+  planners,
+  type PlannedOperation,
+  type PlannerDependencies,
+  type PlannerInput,
+} from '../../domain/planners.ts';
 import { pageOf, type Page } from '../../domain/store/operation-text.ts';
 import {
   planSourcesKey,
@@ -21,13 +26,13 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { describeBackup } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
-import { recordSetsOf } from '../cloud/aws/record-sets.ts';
+import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
 import { mustHaveBordersFor, mustHaveUsableImages } from '../cloud/store/releases.ts';
 import { mustReadPages, mustReadPlan, type PlanStore } from '../cloud/store/plans.ts';
 import { mustReadServices, readActiveZoneState } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface PlanRequest<T extends Planned = Planned> {
+export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
   readonly operation: string;
   readonly type: T;
   /** The planner's input or, if it is too large for a payload, the page count of the stored text `plan-input`. */
@@ -41,13 +46,13 @@ export interface PlanRequest<T extends Planned = Planned> {
 /** Checks that reject an operation which the zone's machines could not carry out. */
 export interface PlanChecks {
   readonly beforePlanning: (
-    type: Planned,
+    type: PlannedOperation,
     input: { readonly zone?: string; readonly machine?: string },
   ) => Promise<void>;
   readonly afterPlanning: (zone: string, plan: unknown) => Promise<void>;
 }
 
-export const planMutations = (store: PlanStore, dependencies: PlanMeans, checks?: PlanChecks) => ({
+export const planMutations = (store: PlanStore, dependencies: PlannerDependencies, checks?: PlanChecks) => ({
   /**
    * Computes an operation's plan once and stores it. Later calls return the stored plan, even on a worker of another
    * release, so the approved plan is the one that runs.
@@ -72,7 +77,7 @@ export const planMutations = (store: PlanStore, dependencies: PlanMeans, checks?
       if (stored !== text) await requireSameInputs(store, operation, inputsHash, signal);
       return pageOf(partOfPlan(stored, part), 0);
     }
-    await pMap(texts, ([name, content]) => store.write(name, content, signal), SOME_AT_ONCE);
+    await pMap(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);
     await store.write(planSourcesKey(operation), inputsHash, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
     return pageOf(partOfPlan(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);
@@ -80,7 +85,7 @@ export const planMutations = (store: PlanStore, dependencies: PlanMeans, checks?
 });
 
 /** Wraps the planner's data sources to record every read. `hash` covers the input and everything that was read. */
-function recordReads(dependencies: PlanMeans) {
+function recordReads(dependencies: PlannerDependencies) {
   const reads: string[] = [];
   const sources = Object.entries(dependencies.sources).map(([name, source]) => {
     const read = source as (...named: readonly unknown[]) => Promise<unknown>;
@@ -92,7 +97,10 @@ function recordReads(dependencies: PlanMeans) {
     return [name, recording] as const;
   });
   return {
-    means: { ...dependencies, sources: Object.fromEntries(sources) as unknown as PlanMeans['sources'] },
+    means: {
+      ...dependencies,
+      sources: Object.fromEntries(sources) as unknown as PlannerDependencies['sources'],
+    },
     hash: (input: unknown) => sha256Hex([canonicalJson(input), ...reads.toSorted()].join('\n')),
   };
 }
@@ -116,7 +124,10 @@ async function requireSameInputs(
 }
 
 /** Creates the planners' dependencies: readers for the zone store and Route 53, and the user data generators. */
-export const planMeans = ({ s3, route53 }: Pick<Clients, 's3' | 'route53'>, bucket: string): PlanMeans => {
+export const createPlannerDependencies = (
+  { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
+  bucket: string,
+): PlannerDependencies => {
   const signalOf = () => Context.current().cancellationSignal;
   return {
     userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
@@ -125,14 +136,14 @@ export const planMeans = ({ s3, route53 }: Pick<Clients, 's3' | 'route53'>, buck
         (await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signalOf())).manifest,
       ground: (zone) => readActiveZoneState(s3, { bucket, zone }, signalOf()),
       services: (services) => mustReadServices(s3, { bucket, services }, signalOf()),
-      recordSets: (hostedZoneId) => recordSetsOf(route53, hostedZoneId, signalOf()),
+      recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackup(s3, { bucket, zone, backup }, signalOf()),
     },
   };
 };
 
 /** Repeats the clients' checks, because a schedule, a watch or the Temporal UI starts workflows without a client. */
-export const planChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: string): PlanChecks => ({
+export const createPlanChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: string): PlanChecks => ({
   async beforePlanning(type, { zone, machine }) {
     // A new zone has no border yet, and its image is checked with the plan.
     if (zone === undefined || type === 'CreateZone') return;

@@ -3,12 +3,12 @@ import type { HttpRequest } from '@smithy/types';
 import { Context } from '@temporalio/activity';
 import {
   accessRequestSchema,
-  groupOf,
+  accessGroup,
   passRecordKey,
-  provenText,
-  PROVES,
+  proofSubject,
+  PROOF_HEADER,
   type AccessRequest,
-  type Pass,
+  type AccessPass,
   type PassRecord,
   type People,
 } from '../../domain/access.ts';
@@ -19,13 +19,13 @@ import { parse } from '../../domain/input/parse.ts';
 import type { AuthorityId } from '../../domain/pki/authorities.ts';
 import { authoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { isAlreadyThere } from '../cloud/aws/errors.ts';
+import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { openAuthority } from './authority-store.ts';
-import { serialFor } from './authority.ts';
-import { beginningOf } from './certificate.ts';
-import { signKey, strongKey } from './sign-request.ts';
+import { loadCaKeyPair } from './authority-store.ts';
+import { deriveSerial } from './authority.ts';
+import { backdatedNotBefore } from './certificate.ts';
+import { signPublicKey, requireStrongKey } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
 /** Issues credentials to users. It needs no lease, so operators can get access while an operation holds the zone. */
@@ -37,7 +37,7 @@ export const accessMutations = (
    * Verifies the user's AWS identity, issues Kubernetes and SSH certificates valid for one hour, and writes an audit
    * record. A retry returns and records the same certificates.
    */
-  'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<Pass> => {
+  'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<AccessPass> => {
     const request = parse(accessRequestSchema, raw, 'the request for access');
     const { info, cancellationSignal: signal } = Context.current();
     const aws = await callerOf(clients.sts, request, signal);
@@ -56,13 +56,13 @@ export const accessMutations = (
       person,
       may,
       aws,
-      serial: serialFor(zone, publicKey, issuedAt.toISOString()),
+      serial: deriveSerial(zone, publicKey, issuedAt.toISOString()),
       issuedAt: issuedAt.toISOString(),
       expiresAt: new Date(issuedAt.getTime() + HOUR).toISOString(),
     };
     const open = (profile: AuthorityId) => {
       const prefix = authoritiesFolder({ facts: { storePrefix: '' }, zone });
-      return openAuthority(clients, { bucket, prefix, profile }, signal);
+      return loadCaKeyPair(clients, { bucket, prefix, profile }, signal);
     };
     const authorities = await Promise.all([open('kubernetes'), open('ssh-people'), open('ssh-hosts')]);
     const pass = sign(record, publicKey, authorities);
@@ -71,31 +71,31 @@ export const accessMutations = (
   }),
 });
 
-type Authority = Awaited<ReturnType<typeof openAuthority>>;
+type Authority = Awaited<ReturnType<typeof loadCaKeyPair>>;
 
 function sign(
   { person, may, serial, issuedAt, expiresAt }: PassRecord,
   publicKey: string,
   [kubernetes, sshPeople, sshHosts]: readonly [Authority, Authority, Authority],
-): Pass {
-  const notBefore = beginningOf(new Date(issuedAt));
+): AccessPass {
+  const notBefore = backdatedNotBefore(new Date(issuedAt));
   const to = new Date(expiresAt);
   const profile = {
     id: person,
     commonName: person,
-    organization: groupOf(may),
+    organization: accessGroup(may),
     dnsNames: [],
     ipAddresses: [],
     usages: ['client'],
     lifetimeDays: (to.getTime() - notBefore.getTime()) / DAY,
   } as const;
-  const key = strongKey(publicKey, person);
+  const key = requireStrongKey(publicKey, person);
   const ssh = { of: 'person', publicKey, keyId: person, principals: [may], from: notBefore, to } as const;
   return {
     person,
     may,
     expiresAt,
-    certificate: signKey(key, { profile, authority: kubernetes, notBefore, serial }),
+    certificate: signPublicKey(key, { profile, authority: kubernetes, notBefore, serial }),
     authority: kubernetes.certificatePem,
     sshCertificate: signSshCertificate(ssh, sshPeople),
     sshAuthority: sshPublicKey(sshHosts.certificatePem),
@@ -112,7 +112,7 @@ async function writeAuditRecord(
   try {
     await putObject(s3, name, JSON.stringify(record), { ifNew: true }, { signal });
   } catch (error) {
-    if (!isAlreadyThere(error)) throw error;
+    if (!isAlreadyExists(error)) throw error;
   }
 }
 
@@ -129,7 +129,7 @@ const FORWARDED_HEADERS = new Set([
   'amz-sdk-invocation-id',
   'amz-sdk-request',
   'x-amz-user-agent',
-  PROVES,
+  PROOF_HEADER,
 ]);
 
 /**
@@ -143,7 +143,7 @@ async function callerOf(
   signal: AbortSignal,
 ): Promise<string> {
   const signed = /SignedHeaders=([^,\s]+)/.exec(proof['authorization'] ?? '')?.[1]?.split(';') ?? [];
-  if (!signed.includes(PROVES) || proof[PROVES] !== sha256Hex(provenText(request)))
+  if (!signed.includes(PROOF_HEADER) || proof[PROOF_HEADER] !== sha256Hex(proofSubject(request)))
     throw new ZonewrightError(
       'GateFailed',
       `Cannot grant access to zone "${request.zone}": the request was not signed for this zone and key`,

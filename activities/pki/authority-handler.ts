@@ -8,21 +8,21 @@ import {
 } from '../../domain/pki/authorities.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { authorityObjects, placeOf, readAuthority, sealedKeySchema } from './authority-store.ts';
-import { isAlreadyThere } from '../cloud/aws/errors.ts';
+import { caObjectNames, encryptionContextOf, readStoredCa, sealedKeySchema } from './authority-store.ts';
+import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import {
   attemptOfObject,
   deleteVersion,
   ownsObject,
   putObject,
-  versionsBelow,
+  listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { seal } from '../cloud/store/sealing.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
-import { createAuthority } from './authority.ts';
+import { createSelfSignedCa } from './authority.ts';
 import { parseCertificate } from './certificate.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
@@ -39,7 +39,7 @@ export const authorityHandler = (
   { bucket }: StoreSettings,
 ): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
-    const { certificate, sealedKey } = await readAuthority(s3, plan, signal);
+    const { certificate, sealedKey } = await readStoredCa(s3, plan, signal);
     const object = sealedKey ?? certificate;
     if (!object) return [];
     const pem = sealedKey ? certificateIn(sealedKey.text, plan) : object.text;
@@ -54,11 +54,11 @@ export const authorityHandler = (
 
   async create(plan, { tags, signal }) {
     const { commonName, organization, lifetimeDays } = profileOf(plan);
-    const pair = await createAuthority({ commonName, organization }, lifetimeDays);
-    const name = authorityObjects(plan).sealedKey;
+    const pair = await createSelfSignedCa({ commonName, organization }, lifetimeDays);
+    const name = caObjectNames(plan).sealedKey;
     const content = {
       certificate: pair.certificatePem,
-      key: await seal(kms, pair.keyPem, placeOf(name), signal),
+      key: await seal(kms, pair.keyPem, encryptionContextOf(name), signal),
     };
     await putObject(
       s3,
@@ -71,14 +71,14 @@ export const authorityHandler = (
   },
 
   async complete(ref, plan, { tags, signal }) {
-    const { certificate, sealedKey } = await readAuthority(s3, plan, signal);
+    const { certificate, sealedKey } = await readStoredCa(s3, plan, signal);
     if (certificate || !sealedKey) return ref;
-    const name = authorityObjects(plan).certificate;
+    const name = caObjectNames(plan).certificate;
     const options = { tags, signal, contentType: 'application/x-pem-file' };
     try {
       await putObject(s3, name, certificateIn(sealedKey.text, plan), { ifNew: true }, options);
     } catch (error) {
-      if (!isAlreadyThere(error)) throw error;
+      if (!isAlreadyExists(error)) throw error;
     }
     return ref;
   },
@@ -87,7 +87,7 @@ export const authorityHandler = (
   async remove(ref, plan, { signal }) {
     const from = plan?.bucket ?? bucket;
     const folder = folderOf(ref.id);
-    const versions = await versionsBelow(s3, from, folder, signal);
+    const versions = await listObjectVersions(s3, from, folder, signal);
     for (const { key, versionId } of versions.toSorted((a, b) => a.key.localeCompare(b.key))) {
       await deleteVersion(s3, { bucket: from, key }, versionId, signal);
     }
@@ -107,12 +107,12 @@ export const authorityHandler = (
 const folderOf = (key: string): string => key.slice(0, key.lastIndexOf('/') + 1);
 
 const refOf = (plan: Plan, pem: string): Ref => ({
-  id: authorityObjects(plan).certificate.key,
+  id: caObjectNames(plan).certificate.key,
   fingerprint: parseCertificate(pem).fingerprint,
 });
 
 const certificateIn = (text: string, plan: Plan): string =>
-  readStored(sealedKeySchema, text, authorityObjects(plan).sealedKey.key).certificate;
+  readStored(sealedKeySchema, text, caObjectNames(plan).sealedKey.key).certificate;
 
 function profileOf({ profile, zone }: Plan) {
   const known: readonly string[] = [...AUTHORITY_IDS, SERVICES_AUTHORITY];

@@ -1,40 +1,40 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { readStored } from '../../domain/store/formats.ts';
-import { existingPair, type KeyPair } from './certificate.ts';
+import { validateKeyPair, type KeyPair } from './certificate.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readObject, type ObjectName, type StoredObject } from '../cloud/store/objects.ts';
 import { sealedSchema, unseal } from '../cloud/store/sealing.ts';
 
 /** Location of a CA in the zone store: `<prefix>/<profile>/certificate.pem`, next to its encrypted key. */
-export interface AuthorityPlace {
+export interface CaLocation {
   readonly bucket: string;
   readonly prefix: string;
   readonly profile: string;
 }
 
-export const authorityObjects = ({ bucket, prefix, profile }: AuthorityPlace) => ({
+export const caObjectNames = ({ bucket, prefix, profile }: CaLocation) => ({
   certificate: { bucket, key: `${prefix}/${profile}/certificate.pem` },
   sealedKey: { bucket, key: `${prefix}/${profile}/key.sealed` },
 });
 
 /** Returns the KMS encryption context for an object, so a copy at another location cannot be decrypted. */
-export const placeOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
+export const encryptionContextOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
 
 /** The key object also contains the certificate, so one write creates the CA and a retry can finish the rest. */
 export const sealedKeySchema = z.strictObject({ certificate: z.string(), key: sealedSchema });
 
-export interface StoredAuthority {
+export interface StoredCa {
   readonly certificate: StoredObject | undefined;
   readonly sealedKey: StoredObject | undefined;
 }
 
-export async function readAuthority(
+export async function readStoredCa(
   s3: Clients['s3'],
-  location: AuthorityPlace,
+  location: CaLocation,
   signal: AbortSignal,
-): Promise<StoredAuthority> {
-  const names = authorityObjects(location);
+): Promise<StoredCa> {
+  const names = caObjectNames(location);
   const [certificate, sealedKey] = await Promise.all([
     readObject(s3, names.certificate, signal),
     readObject(s3, names.sealedKey, signal),
@@ -47,17 +47,22 @@ export async function readAuthority(
  *
  * @throws {ZonewrightError} `GateFailed` if the CA does not exist, `ForeignResource` if only one half exists
  */
-export async function openAuthority(
+export async function loadCaKeyPair(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
-  location: AuthorityPlace,
+  location: CaLocation,
   signal: AbortSignal,
 ): Promise<KeyPair> {
-  const { certificate, sealedKey } = await readAuthority(s3, location, signal);
-  const name = authorityObjects(location).sealedKey;
+  const { certificate, sealedKey } = await readStoredCa(s3, location, signal);
+  const name = caObjectNames(location).sealedKey;
   const keyPem =
     sealedKey &&
-    (await unseal(kms, readStored(sealedKeySchema, sealedKey.text, name.key).key, placeOf(name), signal));
-  const pair = existingPair(`CA "${location.prefix}/${location.profile}"`, certificate?.text, keyPem);
+    (await unseal(
+      kms,
+      readStored(sealedKeySchema, sealedKey.text, name.key).key,
+      encryptionContextOf(name),
+      signal,
+    ));
+  const pair = validateKeyPair(`CA "${location.prefix}/${location.profile}"`, certificate?.text, keyPem);
   if (pair) return pair;
   throw new ZonewrightError(
     'GateFailed',

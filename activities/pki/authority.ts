@@ -1,7 +1,7 @@
 import { createHash, generateKeyPair, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import forge from 'node-forge';
-import { beginningOf, signCertificate, type KeyPair } from './certificate.ts';
+import { backdatedNotBefore, signCertificate, type KeyPair } from './certificate.ts';
 import { subjectFields, type Subject } from './subject.ts';
 
 const AUTHORITY_BITS = 3072;
@@ -11,10 +11,10 @@ const AUTHORITY_BITS = 3072;
  *
  * @param notBefore defaults to a minute ago, for machines whose clock is behind
  */
-export async function createAuthority(
+export async function createSelfSignedCa(
   subject: Subject,
   lifetimeDays: number,
-  notBefore: Date = beginningOf(new Date()),
+  notBefore: Date = backdatedNotBefore(new Date()),
 ): Promise<KeyPair> {
   const keys = await promisify(generateKeyPair)('rsa', {
     modulusLength: AUTHORITY_BITS,
@@ -48,7 +48,7 @@ export function newSerial(): string {
 }
 
 /** Derives a deterministic serial, so signing the same request twice gives the same certificate. */
-export function serialFor(...parts: readonly string[]): string {
+export function deriveSerial(...parts: readonly string[]): string {
   const bytes = createHash('sha256').update(JSON.stringify(parts)).digest().subarray(0, 16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
   return bytes.toString('hex');

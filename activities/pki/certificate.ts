@@ -13,7 +13,7 @@ const tbs = forge.pki as unknown as {
 const MAX_LIFETIME_DAYS = 4015;
 
 /** Backdates `notBefore` by a minute, so machines whose clock is behind accept the certificate. */
-export const beginningOf = (requestedAt: Date): Date => new Date(requestedAt.getTime() - MINUTE);
+export const backdatedNotBefore = (requestedAt: Date): Date => new Date(requestedAt.getTime() - MINUTE);
 
 export interface CertificateContents {
   readonly subject: Subject;
@@ -99,7 +99,7 @@ export interface KeyPair {
  * @returns `undefined` if neither exists
  * @throws {ZonewrightError} `ForeignResource` if only one exists, or if they do not match
  */
-export function existingPair(
+export function validateKeyPair(
   what: string,
   certificatePem: string | undefined,
   keyPem: string | undefined,

@@ -3,10 +3,10 @@ import { GATE_SECRETS, gateSecretNames } from '../../domain/services/state/gate-
 import { currentRecord } from '../../domain/services/plan/zone-state.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
-import { giveSecrets } from './service-secrets.ts';
+import { deliverSecrets } from './service-secrets.ts';
 
 /** Delivers to a border the secrets used by the metric gates in the services record, which machines cannot modify. */
-export async function giveGateSecrets(
+export async function deliverMetricGateSecrets(
   clients: Pick<Clients, 's3' | 'kms'>,
   zone: string,
   plan: PlanOf<'machine-certificates'>,
@@ -16,5 +16,5 @@ export async function giveGateSecrets(
   const { manifest, stored } = await readZoneServices(clients.s3, { bucket: plan.bucket, zone }, signal);
   const specs = Object.values(currentRecord(manifest, stored?.record).services).map(({ spec }) => spec);
   const secrets = gateSecretNames(specs).map((name) => ({ name, mode: '0400' }));
-  await giveSecrets(clients, plan, [{ id: GATE_SECRETS, secrets }], signal);
+  await deliverSecrets(clients, plan, [{ id: GATE_SECRETS, secrets }], signal);
 }

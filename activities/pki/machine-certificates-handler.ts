@@ -2,21 +2,27 @@ import { machineCertificatesSchema, type MachineCertificates } from '../../domai
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mayChange } from '../cloud/mutation-guard.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import {
   attemptOfObject,
   deleteVersions,
   ownsObject,
   putObject,
   readObject,
-  versionsBelow,
+  listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
-import { differences, leftoverOf } from '../cloud/aws/tags.ts';
+import { describeDifferences, leftoverOf } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import { parseCertificate } from './certificate.ts';
-import { existingRequests, keysOf, profilesOf, requestsOf, signAll } from './machine-document.ts';
-import { mustBeMachine } from './verify-machine.ts';
+import {
+  readExistingCsrs,
+  machineStoreKeys,
+  machineCertificateProfiles,
+  readInitialCsrs,
+  signMachineCsrs,
+} from './machine-document.ts';
+import { verifyMachineIdentity } from './verify-machine.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
@@ -34,28 +40,28 @@ export const machineCertificatesHandler = (
     const object = await readObject(clients.s3, resultName(plan), signal);
     if (!object) return [];
     const document = readStored(machineCertificatesSchema, object.text, resultName(plan).key);
-    const planned = profilesOf(plan).map(({ id }) => id);
+    const planned = machineCertificateProfiles(plan).map(({ id }) => id);
     // Ignore service certificates in the same document, which are added and removed over time.
     const own = Object.keys(document.certificates).filter((id) => planned.includes(id));
     // A machine with an older image requests fewer certificates.
-    const requested = own.length < planned.length ? await existingRequests(clients, plan, [], signal) : [];
+    const requested = own.length < planned.length ? await readExistingCsrs(clients, plan, [], signal) : [];
     const expected = requested.length > 0 ? requested.map(({ profile }) => profile.id) : planned;
     return [
       {
         ref: refOf(plan, document),
         owned: ownsObject(owner, object),
         attempt: attemptOfObject(object),
-        mismatch: differences({ certificates: [own.toSorted(), expected.toSorted()] }),
+        mismatch: describeDifferences({ certificates: [own.toSorted(), expected.toSorted()] }),
       },
     ];
   },
 
   async create(plan, { owner, tags, signal }) {
-    const requests = await requestsOf(clients, plan, { pollMs, signal });
+    const requests = await readInitialCsrs(clients, plan, { pollMs, signal });
     // Sign only for the holder of the zone lock, and only after verifying the machine's identity.
-    await mayChange('a signature', `${plan.authorities}/`);
-    await mustBeMachine(clients, plan, owner, signal);
-    const document = await signAll(clients, plan, requests, signal);
+    await assertMayMutate('a signature', `${plan.authorities}/`);
+    await verifyMachineIdentity(clients, plan, owner, signal);
+    const document = await signMachineCsrs(clients, plan, requests, signal);
     await putObject(
       clients.s3,
       resultName(plan),
@@ -70,7 +76,7 @@ export const machineCertificatesHandler = (
   async remove(ref, plan, { signal }) {
     const from = plan?.bucket ?? bucket;
     const folder = ref.id.slice(0, ref.id.lastIndexOf('/') + 1);
-    const versions = await versionsBelow(clients.s3, from, folder, signal);
+    const versions = await listObjectVersions(clients.s3, from, folder, signal);
     const below = ['secrets/', 'csr/'].flatMap((name) =>
       versions.filter(({ key }) => key.startsWith(folder + name)),
     );
@@ -91,7 +97,7 @@ export const machineCertificatesHandler = (
   },
 });
 
-const resultName = (plan: Plan) => ({ bucket: plan.bucket, key: keysOf(plan).certificates });
+const resultName = (plan: Plan) => ({ bucket: plan.bucket, key: machineStoreKeys(plan).certificates });
 
 const refOf = (plan: Plan, { certificates }: MachineCertificates): Ref => ({
   id: resultName(plan).key,

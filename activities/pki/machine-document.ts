@@ -9,22 +9,22 @@ import { SERVICE_ACCOUNT_KEY, SSH_HOST, type AuthorityId } from '../../domain/pk
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readObject, versionsBelow, type StoredObject } from '../cloud/store/objects.ts';
-import { openAuthority } from './authority-store.ts';
-import { serialFor } from './authority.ts';
-import { beginningOf, type KeyPair } from './certificate.ts';
+import { readObject, listObjectVersions, type StoredObject } from '../cloud/store/objects.ts';
+import { loadCaKeyPair } from './authority-store.ts';
+import { deriveSerial } from './authority.ts';
+import { backdatedNotBefore, type KeyPair } from './certificate.ts';
 import { sealForMachine } from './seal-for-machine.ts';
-import { publicKeyOf, signCsr } from './sign-request.ts';
+import { csrPublicKey, signCsr } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 type Keys = Pick<Clients, 's3' | 'kms'>;
 
 /** Returns the zone store keys where the machine uploads requests and reads responses. */
-export const keysOf = ({ roleId, instanceId, storePrefix }: Plan) =>
+export const machineStoreKeys = ({ roleId, instanceId, storePrefix }: Plan) =>
   machineKeys(`${roleId}:${instanceId}`, storePrefix);
 
-export const profilesOf = (plan: Plan): readonly CertificateProfile[] =>
+export const machineCertificateProfiles = (plan: Plan): readonly CertificateProfile[] =>
   certificateProfiles(parse(machineFactsSchema, plan.facts, `the facts of machine "${plan.instanceId}"`));
 
 /**
@@ -32,35 +32,46 @@ export const profilesOf = (plan: Plan): readonly CertificateProfile[] =>
  *
  * @throws {NotYet} until there is one for every certificate profile of its role
  */
-export const requestsOf = (
+export const readInitialCsrs = (
   { s3 }: Pick<Clients, 's3'>,
   plan: Plan,
   waiting: Parameters<typeof readRequests>[3],
-): Promise<readonly MachineRequest[]> => {
+): Promise<readonly MachineCsr[]> => {
   const { bucket, instanceId } = plan;
-  return readRequests(s3, { bucket, instanceId, keys: keysOf(plan) }, profilesOf(plan), waiting);
+  return readRequests(
+    s3,
+    { bucket, instanceId, keys: machineStoreKeys(plan) },
+    machineCertificateProfiles(plan),
+    waiting,
+  );
 };
 
 /**
  * Reads the CSRs that a machine has uploaded so far for the profiles of its role and its services, and ignores others.
  * None is required, because a machine with an older image knows fewer profiles than this release.
  */
-export const existingRequests = (
+export const readExistingCsrs = (
   { s3 }: Pick<Clients, 's3'>,
   plan: Plan,
   ofServices: readonly CertificateProfile[],
   signal: AbortSignal,
-): Promise<readonly MachineRequest[]> => {
+): Promise<readonly MachineCsr[]> => {
   const { bucket, instanceId } = plan;
-  const allowed = [...profilesOf(plan), ...ofServices];
-  return readRequests(s3, { bucket, instanceId, keys: keysOf(plan) }, [], { pollMs: 0, signal }, allowed);
+  const allowed = [...machineCertificateProfiles(plan), ...ofServices];
+  return readRequests(
+    s3,
+    { bucket, instanceId, keys: machineStoreKeys(plan) },
+    [],
+    { pollMs: 0, signal },
+    allowed,
+  );
 };
 
 /** Signs the CSRs of a machine that the caller has verified. The same CSRs give the same certificates. */
-export async function signAll(
+export async function signMachineCsrs(
   clients: Keys,
   plan: Plan,
-  requests: readonly MachineRequest[],
+  requests: readonly MachineCsr[],
   signal: AbortSignal,
 ): Promise<MachineCertificates> {
   const authorities = await openAuthorities(clients, plan, requests, signal);
@@ -81,16 +92,16 @@ export async function signAll(
 
 /** Signs the SSH host certificate. It expires with the X.509 certificate of the same key, which the machine renews. */
 function sshOf(
-  requests: readonly MachineRequest[],
+  requests: readonly MachineCsr[],
   authorities: Readonly<Record<AuthorityId, KeyPair>>,
 ): Pick<MachineCertificates, 'ssh'> {
   const request = requests.find(({ profile }) => profile.id === SSH_HOST.id);
   if (request === undefined) return {};
   const { profile, csr } = request;
-  const from = beginningOf(csr.modifiedAt);
+  const from = backdatedNotBefore(csr.modifiedAt);
   const contents = {
     of: 'host',
-    publicKey: publicKeyOf(csr.text, profile.id),
+    publicKey: csrPublicKey(csr.text, profile.id),
     keyId: profile.commonName,
     principals: [profile.commonName],
     from,
@@ -108,14 +119,14 @@ function sshOf(
 async function serviceAccountKey(
   clients: Keys,
   plan: Plan,
-  requests: readonly MachineRequest[],
+  requests: readonly MachineCsr[],
   signal: AbortSignal,
 ): Promise<Pick<MachineCertificates, 'serviceAccountKey'>> {
   const { id, sealedFor } = SERVICE_ACCOUNT_KEY;
   const request = requests.find(({ profile }) => profile.id === sealedFor);
   if (plan.role !== 'director' || !request) return {};
   const location = { bucket: plan.bucket, prefix: plan.authorities, profile: id };
-  const { keyPem } = await openAuthority(clients, location, signal);
+  const { keyPem } = await loadCaKeyPair(clients, location, signal);
   return { serviceAccountKey: sealForMachine(request.csr.text, id, keyPem) };
 }
 
@@ -130,14 +141,14 @@ const authoritiesFor = ({ id, authority }: CertificateProfile): readonly Authori
 async function openAuthorities(
   clients: Keys,
   plan: Plan,
-  requests: readonly MachineRequest[],
+  requests: readonly MachineCsr[],
   signal: AbortSignal,
 ): Promise<Record<AuthorityId, KeyPair>> {
   const ids = new Set([...ALWAYS_SENT, ...requests.flatMap(({ profile }) => authoritiesFor(profile))]);
   const pairs = await Promise.all(
     [...ids].map(async (profile) => {
       const location = { bucket: plan.bucket, prefix: plan.authorities, profile };
-      return [profile, await openAuthority(clients, location, signal)] as const;
+      return [profile, await loadCaKeyPair(clients, location, signal)] as const;
     }),
   );
   return Object.fromEntries(pairs) as Record<AuthorityId, KeyPair>;
@@ -150,12 +161,12 @@ const signOne = (plan: Plan, profile: CertificateProfile, csr: StoredObject, aut
     authority,
     // Both values derive from the CSR and its upload time, so every attempt yields the same certificate,
     // while a renewal, which reuses the key, gets a new serial.
-    notBefore: beginningOf(csr.modifiedAt),
-    serial: serialFor(plan.instanceId, profile.id, csr.text, csr.modifiedAt.toISOString()),
+    notBefore: backdatedNotBefore(csr.modifiedAt),
+    serial: deriveSerial(plan.instanceId, profile.id, csr.text, csr.modifiedAt.toISOString()),
   });
 
 /** A CSR that a machine has uploaded to its folder in the zone store. */
-export interface MachineRequest {
+export interface MachineCsr {
   readonly profile: CertificateProfile;
   readonly csr: StoredObject;
 }
@@ -176,9 +187,9 @@ async function readRequests(
   profiles: readonly CertificateProfile[],
   { pollMs, signal }: { readonly pollMs: number; readonly signal: AbortSignal },
   optional: readonly CertificateProfile[] = [],
-): Promise<MachineRequest[]> {
+): Promise<MachineCsr[]> {
   // List once instead of reading each key, because this is polled many times while a machine boots.
-  const versions = await versionsBelow(s3, bucket, `${keys.prefix}csr/`, signal);
+  const versions = await listObjectVersions(s3, bucket, `${keys.prefix}csr/`, signal);
   const existing = new Set(versions.map(({ key }) => key));
   const missing = profiles.filter(({ id }) => !existing.has(keys.request(id))).map(({ id }) => id);
   const notYet = (ids: readonly string[]) =>

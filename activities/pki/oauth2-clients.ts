@@ -8,7 +8,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { proxyFor } from '../../domain/network/proxy.ts';
 import { currentRecord } from '../../domain/services/plan/zone-state.ts';
 import {
-  metadataOf,
+  oauth2ClientMetadata,
   registrationKey,
   REGISTRATIONS,
   registrationSchema,
@@ -22,19 +22,19 @@ import { registrationSecret } from '../../domain/zone/spec/sign-in.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import {
   deleteVersion,
-  jsonOf,
+  parseObjectJson,
   putObject,
   readObject,
-  versionsBelow,
+  listObjectVersions,
   type ObjectName,
 } from '../cloud/store/objects.ts';
 import { seal, unseal } from '../cloud/store/sealing.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
-import { openSecret } from './stored-secrets.ts';
+import { readStoredSecret } from './stored-secrets.ts';
 
 type Store = Pick<Clients, 's3' | 'kms'>;
 
-export interface ClientsOf {
+export interface ServiceOAuth2Clients {
   readonly zone: string;
   readonly service: string;
   readonly provider: OpenidProvider;
@@ -49,14 +49,18 @@ export interface ClientsOf {
 export async function registerClients(
   store: Store,
   bucket: string,
-  { zone, service, provider, declared }: ClientsOf,
+  { zone, service, provider, declared }: ServiceOAuth2Clients,
   signal: AbortSignal,
 ): Promise<void> {
   for (const client of declared) {
     const name = { bucket, key: registrationKey(zone, service, client.version) };
     if ((await readObject(store.s3, name, signal)) !== undefined) continue;
-    const initial = await openSecret(store, bucket, { name: registrationSecret(zone) }, signal);
-    const response = await registerClient(provider, metadataOf(zone, service, client), initial?.value);
+    const initial = await readStoredSecret(store, bucket, { name: registrationSecret(zone) }, signal);
+    const response = await registerClient(
+      provider,
+      oauth2ClientMetadata(zone, service, client),
+      initial?.value,
+    );
     const { authority } = provider;
     const registration: Registration = {
       clientId: response.client_id,
@@ -84,10 +88,10 @@ export async function registerClients(
 }
 
 /** Returns a registered client's id or secret, or `undefined` if the secret does not belong to a client. */
-export async function openClientSecret(
+export async function readClientSecret(
   store: Store,
   bucket: string,
-  { zone, service }: Pick<ClientsOf, 'zone' | 'service'>,
+  { zone, service }: Pick<ServiceOAuth2Clients, 'zone' | 'service'>,
   { name, version = '' }: Secret,
   signal: AbortSignal,
 ): Promise<SecretValues[number] | undefined> {
@@ -105,12 +109,12 @@ export async function openClientSecret(
  *
  * @returns a message for each client that could not be deleted
  */
-export async function forgetClients(
+export async function deleteUnusedClients(
   store: Store,
   bucket: string,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const versions = await versionsBelow(store.s3, bucket, REGISTRATIONS, signal);
+  const versions = await listObjectVersions(store.s3, bucket, REGISTRATIONS, signal);
   const problems: string[] = [];
   for (const [key, all] of Map.groupBy(versions, (one) => one.key)) {
     const name = { bucket, key };
@@ -150,7 +154,7 @@ async function readRegistration(
 ): Promise<Registration | undefined> {
   const found = await readObject(s3, name, signal);
   if (found === undefined) return undefined;
-  const text = await unseal(kms, jsonOf(found.text, name), encryptionContextOf(name), signal);
+  const text = await unseal(kms, parseObjectJson(found.text, name), encryptionContextOf(name), signal);
   return readStored(registrationSchema, text, `"${name.key}"`);
 }
 
@@ -174,7 +178,7 @@ const registeredSchema = z.object({
   registration_client_uri: z.url().optional(),
   registration_access_token: z.string().optional(),
 });
-export type Registered = z.output<typeof registeredSchema>;
+export type ClientRegistrationResponse = z.output<typeof registeredSchema>;
 
 const REQUEST_TIMEOUT_MS = 10_000;
 /** After a provider fails to respond, skip it for this long, so that it does not delay other machines' requests. */
@@ -189,7 +193,7 @@ export async function registerClient(
   { issuer, authority }: OpenidProvider,
   metadata: object,
   token: string | undefined,
-): Promise<Registered> {
+): Promise<ClientRegistrationResponse> {
   const discoveryUrl = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
   const provider = await callProvider(
     'discover the client registration endpoint',

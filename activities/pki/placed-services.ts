@@ -6,12 +6,12 @@ import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
 import { currentRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { isForWorker } from '../../domain/services/plan/placement.ts';
+import { isPlacedOrStandby } from '../../domain/services/plan/placement.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { signInSecret } from '../../domain/zone/spec/sign-in.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
-import type { SecretsFor } from './service-secrets.ts';
+import type { SecretGroup } from './service-secrets.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 
@@ -24,7 +24,7 @@ export interface PlacedService {
  * Returns the services whose credentials and secrets a machine may request: those that the services record places
  * on it. Machines cannot modify that record, so they cannot obtain another service's secrets.
  */
-export async function placedServices(
+export async function servicesPlacedOnMachine(
   s3: S3Client,
   zone: string,
   { bucket, role, instanceId }: Plan,
@@ -38,14 +38,14 @@ export async function placedServices(
   if (needing.length === 0) return [];
   const { workers } = zoneStateOf(manifest, stored?.record);
   return needing.flatMap(([service, recorded]) =>
-    recorded.placement && isForWorker(service, recorded.placement, workers, instanceId)
+    recorded.placement && isPlacedOrStandby(service, recorded.placement, workers, instanceId)
       ? [{ service, recorded }]
       : [],
   );
 }
 
 /** Returns the service certificate profiles that a machine may request in addition to its own. */
-export function profilesOfServices(
+export function serviceCertificateProfiles(
   { instanceId, facts }: Plan,
   services: readonly PlacedService[],
 ): readonly CertificateProfile[] {
@@ -57,11 +57,11 @@ export function profilesOfServices(
 }
 
 /** Returns the secrets that a machine may request: those of its services and, on a border, the sign-in secret. */
-export const secretsOn = (
+export const secretsForMachine = (
   { zone, spec }: ZoneManifest,
   { role }: Plan,
   services: readonly PlacedService[],
-): readonly SecretsFor[] => [
+): readonly SecretGroup[] => [
   ...services.map(({ service, recorded }) => ({
     id: service,
     secrets: secretsOf(recorded),

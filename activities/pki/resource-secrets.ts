@@ -1,5 +1,5 @@
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { secretsRequest, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
@@ -9,13 +9,13 @@ import {
   resourceSecretsSchema,
 } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { jsonOf, putObject, readObject } from '../cloud/store/objects.ts';
+import { parseObjectJson, putObject, readObject } from '../cloud/store/objects.ts';
 import { unseal } from '../cloud/store/sealing.ts';
-import { keysOf } from './machine-document.ts';
+import { machineStoreKeys } from './machine-document.ts';
 import { sealForMachine } from './seal-for-machine.ts';
 
 /** Delivers the Secrets of the zone's initial resources to a border that requests them during zone creation. */
-export async function giveResourceSecrets(
+export async function deliverResourceSecrets(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
   { zone, state, facts }: Pick<ZoneManifest, 'zone' | 'state' | 'facts'>,
   plan: PlanOf<'machine-certificates'>,
@@ -23,20 +23,25 @@ export async function giveResourceSecrets(
 ): Promise<void> {
   if (plan.role !== 'border' || state !== 'creating') return;
   const { bucket } = plan;
-  const purpose = secretsRequest(RESOURCE_SECRETS);
-  const request = await readObject(s3, { bucket, key: keysOf(plan).request(purpose) }, signal, 16_384);
+  const purpose = secretsRequestId(RESOURCE_SECRETS);
+  const request = await readObject(
+    s3,
+    { bucket, key: machineStoreKeys(plan).request(purpose) },
+    signal,
+    16_384,
+  );
   if (request === undefined) return;
   const name = { bucket, key: resourceSecretsKey(zone) };
   // Escaping can double the size, and Base64 adds a third.
   const stored = await readObject(s3, name, signal, 3 * MAX_SEALED_BYTES);
   if (stored === undefined) return;
-  const text = await unseal(kms, jsonOf(stored.text, name), `${bucket}/${name.key}`, signal);
+  const text = await unseal(kms, parseObjectJson(stored.text, name), `${bucket}/${name.key}`, signal);
   const entries = readStored(resourceSecretsSchema, text, `the sealed text of "${name.key}"`);
   const values: SecretValues = (facts?.resources ?? []).flatMap(({ digest }) => {
     const value = entries[digest];
     return value === undefined ? [] : [{ name: digest, version: '', value }];
   });
   const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));
-  const key = keysOf(plan).secrets(RESOURCE_SECRETS);
+  const key = machineStoreKeys(plan).secrets(RESOURCE_SECRETS);
   await putObject(s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
 }

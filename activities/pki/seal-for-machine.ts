@@ -1,6 +1,6 @@
 import { constants, createCipheriv, publicEncrypt, randomBytes } from 'node:crypto';
 import type { SealedForMachine } from '../../domain/machine-config.ts';
-import { publicKeyOf } from './sign-request.ts';
+import { csrPublicKey } from './sign-request.ts';
 
 /**
  * Encrypts a text for the machine that holds a CSR's private key: AES-256-GCM with a key wrapped by RSA-OAEP.
@@ -16,7 +16,7 @@ export function sealForMachine(csrPem: string, purpose: string, text: string): S
   cipher.setAAD(Buffer.from(purpose));
   const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
   const wrapped = publicEncrypt(
-    { key: publicKeyOf(csrPem, purpose), padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha256' },
+    { key: csrPublicKey(csrPem, purpose), padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha256' },
     key,
   );
   key.fill(0);

@@ -1,25 +1,25 @@
 /** Delivers secrets from the zone store to the machines that need them. */
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { secretsRequest, type Secret, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { secretsRequestId, type Secret, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
-import { keysOf } from './machine-document.ts';
-import { openClientSecret, registerClients, type ClientsOf } from './oauth2-clients.ts';
+import { machineStoreKeys } from './machine-document.ts';
+import { readClientSecret, registerClients, type ServiceOAuth2Clients } from './oauth2-clients.ts';
 import { sealForMachine } from './seal-for-machine.ts';
-import { openSecret } from './stored-secrets.ts';
+import { readStoredSecret } from './stored-secrets.ts';
 
 type Store = Pick<Clients, 's3' | 'kms'>;
 type Plan = PlanOf<'machine-certificates'>;
 
 /** A group of secrets that a machine may request. */
-export interface SecretsFor {
+export interface SecretGroup {
   /** Name of the service or other consumer on the machine. */
   readonly id: string;
   readonly secrets: readonly Secret[];
   /** The service's OAuth 2.0 clients. Their ids and client secrets are included in `secrets`. */
-  readonly clients?: ClientsOf;
+  readonly clients?: ServiceOAuth2Clients;
 }
 
 /**
@@ -27,10 +27,10 @@ export interface SecretsFor {
  *
  * @throws the first error, after all other groups have been delivered
  */
-export async function giveSecrets(
+export async function deliverSecrets(
   clients: Store,
   plan: Plan,
-  all: readonly SecretsFor[],
+  all: readonly SecretGroup[],
   signal: AbortSignal,
 ): Promise<void> {
   const results = await Promise.allSettled(all.map((one) => deliverGroup(clients, plan, one, signal)));
@@ -40,12 +40,12 @@ export async function giveSecrets(
 async function deliverGroup(
   clients: Store,
   plan: Plan,
-  { id, secrets, clients: registered }: SecretsFor,
+  { id, secrets, clients: registered }: SecretGroup,
   signal: AbortSignal,
 ): Promise<void> {
   const { bucket } = plan;
-  const purpose = secretsRequest(id);
-  const name = { bucket, key: keysOf(plan).request(purpose) };
+  const purpose = secretsRequestId(id);
+  const name = { bucket, key: machineStoreKeys(plan).request(purpose) };
   const request = secrets.length === 0 ? undefined : await readObject(clients.s3, name, signal, 16_384);
   if (request === undefined) return;
   // Defer any error from the OpenID provider: running instances still need their existing secrets.
@@ -54,12 +54,12 @@ async function deliverGroup(
     (error: unknown) => error as Error,
   );
   const open = async (one: Secret) =>
-    (await openSecret(clients, bucket, one, signal)) ??
-    (registered && (await openClientSecret(clients, bucket, registered, one, signal)));
+    (await readStoredSecret(clients, bucket, one, signal)) ??
+    (registered && (await readClientSecret(clients, bucket, registered, one, signal)));
   const all = await Promise.all(secrets.map(open));
   const values: SecretValues = all.filter((value) => value !== undefined);
   const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));
-  const key = keysOf(plan).secrets(id);
+  const key = machineStoreKeys(plan).secrets(id);
   await putObject(clients.s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
   if (refused) throw refused;
   const missing = secrets.filter((_, at) => all[at] === undefined);

@@ -2,9 +2,9 @@ import { createPublicKey } from 'node:crypto';
 import forge from 'node-forge';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { existingPair, signCertificate, type KeyPair } from './certificate.ts';
+import { validateKeyPair, signCertificate, type KeyPair } from './certificate.ts';
 
-export interface Signing {
+export interface SigningOptions {
   readonly profile: Pick<
     CertificateProfile,
     'id' | 'commonName' | 'organization' | 'dnsNames' | 'ipAddresses' | 'usages' | 'lifetimeDays'
@@ -20,15 +20,15 @@ export interface Signing {
  *
  * @throws {ZonewrightError} `MachineFailed` if the CSR is unreadable or not self-signed, or if its key is weak
  */
-export const signCsr = ({ csrPem, ...signing }: Signing & { readonly csrPem: string }): string =>
-  signKey(requestedKey(csrPem, signing.profile.id), signing);
+export const signCsr = ({ csrPem, ...signing }: SigningOptions & { readonly csrPem: string }): string =>
+  signPublicKey(requestedKey(csrPem, signing.profile.id), signing);
 
 /** Like `signCsr`, for a bare public key whose owner the caller has already authenticated. */
-export function signKey(
+export function signPublicKey(
   publicKey: forge.pki.rsa.PublicKey,
-  { profile, authority, notBefore, serial }: Signing,
+  { profile, authority, notBefore, serial }: SigningOptions,
 ): string {
-  existingPair(`the CA of "${profile.id}"`, authority.certificatePem, authority.keyPem);
+  validateKeyPair(`the CA of "${profile.id}"`, authority.certificatePem, authority.keyPem);
   const issuer = forge.pki.certificateFromPem(authority.certificatePem);
   return signCertificate(
     {
@@ -65,7 +65,7 @@ export function signKey(
 }
 
 /** Validates a CSR as `signCsr` does, and returns its public key as PEM. */
-export const publicKeyOf = (csrPem: string, profileId: string): string =>
+export const csrPublicKey = (csrPem: string, profileId: string): string =>
   forge.pki.publicKeyToPem(requestedKey(csrPem, profileId));
 
 function requestedKey(csrPem: string, profileId: string): forge.pki.rsa.PublicKey {
@@ -80,11 +80,11 @@ function requestedKey(csrPem: string, profileId: string): forge.pki.rsa.PublicKe
       { cause },
     );
   }
-  return strongKey(forge.pki.publicKeyToPem(request.publicKey as forge.pki.rsa.PublicKey), profileId);
+  return requireStrongKey(forge.pki.publicKeyToPem(request.publicKey as forge.pki.rsa.PublicKey), profileId);
 }
 
 /** @throws {ZonewrightError} `MachineFailed` unless this is an RSA key of 2048 to 4096 bits */
-export function strongKey(publicKeyPem: string, profileId: string): forge.pki.rsa.PublicKey {
+export function requireStrongKey(publicKeyPem: string, profileId: string): forge.pki.rsa.PublicKey {
   const bits = createPublicKey(publicKeyPem).asymmetricKeyDetails?.modulusLength ?? 0;
   if (bits < 2048 || bits > 4096) {
     throw new ZonewrightError(
@@ -95,7 +95,7 @@ export function strongKey(publicKeyPem: string, profileId: string): forge.pki.rs
   return forge.pki.publicKeyFromPem(publicKeyPem);
 }
 
-function subjectAltName(profile: Signing['profile']): readonly Readonly<Record<string, unknown>>[] {
+function subjectAltName(profile: SigningOptions['profile']): readonly Readonly<Record<string, unknown>>[] {
   const altNames = [
     ...profile.dnsNames.map((value) => ({ type: 2, value })),
     ...profile.ipAddresses.map((ip) => ({ type: 7, ip })),

@@ -1,12 +1,16 @@
 import { DecryptCommand } from '@aws-sdk/client-kms';
 import { readStored } from '../../domain/store/formats.ts';
-import { secretKey, secretPlace, storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
+import {
+  secretKey,
+  secretEncryptionContext,
+  storedSecretSchema,
+} from '../../domain/services/state/secret-versions.ts';
 import type { Secret, SecretValues } from '../../domain/services/spec/secrets.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readObject } from '../cloud/store/objects.ts';
 
 /** Reads and decrypts a secret that a user has set. Returns the latest version unless one is specified. */
-export async function openSecret(
+export async function readStoredSecret(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
   bucket: string,
   { name, version: wanted }: Pick<Secret, 'name' | 'version'>,
@@ -19,7 +23,7 @@ export async function openSecret(
   if (value === undefined) return undefined;
   const command = new DecryptCommand({
     CiphertextBlob: Buffer.from(value.sealed, 'base64'),
-    EncryptionContext: { place: secretPlace(bucket, name) },
+    EncryptionContext: { place: secretEncryptionContext(bucket, name) },
   });
   const { Plaintext = new Uint8Array() } = await kms.send(command, { abortSignal: signal });
   return { name, version: value.version, value: Buffer.from(Plaintext).toString('utf8') };

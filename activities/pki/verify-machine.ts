@@ -7,14 +7,14 @@ import type { MachineFacts } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { authoritiesFolder, profileStep, roleStep } from '../../domain/zone/steps/access-steps.ts';
-import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { placeMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { isHost } from '../../domain/hosts.ts';
-import { mustRef } from '../../domain/plan.ts';
+import { requireOutput } from '../../domain/plan.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 
@@ -24,7 +24,7 @@ type Plan = PlanOf<'machine-certificates'>;
  *
  * @throws {ZonewrightError} `ForeignResource` describing the mismatch
  */
-export async function mustBeMachine(
+export async function verifyMachineIdentity(
   { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
   plan: Plan,
   { zone = '', operation, step }: Owner,
@@ -53,7 +53,7 @@ export async function mustBeMachine(
 /** Derives from the manifest the expected identity of the machine that a certificates step belongs to. */
 function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: string, plan: Plan) {
   const name = /^machines\/([^/]+)\//.exec(step)?.[1] ?? '';
-  const machine = machineNamed(name);
+  const machine = parseMachineName(name);
   const refs = refsOf(made);
   const instanceId = refs.get(instanceStep(name))?.id;
   if (machine === undefined || step !== certificatesStep(name) || instanceId !== plan.instanceId)
@@ -61,7 +61,7 @@ function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: stri
   const { role, slot } = machine;
   const privateIp =
     isHost(instanceId) && role === 'worker'
-      ? mustRef(refs, instanceStep(name), 'privateIp')
+      ? requireOutput(refs, instanceStep(name), 'privateIp')
       : placeMachine(spec, role, slot).privateIp;
   const { serviceCidr } = spec.kubernetes;
   return {

@@ -2,15 +2,15 @@ import type { Filter, Tag } from '@aws-sdk/client-ec2';
 import { ownsByTags } from '../../domain/resources/resource.ts';
 import {
   foundByTags,
-  lacking,
+  lacksField,
   leftoverOf,
   ownerFilters,
   scopeFilters,
   tagsOf,
-  type Compared,
+  type ComparedProperties,
 } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerContext } from './handler-types.ts';
-import { surveyed } from './handler-context.ts';
+import { cachedRead } from './handler-context.ts';
 
 interface Tagged {
   readonly Tags?: Tag[] | undefined;
@@ -21,7 +21,7 @@ interface TagLookup<Resource, Plan, Ref> {
   list(filters: Filter[], signal: AbortSignal): Promise<readonly Resource[]>;
   refOf(resource: Resource): Ref;
   /** Returns the actual and planned values that must match. */
-  compare(resource: Resource, plan: Plan): Compared;
+  compare(resource: Resource, plan: Plan): ComparedProperties;
   /** Returns filters that find the resource by its unique name, even without our tags. */
   name?(plan: Plan): Filter[];
   /** Lists what is still missing and would be added by `complete`. */
@@ -30,7 +30,7 @@ interface TagLookup<Resource, Plan, Ref> {
 }
 
 /** Implements `describe` and `leftovers` for a kind of EC2 resource that is tagged at creation. */
-export const byTags = <Resource extends Tagged, Plan, Ref extends { readonly id: string }>(
+export const findByTags = <Resource extends Tagged, Plan, Ref extends { readonly id: string }>(
   lookup: TagLookup<Resource, Plan, Ref>,
 ): Pick<ResourceHandler<Plan, Ref>, 'describe' | 'leftovers'> => ({
   async describe(plan, context) {
@@ -42,7 +42,7 @@ export const byTags = <Resource extends Tagged, Plan, Ref extends { readonly id:
     const resources = new Map(lists.flat().map((resource) => [lookup.refOf(resource).id, resource]));
     return [...resources.values()].map((resource) => ({
       ...foundByTags(owner, resource.Tags, lookup.refOf(resource), lookup.compare(resource, plan)),
-      ...lacking(lookup.lacks?.(resource, plan)),
+      ...lacksField(lookup.lacks?.(resource, plan)),
       ...(lookup.isLeaving?.(resource) ? { leaving: true } : {}),
     }));
   },
@@ -61,7 +61,7 @@ async function listOwned<Resource extends Tagged>(
   const { owner, signal, survey } = context;
   const { zone, environment } = owner;
   if (survey === undefined || zone === undefined) return lookup.list(ownerFilters(owner), signal);
-  const all = await surveyed(context, lookup, async () => {
+  const all = await cachedRead(context, lookup, async () => {
     const resources = await lookup.list(scopeFilters({ zone, environment }), signal);
     return resources.map((resource) => ({ thing: resource, tags: tagsOf(resource.Tags) }));
   });

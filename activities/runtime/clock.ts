@@ -7,7 +7,7 @@ const DISPATCH_DELAY_MS = 1_000;
 /** Start time of each attempt on the local monotonic clock. */
 const startTimes = new WeakMap<Context, number>();
 
-export function attemptBegins(): void {
+export function markAttemptStart(): void {
   const context = Context.current();
   if (!startTimes.has(context)) startTimes.set(context, performance.now());
 }
@@ -17,7 +17,7 @@ export function attemptBegins(): void {
  * It is at most one second ahead of Temporal, so waits do not end early, and behind by at most the queueing time.
  */
 export function temporalNow(): number {
-  attemptBegins();
+  markAttemptStart();
   const context = Context.current();
   const elapsedMs = Math.floor(performance.now() - (startTimes.get(context) ?? 0));
   const earliest = context.info.currentAttemptScheduledTimestampMs + elapsedMs;
@@ -25,10 +25,10 @@ export function temporalNow(): number {
 }
 
 /** Returns the time since the activity was first scheduled, across all attempts. */
-export const ageMs = (): number => temporalNow() - Context.current().info.scheduledTimestampMs;
+export const activityAgeMs = (): number => temporalNow() - Context.current().info.scheduledTimestampMs;
 
 /**
  * Returns the earlier of the local and the Temporal time, for waits that must not end early. A restarted Temporal
  * server can start an attempt before its scheduled time, which is indistinguishable from a slow local clock.
  */
-export const surelyNow = (): number => Math.min(Date.now(), temporalNow());
+export const earliestNow = (): number => Math.min(Date.now(), temporalNow());

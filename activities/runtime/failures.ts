@@ -1,12 +1,12 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import { cut } from '../../domain/text/truncate.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { FAILURES, InvalidInput, NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { nextLookMs } from '../../domain/patience.ts';
+import { nextPollDelayMs } from '../../domain/patience.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
 import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
-import { refusal } from '../cloud/mutation-guard.ts';
-import { beating } from './heartbeat.ts';
-import { ageMs, attemptBegins } from './clock.ts';
+import { blockedMutationError } from '../cloud/mutation-guard.ts';
+import { withHeartbeats } from './heartbeat.ts';
+import { activityAgeMs, markAttemptStart } from './clock.ts';
 
 /**
  * Wraps a function as an activity. It heartbeats while running, and converts known errors to an `ApplicationFailure`
@@ -21,12 +21,12 @@ export function asActivity<A extends unknown[], R>(
 ): (...args: A) => Promise<R> {
   return async (...args) => {
     try {
-      attemptBegins();
-      const result = await beating(() => run(...args), heartbeatMs);
-      if (refusal() !== undefined) throw refusal();
+      markAttemptStart();
+      const result = await withHeartbeats(() => run(...args), heartbeatMs);
+      if (blockedMutationError() !== undefined) throw blockedMutationError();
       return result;
     } catch (error) {
-      throw toFailure(action, refusal() ?? error);
+      throw toFailure(action, blockedMutationError() ?? error);
     }
   };
 }
@@ -49,12 +49,12 @@ function toFailure(action: string, error: unknown): unknown {
   const { retryable } = FAILURES[known.type];
   return ApplicationFailure.create({
     type: known.type,
-    message: retryable ? cut(known.message, MAX_RETRYABLE_MESSAGE_LENGTH) : known.message,
+    message: retryable ? truncate(known.message, MAX_RETRYABLE_MESSAGE_LENGTH) : known.message,
     nonRetryable: !retryable,
     details: [known instanceof InvalidInput ? { issues: known.issues } : known.details],
     // Waiting is not an error: the BENIGN category keeps it out of logs and failure metrics.
     ...(known instanceof NotYet
-      ? { nextRetryDelay: nextLookMs(known.nextDelayMs, ageMs()), category: 'BENIGN' }
+      ? { nextRetryDelay: nextPollDelayMs(known.nextDelayMs, activityAgeMs()), category: 'BENIGN' }
       : {}),
     ...(known.cause instanceof Error ? { cause: known.cause } : {}),
   });

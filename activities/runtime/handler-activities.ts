@@ -3,15 +3,15 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { resources, type Kind, type PlanOf, type RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { isAlreadyThere, isNotFound, isRefusal } from '../cloud/aws/errors.ts';
-import { permitsOf } from '../cloud/fences.ts';
-import type { Found } from '../cloud/aws/found.ts';
-import { hasSent } from '../cloud/mutation-guard.ts';
+import { isAlreadyExists, isNotFound, isRejectedByAws } from '../cloud/aws/errors.ts';
+import { cachedLeaseChecks } from '../cloud/fences.ts';
+import type { FoundResource } from '../cloud/aws/found.ts';
+import { hasSentMutation } from '../cloud/mutation-guard.ts';
 import { asMutations, asQueries } from './wrappers.ts';
-import { ageMs, surelyNow, temporalNow } from './clock.ts';
-import { contextOf } from './handler-context.ts';
+import { activityAgeMs, earliestNow, temporalNow } from './clock.ts';
+import { createHandlerContext } from './handler-context.ts';
 import {
-  idOf,
+  resourceIdOf,
   type ResourceHandler,
   type HandlerContext,
   type HandlerInput,
@@ -19,7 +19,7 @@ import {
   type HandlerSettings,
 } from './handler-types.ts';
 import { asActivity } from './failures.ts';
-import { beat } from './heartbeat.ts';
+import { sendHeartbeat } from './heartbeat.ts';
 
 /** Builds the four activities of a resource kind: `<kind>.create`, `.delete`, `.describe` and `.ready`. */
 export function handlerActivities<K extends Kind>(
@@ -32,24 +32,27 @@ export function handlerActivities<K extends Kind>(
     parse(resources[kind].plan, input.plan, `the plan of step "${input.owner.step}"`) as PlanOf<K>;
   const mutations = {
     [`${kind}.create`]: asActivity(`create ${noun}`, (input: HandlerInput<K>) =>
-      createOnce(kind, handler, settings, input, planOf(input)),
+      createResourceOnce(kind, handler, settings, input, planOf(input)),
     ),
     [`${kind}.delete`]: asActivity(`delete ${noun}`, (input: HandlerInput<K>) =>
-      removeAll(kind, handler, settings, input, planOf(input)),
+      deleteStepResources(kind, handler, settings, input, planOf(input)),
     ),
   };
   const queries = {
     [`${kind}.describe`]: asActivity(`describe ${noun}`, (input: HandlerInput<K>) =>
-      handler.describe(planOf(input), contextOf(kind, input.owner)),
+      handler.describe(planOf(input), createHandlerContext(kind, input.owner)),
     ),
     [`${kind}.ready`]: asActivity(`wait for ${noun}`, async (input: HandlerInput<K>) => {
       if (input.known === undefined || !handler.pending) return;
-      const context = contextOf(kind, input.owner);
+      const context = createHandlerContext(kind, input.owner);
       const because = await handler.pending(input.known, planOf(input), context);
       if (because !== undefined) throw new NotYet(because, settings.pollMs);
     }),
   };
-  return { ...asMutations(mutations, settings.permits ?? permitsOf(undefined)), ...asQueries(queries) };
+  return {
+    ...asMutations(mutations, settings.permits ?? cachedLeaseChecks(undefined)),
+    ...asQueries(queries),
+  };
 }
 
 type Activity = (...args: never[]) => Promise<unknown>;
@@ -58,7 +61,7 @@ type HandlerActivities<K extends Kind> = {
 };
 
 /** Builds the activities of several resource handlers. */
-export function activitiesOf<K extends Kind>(
+export function activitiesForHandlers<K extends Kind>(
   handlers: Pick<ResourceHandlers, K>,
   settings: HandlerSettings,
 ): HandlerActivities<K> {
@@ -67,14 +70,14 @@ export function activitiesOf<K extends Kind>(
 }
 
 /** Creates a step's resource exactly once: adopts it if an earlier attempt created it, and creates it otherwise. */
-export async function createOnce<K extends Kind>(
+export async function createResourceOnce<K extends Kind>(
   kind: K,
   handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings,
   input: HandlerInput<K>,
   plan: PlanOf<K>,
 ): Promise<RefOf<K>> {
-  const context = contextOf(kind, input.owner);
+  const context = createHandlerContext(kind, input.owner);
   const find = () => adopt(kind, handler, input, plan, context);
   // A request that was sent takes effect even if the activity is cancelled. Ignore cancellation and wait for the
   // response, so the undo can find the resource. The request timeout bounds the wait.
@@ -106,7 +109,7 @@ async function retryUntilConsistent<T>(
   try {
     return await run();
   } catch (error) {
-    if (!(isNotFound(error) || isAlreadyThere(error)) || !isWaitedFor(error)) throw error;
+    if (!(isNotFound(error) || isAlreadyExists(error)) || !isWaitedFor(error)) throw error;
     const why = `${resources[kind].noun}: ${(error as Error).message}`;
     throw new NotYet(`waiting for AWS to become consistent about ${why}`, pollMs);
   }
@@ -119,7 +122,7 @@ async function retryUntilConsistent<T>(
 const isConsistencyDelay =
   (kind: Kind, { consistencyWindowMs }: HandlerSettings) =>
   (error: unknown): boolean =>
-    (resources[kind].identity === 'name' && isAlreadyThere(error)) || ageMs() < consistencyWindowMs;
+    (resources[kind].identity === 'name' && isAlreadyExists(error)) || activityAgeMs() < consistencyWindowMs;
 
 async function findExisting<T>(kind: Kind, settings: HandlerSettings, find: () => Promise<T | undefined>) {
   try {
@@ -155,8 +158,8 @@ async function createNew<Plan, Ref>(
   try {
     return await handler.create(plan, context);
   } catch (error) {
-    if (isRefusal(error) || !hasSent()) reportNoRequestInFlight();
-    if (!isAlreadyThere(error)) throw error;
+    if (isRejectedByAws(error) || !hasSentMutation()) reportNoRequestInFlight();
+    if (!isAlreadyExists(error)) throw error;
     // An earlier attempt may have succeeded without getting a response. This throws if the resource is foreign.
     const created = await find();
     if (created !== undefined) return created;
@@ -165,7 +168,7 @@ async function createNew<Plan, Ref>(
 }
 
 /** Tells the next attempt, through the heartbeat details, that no request so far can still take effect. */
-const reportNoRequestInFlight = (): void => beat({ clearAfter: Context.current().info.attempt });
+const reportNoRequestInFlight = (): void => sendHeartbeat({ clearAfter: Context.current().info.attempt });
 
 /**
  * Returns true if an earlier attempt may have sent a create request without getting the response. Only the
@@ -203,37 +206,37 @@ async function adopt<K extends Kind>(
   return first?.ref;
 }
 
-const rank = <R>(found: Found<R>, known: R | undefined): number =>
-  known !== undefined && idOf(found.ref) === idOf(known) ? -1 : found.attempt;
+const rank = <R>(found: FoundResource<R>, known: R | undefined): number =>
+  known !== undefined && resourceIdOf(found.ref) === resourceIdOf(known) ? -1 : found.attempt;
 
 /** Builds the error for resources that this step does not own, with the reason for each. */
 function foreignResource(
   verb: 'adopt' | 'delete',
   kind: Kind,
-  found: readonly Found<unknown>[],
+  found: readonly FoundResource<unknown>[],
   owner: Owner,
 ): ZonewrightError {
   const named = found.map(({ ref, owned, mismatch }) => {
     const why =
       mismatch.length > 0 ? mismatch.join(', ') : owned ? '' : 'it was not created by this operation';
-    return `"${idOf(ref)}" (${why})`;
+    return `"${resourceIdOf(ref)}" (${why})`;
   });
   return new ZonewrightError(
     'ForeignResource',
     `Cannot ${verb} ${resources[kind].noun} for step "${owner.step}": ${named.join('; ')}`,
-    { details: { kind, step: owner.step, ids: found.map((one) => idOf(one.ref)) } },
+    { details: { kind, step: owner.step, ids: found.map((one) => resourceIdOf(one.ref)) } },
   );
 }
 
 /** True until a request that was in flight when this activity was scheduled has timed out and would be visible. */
 const mayStillAppear = ({ requestTimeoutMs = 0, consistencyWindowMs }: HandlerSettings): boolean =>
-  surelyNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
+  earliestNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
 
 /**
  * Deletes a step's resources. A resource known by its id is deleted even if it was modified since, or reported if that
  * fails. Any other resource is only deleted if it matches the plan, because tags can be forged.
  */
-export async function removeAll<K extends Kind>(
+export async function deleteStepResources<K extends Kind>(
   kind: K,
   handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings,
@@ -241,8 +244,9 @@ export async function removeAll<K extends Kind>(
   plan: PlanOf<K>,
 ): Promise<void> {
   if (handler.shared) return;
-  const context = contextOf(kind, input.owner);
-  const isKnown = ({ ref }: Found<RefOf<K>>) => input.known !== undefined && idOf(ref) === idOf(input.known);
+  const context = createHandlerContext(kind, input.owner);
+  const isKnown = ({ ref }: FoundResource<RefOf<K>>) =>
+    input.known !== undefined && resourceIdOf(ref) === resourceIdOf(input.known);
   const find = async () => {
     const found = await handler.describe(plan, context);
     return found.filter((one) =>
@@ -255,7 +259,7 @@ export async function removeAll<K extends Kind>(
   // That is unsafe if it is only identified by name, which another owner may have taken.
   const isHidden = input.known && resources[kind].identity !== 'name' && mine.length === 0;
   for (const ref of isHidden && input.known ? [input.known] : staying) {
-    beat();
+    sendHeartbeat();
     await handler.remove(ref, plan, context);
   }
   const left = staying.length === 0 ? mine : await find();
@@ -265,7 +269,7 @@ export async function removeAll<K extends Kind>(
   const ours = left.filter((one) => one.owned);
   if (ours.length > 0)
     throw new NotYet(
-      `waiting until ${resources[kind].noun} ${ours.map((one) => `"${idOf(one.ref)}"`).join(', ')} is gone`,
+      `waiting until ${resources[kind].noun} ${ours.map((one) => `"${resourceIdOf(one.ref)}"`).join(', ')} is gone`,
       settings.pollMs,
     );
   if (input.mayAppear === true && mayStillAppear(settings))

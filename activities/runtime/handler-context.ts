@@ -10,7 +10,7 @@ export const stepToken = (owner: Owner): string =>
     .update(JSON.stringify([owner.operation, owner.step, owner.incarnation]))
     .digest('hex');
 
-export function contextOf(kind: Kind, owner: Owner): HandlerContext {
+export function createHandlerContext(kind: Kind, owner: Owner): HandlerContext {
   const { info, cancellationSignal } = Context.current();
   // AWS rejects a reused client token unless the request is identical, so the attempt tag must not change.
   const attempt = resources[kind].identity === 'token' ? 1 : info.attempt;
@@ -18,7 +18,7 @@ export function contextOf(kind: Kind, owner: Owner): HandlerContext {
 }
 
 /** Runs `read`, caching the result under `key` if the context has a `survey` cache. */
-export function surveyed<T>({ survey }: HandlerContext, key: unknown, read: () => Promise<T>): Promise<T> {
+export function cachedRead<T>({ survey }: HandlerContext, key: unknown, read: () => Promise<T>): Promise<T> {
   const answer = (survey?.get(key) as Promise<T> | undefined) ?? read();
   survey?.set(key, answer);
   return answer;

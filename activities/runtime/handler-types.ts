@@ -1,7 +1,7 @@
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import type { Permits } from '../cloud/fences.ts';
-import type { Found, Leftover, SweepScope } from '../cloud/aws/found.ts';
+import type { LeaseChecks } from '../cloud/fences.ts';
+import type { FoundResource, Leftover, SweepScope } from '../cloud/aws/found.ts';
 
 /** Information about the current activity attempt, passed to a resource handler. */
 export interface HandlerContext {
@@ -25,7 +25,7 @@ export type CallContext = Pick<HandlerContext, 'signal'>;
  */
 export interface ResourceHandler<Plan, Ref> {
   /** Finds all resources that have this step's tags or the unique name in the plan. Read-only. */
-  describe(plan: Plan, context: HandlerContext): Promise<readonly Found<Ref>[]>;
+  describe(plan: Plan, context: HandlerContext): Promise<readonly FoundResource<Ref>[]>;
   /** Creates and tags the resource in a single call. Only called if `describe` found nothing. */
   create(plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
@@ -70,7 +70,7 @@ export interface HandlerSettings {
   /** Polling interval while waiting for AWS, in milliseconds. */
   readonly pollMs: number;
   /** Checks the fence before each mutation. If omitted, every mutation that carries a fence is refused. */
-  readonly permits?: Permits;
+  readonly permits?: LeaseChecks;
 }
 
-export const idOf = (ref: unknown): string => (ref as { id: string }).id;
+export const resourceIdOf = (ref: unknown): string => (ref as { id: string }).id;

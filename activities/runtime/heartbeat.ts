@@ -6,18 +6,18 @@ const INTERVAL_MS = 1_000;
 const latest = new WeakMap<Context, unknown>();
 
 /** Returns the latest heartbeat details of this attempt, or else of the previous one. */
-export const lastBeat = (): unknown =>
+export const lastHeartbeatDetails = (): unknown =>
   latest.get(Context.current()) ?? (Context.current().info.heartbeatDetails as unknown);
 
 /** Sends a heartbeat. The next attempt finds `details` in `heartbeatDetails`. */
-export function beat(details?: unknown): void {
+export function sendHeartbeat(details?: unknown): void {
   const context = Context.current();
   if (details !== undefined) latest.set(context, details);
-  context.heartbeat(lastBeat());
+  context.heartbeat(lastHeartbeatDetails());
 }
 
 /** Sends heartbeats while `run` is running, so that Temporal detects a dead worker and can deliver a cancellation. */
-export async function beating<T>(run: () => Promise<T>, everyMs = INTERVAL_MS): Promise<T> {
+export async function withHeartbeats<T>(run: () => Promise<T>, everyMs = INTERVAL_MS): Promise<T> {
   const context = Context.current();
   const timer = setInterval(
     () => context.heartbeat(latest.get(context) ?? context.info.heartbeatDetails),

@@ -1,8 +1,8 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import { ageMs } from './clock.ts';
+import { activityAgeMs } from './clock.ts';
 
 /** Settings for retrying within a single activity attempt. Times are in milliseconds. */
-export interface Tries {
+export interface RetryOptions {
   readonly isWaitedFor: (error: unknown) => boolean;
   /** Pause between tries. */
   readonly pauseMs: number;
@@ -17,19 +17,19 @@ export interface Tries {
  *
  * @throws the error of the last try
  */
-export async function withinAttempt<R>(run: () => Promise<R>, options: Tries): Promise<R> {
+export async function retryWithinAttempt<R>(run: () => Promise<R>, options: RetryOptions): Promise<R> {
   const { isWaitedFor, pauseMs, attemptMs, youngMs } = options;
   for (const end = performance.now() + attemptMs; ;) {
     try {
       return await run();
     } catch (error) {
-      if (!isWaitedFor(error) || performance.now() > end || ageMs() > youngMs) throw error;
+      if (!isWaitedFor(error) || performance.now() > end || activityAgeMs() > youngMs) throw error;
     }
     await Context.current().sleep(pauseMs);
   }
 }
 
-const FAST_POLLING: Tries = {
+const FAST_POLLING: RetryOptions = {
   isWaitedFor: (error) => error instanceof ApplicationFailure && error.type === 'NotYet',
   pauseMs: 100,
   attemptMs: 3_000,
@@ -40,7 +40,7 @@ const FAST_POLLING: Tries = {
  * Wraps a cheap check that usually succeeds within moments, so that it polls quickly within one attempt.
  * Temporal waits at least a second between attempts, whatever the retry policy says.
  */
-export const eager =
+export const withFastPolling =
   <I, R>(wait: (input: I) => Promise<R>) =>
   (input: I): Promise<R> =>
-    withinAttempt(() => wait(input), FAST_POLLING);
+    retryWithinAttempt(() => wait(input), FAST_POLLING);

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { Lease } from '../../domain/lock/fence.ts';
-import type { Permits } from '../cloud/fences.ts';
-import { underLeave } from '../cloud/mutation-guard.ts';
+import type { LeaseChecks } from '../cloud/fences.ts';
+import { withMutationGuard } from '../cloud/mutation-guard.ts';
 
 /** Added to the input of every mutation. */
 export interface Leased {
@@ -15,17 +15,17 @@ type WithLease<A> = {
 };
 
 /** Wraps mutations so that each write request is only sent while the caller's lease is valid. */
-export const asMutations = <A extends object>(mutations: A, permits: Permits): WithLease<A> =>
+export const asMutations = <A extends object>(mutations: A, permits: LeaseChecks): WithLease<A> =>
   wrapped(
     mutations,
     (mutation) =>
       ({ lease, ...input }: Leased) =>
-        underLeave(permits(lease), () => mutation(input as never)),
+        withMutationGuard(permits(lease), () => mutation(input as never)),
   ) as WithLease<A>;
 
 /** Wraps read-only activities so that any write request, which would be a bug, is blocked. */
 export const asQueries = <L extends object>(queries: L): L =>
-  wrapped(queries, (query) => (input: never) => underLeave(refuse, () => query(input))) as L;
+  wrapped(queries, (query) => (input: never) => withMutationGuard(refuse, () => query(input))) as L;
 
 const refuse = (request: string): never => {
   throw new TypeError(

@@ -1,13 +1,13 @@
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 
-export interface GateAccess {
+export interface MetricGateAccess {
   /** Returns the latest value of a metric gate's secret, or `undefined` until it has been delivered. */
   readonly gateSecret?: ((name: string) => Promise<string | undefined>) | undefined;
 }
 
 /** Connection settings for service activities: the API server and the discovery etcd. */
-export interface ServicesAccess extends GateAccess {
+export interface ServicesAccess extends MetricGateAccess {
   readonly kubernetes: KubernetesAccess;
   readonly discovery: EtcdAccess;
   /** How long one activity attempt keeps polling, in milliseconds. Default: a few seconds. */

@@ -4,14 +4,14 @@ import { serviceUser } from '../../domain/discovery/access.ts';
 import {
   coordinationPrefix,
   DEFINITIONS,
-  endOf,
+  prefixRangeEnd,
   OVERFULL,
   overfullKey,
 } from '../../domain/discovery/keys.ts';
-import { COORDINATION_BYTES, readOverfull, SMALL_AGAIN_BYTES } from '../../domain/discovery/quota.ts';
-import { permit, readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { COORDINATION_BYTES, readOverfull, WRITABLE_AGAIN_BYTES } from '../../domain/discovery/quota.ts';
+import { updateUserGrants, readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
-import { definitionsIn } from './definitions.ts';
+import { parseDefinitions } from './definitions.ts';
 
 /** Revisions kept when compacting. A watcher that is further behind has to start over. */
 const KEPT_REVISIONS = 100;
@@ -24,7 +24,7 @@ const PAGE_SIZE = 32;
  *
  * @returns the time at which write access was revoked, by service name
  */
-export const limitCoordination = (access: EtcdAccess): Promise<Readonly<Record<string, string>>> =>
+export const enforceCoordinationQuota = (access: EtcdAccess): Promise<Readonly<Record<string, string>>> =>
   withDiscovery(access, async (client) => {
     const { entries } = await readPrefix(client, OVERFULL);
     const before = readOverfull(entries);
@@ -32,15 +32,15 @@ export const limitCoordination = (access: EtcdAccess): Promise<Readonly<Record<s
     if (entries.length === 0 && (await bytesInUse(client)) <= COORDINATION_BYTES) return {};
     const { revision, entries: defined } = await readPrefix(client, DEFINITIONS);
     await compactHistory(client, revision - KEPT_REVISIONS);
-    const services = Object.entries(definitionsIn(defined)).flatMap(([service, { coordination }]) =>
+    const services = Object.entries(parseDefinitions(defined)).flatMap(([service, { coordination }]) =>
       coordination ? [service] : [],
     );
     const after: Record<string, string> = {};
     for (const service of services) {
-      const limitBytes = before[service] ? SMALL_AGAIN_BYTES : COORDINATION_BYTES;
+      const limitBytes = before[service] ? WRITABLE_AGAIN_BYTES : COORDINATION_BYTES;
       const isOverfull = await storesMoreThan(client, service, limitBytes);
       if (isOverfull) after[service] = before[service] ?? new Date().toISOString();
-      await permit(client, serviceUser(service, isOverfull));
+      await updateUserGrants(client, serviceUser(service, isOverfull));
     }
     for (const [service, since] of Object.entries(after))
       if (!before[service]) await client.put(overfullKey(service)).value(JSON.stringify({ since })).exec();
@@ -64,7 +64,7 @@ async function compactHistory({ kv }: Etcd3, revision: number): Promise<void> {
 
 async function storesMoreThan({ kv }: Etcd3, service: string, limitBytes: number): Promise<boolean> {
   const prefix = coordinationPrefix(service);
-  const range_end = Buffer.from(endOf(prefix));
+  const range_end = Buffer.from(prefixRangeEnd(prefix));
   let key = Buffer.from(prefix);
   for (let bytes = 0; ;) {
     const { kvs, more } = await kv.range({ key, range_end, limit: PAGE_SIZE });

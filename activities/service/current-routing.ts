@@ -10,7 +10,7 @@ import { connectCluster, listPods } from './stateful-sets.ts';
  *
  * @param unwanted numbers of instances that are being removed regardless; they do not count as running
  */
-export async function routingOf(
+export async function readEffectiveRouting(
   { discovery, kubernetes }: ServicesAccess,
   service: string,
   unwanted: readonly number[] = [],

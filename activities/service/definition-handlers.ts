@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { serviceUser } from '../../domain/discovery/access.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { mustBeFree } from '../../domain/services/plan/free-names.ts';
-import { placedLabel } from '../../domain/zone/spec/node-labels.ts';
-import { ensureUser, removeUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { assertClaimsAreFree } from '../../domain/services/plan/free-names.ts';
+import { placementLabel } from '../../domain/zone/spec/node-labels.ts';
+import { ensureDiscoveryUser, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { isPlaced, place } from '../cloud/kubernetes/placements.ts';
+import { isPlacementApplied, applyPlacement } from '../cloud/kubernetes/placements.ts';
 import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
@@ -28,7 +28,7 @@ export function serviceDefinitionHandler({
     /** Checks again for conflicts with other services, because the plan only saw the services record. */
     async create({ service, definition }) {
       await claimDefinition(discovery, service, definition, (held) =>
-        mustBeFree('the zone', { [service]: definition }, held),
+        assertClaimsAreFree('the zone', { [service]: definition }, held),
       );
       return { id: definitionKey(service) };
     },
@@ -36,7 +36,7 @@ export function serviceDefinitionHandler({
     /** An update never deletes the service's etcd user, because old instances may still need it. */
     async complete(ref, { service, definition, before }, { signal }) {
       if (definition.coordination)
-        await withDiscovery(discovery, (client) => ensureUser(client, serviceUser(service)));
+        await withDiscovery(discovery, (client) => ensureDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
         await openWorkerPort(connectKubernetes(kubernetes, signal), service, definition.workerPort);
       return ref;
@@ -48,7 +48,7 @@ export function serviceDefinitionHandler({
       const { service, definition, before } = plan;
       await writeDefinition(discovery, service, before && JSON.stringify(before));
       if (definition.coordination && !before)
-        await withDiscovery(discovery, (client) => removeUser(client, serviceUser(service)));
+        await withDiscovery(discovery, (client) => removeDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
         await openWorkerPort(connectKubernetes(kubernetes, signal), service, before?.workerPort);
     },
@@ -65,19 +65,19 @@ export const servicePlacementHandler = (
   access: KubernetesAccess,
 ): ResourceHandler<PlanOf<'service-placement'>, RefOf<'service-placement'>> => ({
   async describe({ service, before }, { signal }) {
-    if (await isPlaced(connectKubernetes(access, signal), service, before)) return [];
-    return [{ ref: { id: placedLabel(service) }, owned: true, attempt: 0, mismatch: [] }];
+    if (await isPlacementApplied(connectKubernetes(access, signal), service, before)) return [];
+    return [{ ref: { id: placementLabel(service) }, owned: true, attempt: 0, mismatch: [] }];
   },
 
-  create: async ({ service }) => ({ id: placedLabel(service) }),
+  create: async ({ service }) => ({ id: placementLabel(service) }),
 
   async complete(ref, { service, placement }, { signal }) {
-    await place(connectKubernetes(access, signal), service, placement);
+    await applyPlacement(connectKubernetes(access, signal), service, placement);
     return ref;
   },
 
   async remove(_ref, plan, { signal }) {
-    if (plan) await place(connectKubernetes(access, signal), plan.service, plan.before);
+    if (plan) await applyPlacement(connectKubernetes(access, signal), plan.service, plan.before);
   },
 
   leftovers: 'with its parent',

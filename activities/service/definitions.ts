@@ -1,15 +1,15 @@
 import { serviceUser } from '../../domain/discovery/access.ts';
 import { coordinationPrefix, definitionKey, DEFINITIONS, overfullKey } from '../../domain/discovery/keys.ts';
-import { definitionSchema, type Definition, type Entry } from '../../domain/discovery/values.ts';
-import { readPrefix, removeUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { definitionSchema, type Definition, type EtcdEntry } from '../../domain/discovery/values.ts';
+import { readPrefix, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
-import { below, valueOf } from './routing.ts';
+import { prefixRange, parseJsonOrText } from './routing.ts';
 
 /** Parses service definitions from discovery entries, skipping invalid ones. */
-export const definitionsIn = (entries: readonly Entry[]): Record<string, Definition> =>
+export const parseDefinitions = (entries: readonly EtcdEntry[]): Record<string, Definition> =>
   Object.fromEntries(
     entries.flatMap(({ key, value }) => {
-      const { data } = definitionSchema.safeParse(valueOf(value));
+      const { data } = definitionSchema.safeParse(parseJsonOrText(value));
       return data ? [[key.slice(DEFINITIONS.length), data]] : [];
     }),
   );
@@ -31,10 +31,10 @@ export const claimDefinition = (
     };
     for (let isWritten = false; !isWritten;) {
       const { revision, entries } = await readPrefix(client, DEFINITIONS);
-      check(definitionsIn(entries));
+      check(parseDefinitions(entries));
       const unchanged = { target: 'Mod', result: 'Less', mod_revision: revision + 1 } as const;
       const { succeeded } = await client.kv.txn({
-        compare: [{ ...below(DEFINITIONS), ...unchanged }],
+        compare: [{ ...prefixRange(DEFINITIONS), ...unchanged }],
         success: [{ request_put }],
         failure: [],
       });
@@ -54,9 +54,9 @@ export const writeDefinition = (
   });
 
 /** Deletes a removed service's user and coordination keys from the discovery etcd. */
-export const forgetCoordination = (access: EtcdAccess, service: string): Promise<void> =>
+export const deleteCoordinationData = (access: EtcdAccess, service: string): Promise<void> =>
   withDiscovery(access, async (client) => {
-    await removeUser(client, serviceUser(service));
+    await removeDiscoveryUser(client, serviceUser(service));
     await client.delete().prefix(coordinationPrefix(service));
     await client.delete().key(overfullKey(service));
   });

@@ -1,15 +1,15 @@
 import type { Definition } from '../../domain/discovery/values.ts';
-import { numbersOf } from '../../domain/services/state/instances.ts';
+import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
-import { laterAttributes } from '../../domain/services/plan/border-support.ts';
+import { newerAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ServicesAccess } from './access.ts';
-import { routingOf } from './current-routing.ts';
-import { connectCluster, listPods, listSets } from './stateful-sets.ts';
+import { readEffectiveRouting } from './current-routing.ts';
+import { connectCluster, listPods, listStatefulSets } from './stateful-sets.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
-export interface FoundService {
+export interface ServiceDescription {
   readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
   readonly definition?: Definition;
   /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets. */
@@ -19,23 +19,23 @@ export interface FoundService {
   readonly known?: readonly string[];
 }
 
-export async function lookAtService(
+export async function describeService(
   access: ServicesAccess,
   service: string,
   signal: AbortSignal,
-): Promise<FoundService> {
+): Promise<ServiceDescription> {
   const api = connectCluster(access.kubernetes, signal);
   const [sets, pods, routing, scalers] = await Promise.all([
-    listSets(api, service),
+    listStatefulSets(api, service),
     listPods(api, service),
-    routingOf(access, service),
+    readEffectiveRouting(access, service),
     api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: NAMESPACE }),
   ]);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;
   return {
     generations: sets.map(({ generation, version, first, replicas: count }) => {
-      const numbers = numbersOf({ first, count });
+      const numbers = instanceNumbers({ first, count });
       return {
         generation,
         version,
@@ -50,6 +50,6 @@ export async function lookAtService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known: [...laterAttributes(), MACHINE_NAMES_RESERVED],
+    known: [...newerAttributes(), MACHINE_NAMES_RESERVED],
   };
 }

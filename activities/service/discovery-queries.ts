@@ -13,18 +13,18 @@ import {
 } from '../../domain/discovery/keys.ts';
 import { readOverfull } from '../../domain/discovery/quota.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
-import { behind, type Behind } from '../../domain/discovery/routers.ts';
+import { laggingRouters, type LaggingRouters } from '../../domain/discovery/routers.ts';
 import { problemSchema, routerReportSchema, type DiscoveryState } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { ageMs } from '../runtime/clock.ts';
-import type { Wanted } from '../../domain/cluster.ts';
+import { activityAgeMs } from '../runtime/clock.ts';
+import type { ClusterStateOptions } from '../../domain/cluster.ts';
 
 const DELAY_MS = 500;
 
-export interface LoadedCheck {
+export interface RouterRevisionCheck {
   readonly revision: number;
   /**
    * Also waits until no router process uses an older revision, i.e. all connections from before the reload have closed.
@@ -38,15 +38,15 @@ export const discoveryQueries = (access: EtcdAccess) => ({
    * Waits until every router has loaded a revision. A router that does not report is skipped, and listed in the result,
    * once the check has run for as long as its lease plus a reload.
    */
-  'discovery.loaded': asActivity('check routers', async (check: LoadedCheck) => {
+  'discovery.loaded': asActivity('check routers', async (check: RouterRevisionCheck) => {
     const routers = await withDiscovery(access, routersOf);
-    const found = behind(routers, { ...check, waitedMs: ageMs() });
+    const found = laggingRouters(routers, { ...check, waitedMs: activityAgeMs() });
     if (found.waiting.length > 0) throw notLoaded(check, found);
     return { routers: Object.keys(routers), silent: found.silent };
   }),
 
   /** Returns the routed services and the status of each router. Omits the services if `onlyIll` is set. */
-  'discovery.look': asActivity('read the discovery state', async ({ onlyIll }: Wanted) => {
+  'discovery.look': asActivity('read the discovery state', async ({ onlyIll }: ClusterStateOptions) => {
     const all = await withDiscovery(access, readState);
     return onlyIll ? { ...all, services: {} } : all;
   }),
@@ -104,7 +104,7 @@ async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeR
   return { nodeRouters: { count, upToDate, late: Object.fromEntries(late.slice(0, MAX_LISTED_ROUTERS)) } };
 }
 
-function notLoaded({ revision, drained }: LoadedCheck, { waiting }: Behind): NotYet {
+function notLoaded({ revision, drained }: RouterRevisionCheck, { waiting }: LaggingRouters): NotYet {
   const what = drained
     ? `to close connections opened before revision ${revision}`
     : `to load revision ${revision}`;

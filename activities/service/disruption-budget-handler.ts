@@ -6,22 +6,22 @@ import {
   NAMESPACE,
   OPERATION_ANNOTATION,
 } from '../../domain/services/kubernetes/objects.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
-import { given } from '../cloud/aws/tags.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { requiredField } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
-import { connectCluster, type Cluster } from './stateful-sets.ts';
+import { connectCluster, type KubernetesClients } from './stateful-sets.ts';
 
 /** Annotation that stores the previous `minAvailable`, for the undo. */
 const BEFORE = 'zonewright.dev/min-available-before';
 
-const readBudget = ({ policy }: Cluster, name: string) =>
-  orNoObject(policy.readNamespacedPodDisruptionBudget({ name, namespace: NAMESPACE }));
+const readBudget = ({ policy }: KubernetesClients, name: string) =>
+  undefinedIf404(policy.readNamespacedPodDisruptionBudget({ name, namespace: NAMESPACE }));
 
 const isOurs = ({ metadata }: V1PodDisruptionBudget): boolean =>
   metadata?.labels?.['app.kubernetes.io/managed-by'] === 'zonewright';
 
-const refOf = ({ metadata }: V1PodDisruptionBudget) => ({ id: given(metadata?.uid, 'uid') });
+const refOf = ({ metadata }: V1PodDisruptionBudget) => ({ id: requiredField(metadata?.uid, 'uid') });
 
 /** Handler for a service's PodDisruptionBudget. All generations share it, so it is updated in place. */
 export function disruptionBudgetHandler({
@@ -52,7 +52,10 @@ export function disruptionBudgetHandler({
           { details: { kind: 'disruption-budget', ids: [refOf(found).id] } },
         );
       const before = String(found.spec?.minAvailable ?? 0);
-      await write(cluster, plan.service, plan.minAvailable, { ...annotations, [BEFORE]: before });
+      await patchDisruptionBudget(cluster, plan.service, plan.minAvailable, {
+        ...annotations,
+        [BEFORE]: before,
+      });
       return refOf(found);
     },
 
@@ -63,11 +66,14 @@ export function disruptionBudgetHandler({
       const before = found?.metadata?.annotations?.[BEFORE];
       if (!found) return;
       if (before === undefined)
-        await orNoObject(
+        await undefinedIf404(
           cluster.policy.deleteNamespacedPodDisruptionBudget({ name: plan.service, namespace: NAMESPACE }),
         );
       else
-        await write(cluster, plan.service, Number(before), { [OPERATION_ANNOTATION]: null, [BEFORE]: null });
+        await patchDisruptionBudget(cluster, plan.service, Number(before), {
+          [OPERATION_ANNOTATION]: null,
+          [BEFORE]: null,
+        });
     },
 
     leftovers: 'with its parent',
@@ -75,8 +81,8 @@ export function disruptionBudgetHandler({
 }
 
 /** Patches the budget's `minAvailable` and annotations. */
-export async function write(
-  { policy }: Cluster,
+export async function patchDisruptionBudget(
+  { policy }: KubernetesClients,
   name: string,
   minAvailable: number,
   annotations: Readonly<Record<string, string | null>>,
@@ -91,5 +97,9 @@ export async function write(
 }
 
 /** Sets the final `minAvailable` at the end of a roll, and removes the annotations that an undo would use. */
-export const settleBudget = (cluster: Cluster, service: string, minAvailable: number): Promise<void> =>
-  write(cluster, service, minAvailable, { [OPERATION_ANNOTATION]: null, [BEFORE]: null });
+export const finalizeDisruptionBudget = (
+  cluster: KubernetesClients,
+  service: string,
+  minAvailable: number,
+): Promise<void> =>
+  patchDisruptionBudget(cluster, service, minAvailable, { [OPERATION_ANNOTATION]: null, [BEFORE]: null });

@@ -1,9 +1,9 @@
-import { behind, undrained, type Routing } from './routing.ts';
-import { moment } from '../../domain/text/time.ts';
+import { outdatedRouters, undrainedRouters, type Routing } from './routing.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
 /** Progress of connection draining for deregistered instances. */
-export interface Draining {
+export interface DrainProgress {
   /** The wait reason. `undefined` once no connection can reach the instances, or the drain has timed out. */
   readonly because?: string;
   /** State to store for the next check: the routing revision without the instances, and the drain deadline. */
@@ -19,34 +19,34 @@ export interface Draining {
  *
  * @param note the `note` returned by the previous check
  */
-export function draining(
+export function checkDrainProgress(
   routing: Routing,
   numbers: readonly number[],
   note: string | undefined,
   drainSeconds: number,
-): Draining {
+): DrainProgress {
   const { frozenSince } = routing;
   // If a lagging agent has registered an instance again, the note is dropped and draining starts over.
   if (numbers.some((number) => routing.hosts.has(number)))
     return {
       because: frozenSince
-        ? `routing is frozen because all registrations were lost (since ${moment(frozenSince)})`
+        ? `routing is frozen because all registrations were lost (since ${formatTime(frozenSince)})`
         : 'still registered with routers',
       open: [],
     };
   if (note === undefined) {
-    const late = behind(routing);
+    const late = outdatedRouters(routing);
     if (late.length > 0) return { because: `waiting for routers: ${late.join('; ')}`, open: [] };
     const until = new Date(Math.max(Date.now(), temporalNow()) + drainSeconds * 1_000).toISOString();
     return {
-      because: `draining until ${moment(until)}`,
+      because: `draining until ${formatTime(until)}`,
       note: `${routing.revision} ${until}`,
       open: [],
       until,
     };
   }
   const [revision = '0', until = ''] = note.split(' ');
-  const open = undrained(routing, Number(revision));
+  const open = undrainedRouters(routing, Number(revision));
   if (open.length === 0 || temporalNow() >= Date.parse(until)) return { note, open };
-  return { because: `draining until ${moment(until)}: ${open.join('; ')}`, note, open, until };
+  return { because: `draining until ${formatTime(until)}: ${open.join('; ')}`, note, open, until };
 }

@@ -1,5 +1,5 @@
 import { NotYet } from '../../domain/errors.ts';
-import { behind, type Routing } from './routing.ts';
+import { outdatedRouters, type Routing } from './routing.ts';
 
 const DELAY_MS = 1_000;
 
@@ -10,24 +10,24 @@ const DELAY_MS = 1_000;
  * @param leaving numbers of the instances to remove
  * @throws {NotYet} with the condition that is not met
  */
-export function mustNotBeMissed(
+export function requireSafeToDeregister(
   service: string,
   routing: Routing,
   leaving: readonly number[],
   keep: number,
 ): void {
-  mustNotBeFrozen(service, routing);
+  requireRoutingNotFrozen(service, routing);
   const others = [...routing.hosts.keys()].filter((number) => !leaving.includes(number)).length;
   if (others < keep)
     throw new NotYet(
       `waiting until ${keep} other instances of "${service}" are registered: ${others} are`,
       DELAY_MS,
     );
-  const late = keep === 0 ? [] : behind(routing);
+  const late = keep === 0 ? [] : outdatedRouters(routing);
   if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
 }
 
-export function mustNotBeFrozen(service: string, { frozenSince }: Routing): void {
+export function requireRoutingNotFrozen(service: string, { frozenSince }: Routing): void {
   if (frozenSince !== undefined)
     throw new NotYet(`paused: "${service}" has lost all its registrations (since ${frozenSince})`, DELAY_MS);
 }

@@ -8,7 +8,7 @@ import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, watchList } from '../cloud/kubernetes/client.ts';
 import { hostGroups } from '../cloud/kubernetes/placements.ts';
 import type { ServicesAccess } from './access.ts';
-import { Changes, repeated } from './watch-changes.ts';
+import { ChangeCounter, keepWatching } from './watch-changes.ts';
 
 /** Resync interval when no node changes. */
 const EVERY_MS = 60_000;
@@ -16,13 +16,13 @@ const EVERY_MS = 60_000;
 const PAUSE_MS = { done: 500, failed: 5_000 };
 
 /** Syncs the groups until the signal is aborted. Every border runs this, and all write the same values. */
-export async function keepHostGroups(
+export async function syncHostGroups(
   access: ServicesAccess,
   signal: AbortSignal,
   onFailure: (error: unknown) => void,
 ): Promise<void> {
-  const changes = new Changes();
-  void repeated(signal, () => watchList(access.kubernetes, '/api/v1/nodes', signal, changes.note));
+  const changes = new ChangeCounter();
+  void keepWatching(signal, () => watchList(access.kubernetes, '/api/v1/nodes', signal, changes.note));
   while (!signal.aborted) {
     const { count } = changes;
     try {

@@ -1,13 +1,13 @@
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { numbersOf } from '../../domain/services/state/instances.ts';
+import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
-import { askInstance } from './probe-instance.ts';
-import { listPods, type Cluster, type Pod } from './stateful-sets.ts';
-import { whyNotUp } from '../../domain/failures/pod.ts';
-import { ageMs } from '../runtime/clock.ts';
+import { probeInstance } from './probe-instance.ts';
+import { listPods, type KubernetesClients, type Pod } from './stateful-sets.ts';
+import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
+import { activityAgeMs } from '../runtime/clock.ts';
 
 const DELAY_MS = 1_000;
 /** A container that has restarted this often is not expected to recover. */
@@ -15,7 +15,7 @@ const MAX_RESTARTS = 3;
 /** How long image pull errors are tolerated, because a registry may be briefly unavailable. */
 const IMAGE_PULL_GRACE_MS = 20_000;
 
-export interface Instances extends Pick<Generation, 'generation' | 'first' | 'count'> {
+export interface InstanceRange extends Pick<Generation, 'generation' | 'first' | 'count'> {
   readonly service: string;
 }
 
@@ -27,15 +27,15 @@ export interface Instances extends Pick<Generation, 'generation' | 'first' | 'co
  * @throws {NotYet} while an instance is not healthy yet
  * @throws {ZonewrightError} `GateFailed` if an instance is crash-looping or its image cannot be pulled
  */
-export async function mustBeWell(
-  cluster: Cluster,
-  instances: Instances,
+export async function requireHealthyInstances(
+  cluster: KubernetesClients,
+  instances: InstanceRange,
   health: HealthCheck,
   signal: AbortSignal,
   withEvents = true,
 ): Promise<void> {
   const pods = await requireRunning(cluster, instances, withEvents);
-  const answers = await Promise.all(pods.map((pod) => askInstance(pod.ip, health, signal)));
+  const answers = await Promise.all(pods.map((pod) => probeInstance(pod.ip, health, signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
   );
@@ -44,28 +44,32 @@ export async function mustBeWell(
 }
 
 async function requireRunning(
-  cluster: Cluster,
-  instances: Instances,
+  cluster: KubernetesClients,
+  instances: InstanceRange,
   withEvents: boolean,
 ): Promise<readonly Pod[]> {
   const { service, generation } = instances;
   const pods = (await listPods(cluster, service, generation)).filter(({ isLeaving }) => !isLeaving);
-  const wanted = numbersOf(instances);
+  const wanted = instanceNumbers(instances);
   const here = pods.filter(({ number }) => wanted.includes(number));
   await failIfUnrecoverable(cluster, service, here);
   const missing = wanted.length - here.filter(({ isUp }) => isUp).length;
   if (missing === 0) return here;
   const [first] = here.filter(({ isUp }) => !isUp);
-  const why = first && (withEvents ? await whyDown(cluster, first) : whyNotUp(first.status, []));
+  const why = first && (withEvents ? await whyDown(cluster, first) : whyPodIsNotReady(first.status, []));
   const because = first ? `${service}@${first.number}: ${why}` : 'not created yet';
   throw new NotYet(`waiting for ${missing} of ${wanted.length} instances to run: ${because}`, DELAY_MS);
 }
 
-const whyDown = ({ core }: Cluster, { uid, status }: Pod): Promise<string> =>
+const whyDown = ({ core }: KubernetesClients, { uid, status }: Pod): Promise<string> =>
   whyPodIsDown(core, { namespace: NAMESPACE, uid, status });
 
-async function failIfUnrecoverable(cluster: Cluster, service: string, pods: readonly Pod[]): Promise<void> {
-  const isLate = ageMs() > IMAGE_PULL_GRACE_MS;
+async function failIfUnrecoverable(
+  cluster: KubernetesClients,
+  service: string,
+  pods: readonly Pod[],
+): Promise<void> {
+  const isLate = activityAgeMs() > IMAGE_PULL_GRACE_MS;
   const unpullable = isLate ? pods.find(({ lacksImage }) => lacksImage) : undefined;
   const crashing = pods.find(({ restarts, isUp }) => restarts >= MAX_RESTARTS && !isUp);
   const unrecoverable = unpullable ?? crashing;

@@ -4,7 +4,7 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { boundText, type Gate } from '../../domain/services/spec/strategy.ts';
 import { asActivity } from '../runtime/failures.ts';
-import type { GateAccess } from './access.ts';
+import type { MetricGateAccess } from './access.ts';
 
 /** Default URL: a monitored zone's Prometheus runs on the border, next to this Temporal worker. */
 const ZONE_PROMETHEUS = 'http://127.0.0.1:9090';
@@ -26,7 +26,7 @@ const NOT_NUMBERS: Readonly<Record<string, string>> = {
   vector: 'histograms; wrap it in a function such as histogram_quantile()',
 };
 
-export const serviceGateQueries = (access: GateAccess) => ({
+export const metricGateQueries = (access: MetricGateAccess) => ({
   /** Evaluates a metric gate. Fails if any value of the query is out of bounds, and waits while there is no data. */
   'service.gate': asActivity('query Prometheus', async (gate: Gate): Promise<void> => {
     const { query, below, above = -Infinity } = gate;
@@ -47,7 +47,7 @@ interface Credentials {
   readonly redact: (text: string) => string;
 }
 
-async function credentialsOf({ auth }: Gate, { gateSecret }: GateAccess): Promise<Credentials> {
+async function credentialsOf({ auth }: Gate, { gateSecret }: MetricGateAccess): Promise<Credentials> {
   if (auth === undefined) return { headers: {}, redact: (text) => text };
   const { secret, username } = auth;
   // Prometheus trims its own password and token files too.

@@ -1,13 +1,13 @@
 import { DEFINITIONS, SERVICES } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
-import { targetsOf, type TargetGroup } from '../../domain/services/state/metrics-targets.ts';
+import { scrapeTargets, type TargetGroup } from '../../domain/services/state/metrics-targets.ts';
 import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
 import type { ServicesAccess } from './access.ts';
-import { definitionsIn } from './definitions.ts';
-import { connectCluster, listSets } from './stateful-sets.ts';
+import { parseDefinitions } from './definitions.ts';
+import { connectCluster, listStatefulSets } from './stateful-sets.ts';
 
 /** Lists the current scrape targets for the zone's Prometheus, based on each service's `monitoring_endpoints`. */
-export async function targetsIn(
+export async function listScrapeTargets(
   { discovery, kubernetes }: ServicesAccess,
   zone: string,
   signal: AbortSignal,
@@ -15,11 +15,11 @@ export async function targetsIn(
   const [definitions, routed] = await withDiscovery(discovery, (client) =>
     Promise.all([readPrefix(client, DEFINITIONS), readPrefix(client, SERVICES)]),
   );
-  const monitored = Object.entries(definitionsIn(definitions.entries)).flatMap(([service, { metrics }]) =>
+  const monitored = Object.entries(parseDefinitions(definitions.entries)).flatMap(([service, { metrics }]) =>
     metrics === undefined ? [] : [{ service, metrics }],
   );
   if (monitored.length === 0) return [];
-  const sets = await listSets(connectCluster(kubernetes, signal));
+  const sets = await listStatefulSets(connectCluster(kubernetes, signal));
   const recorded = monitored.map(({ service, metrics }) => {
     const generations = sets
       .filter((set) => set.service === service)
@@ -27,5 +27,5 @@ export async function targetsIn(
     return [service, { spec: { monitoring_endpoints: metrics }, generations }] as const;
   });
   const { services } = readServices(routed.entries);
-  return targetsOf({ zone, recorded: Object.fromEntries(recorded) }, Object.fromEntries(services));
+  return scrapeTargets({ zone, recorded: Object.fromEntries(recorded) }, Object.fromEntries(services));
 }

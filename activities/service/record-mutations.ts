@@ -19,12 +19,12 @@ import {
 import { servicesKey, servicesText } from '../../domain/services/spec/spec.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readObject, writeSeen } from '../cloud/store/objects.ts';
+import { readObject, writeIfUnchanged } from '../cloud/store/objects.ts';
 import { planStore } from '../cloud/store/plans.ts';
 import { readActiveZoneState, readZoneServices, type ServicesName } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface ServicesNote extends ServicesName {
+export interface ServicesRecordUpdate extends ServicesName {
   readonly at: string;
   /** The new state of each changed service, or `null` for a removed one. */
   readonly services: Readonly<Record<string, RecordedService | null>>;
@@ -42,7 +42,12 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
       const moved = movedServices(zoneStateOf(manifest, stored?.record));
       if (stored === undefined || Object.keys(moved).length === 0) return;
       const next = { ...stored.record, updatedAt: at, services: { ...stored.record.services, ...moved } };
-      await writeSeen(s3, { bucket: name.bucket, key: servicesRecordKey(name.zone) }, next, stored.etag);
+      await writeIfUnchanged(
+        s3,
+        { bucket: name.bucket, key: servicesRecordKey(name.zone) },
+        next,
+        stored.etag,
+      );
     },
   ),
 
@@ -74,7 +79,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Writes changed services to the record and, if `revisedBy` is set, adds a revision for each. */
   'services.note': asActivity(
     'update the services record',
-    async ({ at, services, revisedBy, ...name }: ServicesNote) => {
+    async ({ at, services, revisedBy, ...name }: ServicesRecordUpdate) => {
       const signal = Context.current().cancellationSignal;
       const { manifest, stored } = await readZoneServices(s3, name, signal);
       const current = currentRecord(manifest, stored?.record);
@@ -84,7 +89,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
         services: applyChanges(current.services, services),
       };
       const key = { bucket: name.bucket, key: servicesRecordKey(name.zone) };
-      await writeSeen(s3, key, next, stored?.etag);
+      await writeIfUnchanged(s3, key, next, stored?.etag);
       for (const [service, one] of Object.entries(services))
         if (one && revisedBy)
           await addRevision(s3, { ...name, service }, current.zoneCreatedAt, { ...one, ...revisedBy });
@@ -104,7 +109,7 @@ async function addRevision(
   const before = currentRevisions(zoneCreatedAt, stored);
   const revisions = withRevision(before, { spec, version, actor, reason, operation, at });
   if (revisions === before) return;
-  await writeSeen(
+  await writeIfUnchanged(
     s3,
     key,
     { ...stored, format: 1, zoneCreatedAt, revisions: [...revisions] } satisfies Revisions,
@@ -117,7 +122,7 @@ const MAX_REVISIONS_BYTES = 4 * 1_048_576;
 
 const applyChanges = (
   services: ServicesRecord['services'],
-  changes: ServicesNote['services'],
+  changes: ServicesRecordUpdate['services'],
 ): ServicesRecord['services'] => {
   const all: Record<string, RecordedService | null> = { ...services, ...changes };
   return Object.fromEntries(

@@ -2,31 +2,35 @@ import type { V1StatefulSet } from '@kubernetes/client-node';
 import { WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { instancesText, numbersOf } from '../../domain/services/state/instances.ts';
-import { NAMESPACE, OPERATION_ANNOTATION, setName } from '../../domain/services/kubernetes/objects.ts';
-import { UNROUTED, withdrawPod } from '../cloud/kubernetes/pods.ts';
-import { differences } from '../cloud/aws/tags.ts';
+import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
+import {
+  NAMESPACE,
+  OPERATION_ANNOTATION,
+  statefulSetName,
+} from '../../domain/services/kubernetes/objects.ts';
+import { UNROUTED_ANNOTATION, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
+import { describeDifferences } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
-import { mustNotBeFrozen, mustNotBeMissed } from './guards.ts';
-import { leftOf, podsFrom, retreat } from './scale-down.ts';
-import { behind, type Routing } from './routing.ts';
+import { requireRoutingNotFrozen, requireSafeToDeregister } from './guards.ts';
+import { remainingReplicas, listLeavingPods, deregisterAndDrain } from './scale-down.ts';
+import { outdatedRouters, type Routing } from './routing.ts';
 import {
-  changeSet,
+  patchStatefulSet,
   connectCluster,
-  GROWN,
+  SCALED_UP_ANNOTATION,
   listPods,
-  madeBy,
-  noteOf,
-  readSet,
-  RETURNING,
-  SHRUNK,
-  WITHDRAWING,
-  type Cluster,
+  creatingOperation,
+  batchAnnotationKey,
+  readStatefulSet,
+  REREGISTERING_ANNOTATION,
+  SCALED_DOWN_ANNOTATION,
+  DEREGISTERING_ANNOTATION,
+  type KubernetesClients,
   type Pod,
   type StatefulSet,
 } from './stateful-sets.ts';
-import { routingOf } from './current-routing.ts';
+import { readEffectiveRouting } from './current-routing.ts';
 
 type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
@@ -39,13 +43,15 @@ export function serviceGenerationHandler(
   return {
     async describe(plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
-      const set = await readSet(cluster, plan.service, plan.generation);
+      const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return [];
-      const mismatch = differences({
+      const mismatch = describeDifferences({
         version: [set.version, plan.version],
         'first number': [set.first, plan.first],
       });
-      return [{ ref: { id: set.uid }, owned: madeBy(set) === owner.operation, attempt: 0, mismatch }];
+      return [
+        { ref: { id: set.uid }, owned: creatingOperation(set) === owner.operation, attempt: 0, mismatch },
+      ];
     },
 
     async create(plan, { owner, signal }) {
@@ -61,11 +67,11 @@ export function serviceGenerationHandler(
     async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectCluster(access.kubernetes, signal);
-      const set = await readSet(cluster, plan.service, plan.generation);
+      const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
-      if (!set.isLeaving) await retreat(cluster, access, plan, set, pollMs);
+      if (!set.isLeaving) await deregisterAndDrain(cluster, access, plan, set, pollMs);
       const { service, generation } = plan;
-      const name = setName(service, generation);
+      const name = statefulSetName(service, generation);
       if (!set.isLeaving)
         await cluster.apps.deleteNamespacedStatefulSet({
           name,
@@ -90,42 +96,52 @@ export function serviceGrowthHandler(
 ): ResourceHandler<PlanOf<'service-growth'>, RefOf<'service-growth'>> {
   return {
     async describe(plan, { owner, signal }) {
-      const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);
-      const mine = set?.annotations[noteOf(GROWN, plan)] === owner.operation;
+      const set = await readStatefulSet(
+        connectCluster(access.kubernetes, signal),
+        plan.service,
+        plan.generation,
+      );
+      const mine = set?.annotations[batchAnnotationKey(SCALED_UP_ANNOTATION, plan)] === owner.operation;
       return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
     },
 
     async create(plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const { service, generation, first } = plan;
-      const name = setName(service, generation);
-      const set = await readSet(cluster, service, generation);
-      if (!set || set.replicas !== leftOf(set, { first }))
+      const name = statefulSetName(service, generation);
+      const set = await readStatefulSet(cluster, service, generation);
+      if (!set || set.replicas !== remainingReplicas(set, { first }))
         throw new ZonewrightError(
           'GateFailed',
           `Cannot add ${instancesText(service, plan)}: "${name}" has ${set?.replicas ?? 'no'} instances`,
         );
-      const annotations = { [noteOf(GROWN, plan)]: owner.operation, [UNROUTED]: null };
-      await changeSet(cluster, name, { annotations });
+      const annotations = {
+        [batchAnnotationKey(SCALED_UP_ANNOTATION, plan)]: owner.operation,
+        [UNROUTED_ANNOTATION]: null,
+      };
+      await patchStatefulSet(cluster, name, { annotations });
       return { id: name };
     },
 
     async remove(ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectCluster(access.kubernetes, signal);
-      const set = await readSet(cluster, plan.service, plan.generation);
+      const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
-      await retreat(cluster, access, plan, set, pollMs);
-      const replicas = leftOf(set, plan);
-      if (set.replicas > replicas) await changeSet(cluster, ref.id, { replicas });
-      const pods = await podsFrom(cluster, set, plan);
+      await deregisterAndDrain(cluster, access, plan, set, pollMs);
+      const replicas = remainingReplicas(set, plan);
+      if (set.replicas > replicas) await patchStatefulSet(cluster, ref.id, { replicas });
+      const pods = await listLeavingPods(cluster, set, plan);
       if (pods.length > 0)
         throw new NotYet(
           `waiting until ${pods.length} of ${instancesText(plan.service, plan)} have terminated`,
           pollMs,
         );
-      const annotations = { [noteOf(GROWN, plan)]: null, [UNROUTED]: null };
-      await changeSet(cluster, ref.id, { annotations });
+      const annotations = {
+        [batchAnnotationKey(SCALED_UP_ANNOTATION, plan)]: null,
+        [UNROUTED_ANNOTATION]: null,
+      };
+      await patchStatefulSet(cluster, ref.id, { annotations });
     },
 
     leftovers: 'with its parent',
@@ -141,7 +157,11 @@ export function serviceWithdrawalHandler(
 ): ResourceHandler<DeregistrationPlan, RefOf<'service-withdrawal'>> {
   return {
     async describe(plan, { owner, signal }) {
-      const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);
+      const set = await readStatefulSet(
+        connectCluster(access.kubernetes, signal),
+        plan.service,
+        plan.generation,
+      );
       const mine = annotationKeys(plan).some((note) => set?.annotations[note] === owner.operation);
       return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
     },
@@ -149,46 +169,51 @@ export function serviceWithdrawalHandler(
     async create(plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const { service, generation, keep } = plan;
-      const name = setName(service, generation);
-      const set = await readSet(cluster, service, generation);
+      const name = statefulSetName(service, generation);
+      const set = await readStatefulSet(cluster, service, generation);
       if (!set)
         throw new ZonewrightError(
           'GateFailed',
           `Cannot deregister ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
-      mustNotBeMissed(service, await routingOf(access, service), numbersOf(plan), keep);
+      requireSafeToDeregister(
+        service,
+        await readEffectiveRouting(access, service),
+        instanceNumbers(plan),
+        keep,
+      );
       const [withdrawing, returning] = annotationKeys(plan);
       const annotations = { [withdrawing]: owner.operation, [returning]: null };
       // If the whole StatefulSet is affected, also annotate the pod template, so new pods start deregistered.
-      const template = leftOf(set, plan) === 0 ? { withdrawn: owner.operation } : {};
-      await changeSet(cluster, name, { annotations, ...template });
+      const template = remainingReplicas(set, plan) === 0 ? { withdrawn: owner.operation } : {};
+      await patchStatefulSet(cluster, name, { annotations, ...template });
       return { id: name };
     },
 
     /** Deregisters every pod that is still registered, including any that a crashed attempt missed. */
     async complete(ref, plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
-      const set = await readSet(cluster, plan.service, plan.generation);
-      const pods = set ? await podsFrom(cluster, set, plan) : [];
+      const set = await readStatefulSet(cluster, plan.service, plan.generation);
+      const pods = set ? await listLeavingPods(cluster, set, plan) : [];
       const others = pods.filter(({ isWithdrawn, isLeaving }) => !isWithdrawn && !isLeaving);
-      await Promise.all(others.map((pod) => withdrawPod(cluster, pod, owner.operation)));
+      await Promise.all(others.map((pod) => setPodDeregistered(cluster, pod, owner.operation)));
       return ref;
     },
 
     async remove(ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectCluster(access.kubernetes, signal);
-      const set = await readSet(cluster, plan.service, plan.generation);
+      const set = await readStatefulSet(cluster, plan.service, plan.generation);
       if (!set) return;
       const [withdrawing, returning] = annotationKeys(plan);
       const operation = set.annotations[withdrawing] ?? set.annotations[returning] ?? null;
       const annotations = { [withdrawing]: null, [returning]: operation };
-      await changeSet(cluster, ref.id, { annotations, withdrawn: null });
-      const routing = await routingOf(access, plan.service);
+      await patchStatefulSet(cluster, ref.id, { annotations, withdrawn: null });
+      const routing = await readEffectiveRouting(access, plan.service);
       const because =
         (await reregisterPods(cluster, set, plan, routing)) ?? reregistrationWaitReason(plan, routing);
       if (because !== undefined) throw new NotYet(because, pollMs);
-      await changeSet(cluster, ref.id, { annotations: { [returning]: null } });
+      await patchStatefulSet(cluster, ref.id, { annotations: { [returning]: null } });
     },
 
     leftovers: 'with its parent',
@@ -196,23 +221,26 @@ export function serviceWithdrawalHandler(
 }
 
 const annotationKeys = (plan: DeregistrationPlan) =>
-  [noteOf(WITHDRAWING, plan), noteOf(RETURNING, plan)] as const;
+  [
+    batchAnnotationKey(DEREGISTERING_ANNOTATION, plan),
+    batchAnnotationKey(REREGISTERING_ANNOTATION, plan),
+  ] as const;
 
 /**
  * Lets pods register again, each only after routers have dropped it. Otherwise a pod would count as registered again
  * while its deregistration is still on the way. Returns the wait reason, if any.
  */
 async function reregisterPods(
-  cluster: Cluster,
+  cluster: KubernetesClients,
   set: StatefulSet,
   plan: DeregistrationPlan,
   { hosts, frozenSince }: Routing,
 ): Promise<string | undefined> {
-  const pods = await podsFrom(cluster, set, plan);
+  const pods = await listLeavingPods(cluster, set, plan);
   const withdrawn = pods.filter(({ isWithdrawn, isLeaving }) => isWithdrawn && !isLeaving);
   // While routing is frozen, routers drop no instances, so there is nothing to wait for.
   const isRouted = ({ number }: Pod) => frozenSince === undefined && hosts.has(number);
-  await Promise.all(withdrawn.map((pod) => isRouted(pod) || withdrawPod(cluster, pod, null)));
+  await Promise.all(withdrawn.map((pod) => isRouted(pod) || setPodDeregistered(cluster, pod, null)));
   const late = withdrawn.filter(isRouted).map(({ number }) => `${plan.service}@${number}`);
   return late.length > 0
     ? `waiting for routers to drop ${late.join(', ')} before registering them again`
@@ -221,11 +249,11 @@ async function reregisterPods(
 
 /** Returns the wait reason until as many instances are registered as before and every router has loaded them. */
 function reregistrationWaitReason(plan: DeregistrationPlan, routing: Routing): string | undefined {
-  const back = numbersOf(plan).filter((number) => routing.hosts.has(number)).length;
+  const back = instanceNumbers(plan).filter((number) => routing.hosts.has(number)).length;
   const text = instancesText(plan.service, plan);
   if (back < plan.announced)
     return `waiting until ${plan.announced} of ${text} are registered again: ${back} are (${WITHDRAWN_ANNOTATION} has been removed)`;
-  const late = behind(routing);
+  const late = outdatedRouters(routing);
   return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
 }
 
@@ -236,33 +264,37 @@ export function serviceShrinkHandler(
 ): ResourceHandler<PlanOf<'service-shrink'>, RefOf<'service-shrink'>> {
   return {
     async describe(plan, { owner, signal }) {
-      const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);
-      const mine = set?.annotations[noteOf(SHRUNK, plan)] === owner.operation;
+      const set = await readStatefulSet(
+        connectCluster(access.kubernetes, signal),
+        plan.service,
+        plan.generation,
+      );
+      const mine = set?.annotations[batchAnnotationKey(SCALED_DOWN_ANNOTATION, plan)] === owner.operation;
       return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
     },
 
     async create(plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const { service, generation } = plan;
-      const routing = await routingOf(access, service);
-      mustNotBeFrozen(service, routing);
-      const name = setName(service, generation);
-      const set = await readSet(cluster, service, generation);
+      const routing = await readEffectiveRouting(access, service);
+      requireRoutingNotFrozen(service, routing);
+      const name = statefulSetName(service, generation);
+      const set = await readStatefulSet(cluster, service, generation);
       if (!set)
         throw new ZonewrightError(
           'GateFailed',
           `Cannot stop ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
-      const pods = await podsFrom(cluster, set, plan);
+      const pods = await listLeavingPods(cluster, set, plan);
       const open = pods.filter(({ number, isWithdrawn }) => !isWithdrawn || routing.hosts.has(number));
       if (open.length > 0)
         throw new ZonewrightError(
           'GateFailed',
           `Cannot stop ${open.map(({ number }) => `${service}@${number}`).join(', ')}: still registered`,
         );
-      await changeSet(cluster, name, {
-        replicas: leftOf(set, plan),
-        annotations: { [noteOf(SHRUNK, plan)]: owner.operation },
+      await patchStatefulSet(cluster, name, {
+        replicas: remainingReplicas(set, plan),
+        annotations: { [batchAnnotationKey(SCALED_DOWN_ANNOTATION, plan)]: owner.operation },
       });
       return { id: name };
     },
@@ -270,8 +302,10 @@ export function serviceShrinkHandler(
     /** Waits until all the pods are terminating. That is irreversible, and the kubelets do the rest. */
     async complete(ref, plan, { signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
-      const set = await readSet(cluster, plan.service, plan.generation);
-      const open = set ? (await podsFrom(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving) : [];
+      const set = await readStatefulSet(cluster, plan.service, plan.generation);
+      const open = set
+        ? (await listLeavingPods(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving)
+        : [];
       if (open.length > 0)
         throw new NotYet(
           `waiting until ${open.map(({ name }) => name).join(', ')} start terminating`,
@@ -285,20 +319,22 @@ export function serviceShrinkHandler(
       if (!plan) return;
       const cluster = connectCluster(access.kubernetes, signal);
       const { service, generation, up } = plan;
-      const set = await readSet(cluster, service, generation);
+      const set = await readStatefulSet(cluster, service, generation);
       if (!set) return;
-      const replicas = leftOf(set, plan) + plan.count;
-      if (set.replicas < replicas) await changeSet(cluster, ref.id, { replicas });
+      const replicas = remainingReplicas(set, plan) + plan.count;
+      if (set.replicas < replicas) await patchStatefulSet(cluster, ref.id, { replicas });
       // Until the controller has observed the new replica count, it may still delete pods that look healthy.
       const isKnown = set.replicas >= replicas && set.isObserved;
-      const pods = isKnown ? await podsFrom(cluster, set, plan) : [];
+      const pods = isKnown ? await listLeavingPods(cluster, set, plan) : [];
       const back = pods.filter(({ isUp, isLeaving }) => isUp && !isLeaving).length;
       if (back < up)
         throw new NotYet(
           `waiting until ${up} of ${instancesText(service, plan)} run again: ${back} do`,
           pollMs,
         );
-      await changeSet(cluster, ref.id, { annotations: { [noteOf(SHRUNK, plan)]: null } });
+      await patchStatefulSet(cluster, ref.id, {
+        annotations: { [batchAnnotationKey(SCALED_DOWN_ANNOTATION, plan)]: null },
+      });
     },
 
     leftovers: 'with its parent',

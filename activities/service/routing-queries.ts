@@ -1,34 +1,34 @@
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
-import { instancesText, numbersOf } from '../../domain/services/state/instances.ts';
+import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { beat, lastBeat } from '../runtime/heartbeat.ts';
+import { sendHeartbeat, lastHeartbeatDetails } from '../runtime/heartbeat.ts';
 import type { ServicesAccess } from './access.ts';
-import type { Instances } from './instances.ts';
-import { draining } from './draining.ts';
-import { lookAtService, type FoundService } from './describe.ts';
-import { behind, isAt, type Routing } from './routing.ts';
-import { routingOf } from './current-routing.ts';
-import { keepLooking } from './watch-changes.ts';
+import type { InstanceRange } from './instances.ts';
+import { checkDrainProgress } from './draining.ts';
+import { describeService, type ServiceDescription } from './describe.ts';
+import { outdatedRouters, isRegisteredAt, type Routing } from './routing.ts';
+import { readEffectiveRouting } from './current-routing.ts';
+import { pollOnChanges } from './watch-changes.ts';
 import { connectCluster, listPods } from './stateful-sets.ts';
 
 const DELAY_MS = 1_000;
 
 /** Result of waiting for routers. `frozenSince` means the wait ended early because all registrations were lost. */
-export interface Routed {
+export interface RouterWaitResult {
   readonly revision: number;
   readonly frozenSince?: string;
 }
 
-export interface Announced extends Routed {
+export interface RegistrationWaitResult extends RouterWaitResult {
   /** Instance counts of all the service's generations. */
-  readonly generations: FoundService['generations'];
+  readonly generations: ServiceDescription['generations'];
 }
 
 interface ConnectionDrainInput {
   readonly service: string;
-  readonly going: readonly Pick<Instances, 'first' | 'count'>[];
+  readonly going: readonly Pick<InstanceRange, 'first' | 'count'>[];
   readonly drainSeconds: number;
 }
 interface ConnectionDrainResult {
@@ -43,21 +43,24 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
   const routed = (
     service: string,
     because: (routing: Routing) => string | undefined | Promise<string | undefined>,
-  ): Promise<Routed> =>
-    keepLooking(access, async () => {
-      const routing = await routingOf(access, service);
+  ): Promise<RouterWaitResult> =>
+    pollOnChanges(access, async () => {
+      const routing = await readEffectiveRouting(access, service);
       const { revision, frozenSince } = routing;
       if (frozenSince !== undefined) return { revision, frozenSince };
       const open = await because(routing);
       if (open !== undefined) throw new NotYet(open, DELAY_MS);
-      const late = behind(routing);
+      const late = outdatedRouters(routing);
       if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
       return { revision };
     });
   const requireRegistered = async (service: string, isRouted: boolean): Promise<void> => {
-    const [pods, routing] = await Promise.all([listPods(cluster(), service), routingOf(access, service)]);
+    const [pods, routing] = await Promise.all([
+      listPods(cluster(), service),
+      readEffectiveRouting(access, service),
+    ]);
     const serving = pods.filter(({ isUp, isLeaving, isWithdrawn }) => isUp && !isLeaving && !isWithdrawn);
-    const missing = serving.filter(({ number, ip }) => !isAt(ip, routing.hosts.get(number)));
+    const missing = serving.filter(({ number, ip }) => !isRegisteredAt(ip, routing.hosts.get(number)));
     if (missing.length > 0)
       throw new NotYet(
         `waiting until ${missing.map(({ name }) => name).join(', ')} are registered`,
@@ -65,13 +68,16 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       );
     if (!isRouted) return;
     if (routing.unreached !== undefined) throw new NotYet(routing.unreached, DELAY_MS);
-    const late = behind(routing);
+    const late = outdatedRouters(routing);
     if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
   };
   /** Returns the wait reason while fewer than `atLeast` instances are routed, including why a pod is down. */
   const missing = async (service: string, atLeast: number): Promise<string | undefined> => {
-    const [pods, routing] = await Promise.all([listPods(cluster(), service), routingOf(access, service)]);
-    const late = behind(routing);
+    const [pods, routing] = await Promise.all([
+      listPods(cluster(), service),
+      readEffectiveRouting(access, service),
+    ]);
+    const late = outdatedRouters(routing);
     if (routing.hosts.size >= atLeast)
       return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
     const unhealthy = pods.find(({ isUp }) => !isUp);
@@ -87,18 +93,21 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
      */
     'service.announced': asActivity(
       'wait for instances to register',
-      async ({ atLeast, ...instances }: Instances & { readonly atLeast: number }): Promise<Announced> => {
+      async ({
+        atLeast,
+        ...instances
+      }: InstanceRange & { readonly atLeast: number }): Promise<RegistrationWaitResult> => {
         const { service } = instances;
         const result = await routed(service, async ({ hosts, unreached }) => {
           const pods = await listPods(cluster(), service);
           const own = pods
-            .filter(({ number, ip }) => isAt(ip, hosts.get(number)))
+            .filter(({ number, ip }) => isRegisteredAt(ip, hosts.get(number)))
             .map(({ number }) => number);
-          const registered = numbersOf(instances).filter((number) => own.includes(number)).length;
+          const registered = instanceNumbers(instances).filter((number) => own.includes(number)).length;
           if (registered >= atLeast) return unreached;
           return `waiting until ${atLeast} of ${instancesText(service, instances)} are registered: ${registered} are`;
         });
-        const { generations } = await lookAtService(access, service, Context.current().cancellationSignal);
+        const { generations } = await describeService(access, service, Context.current().cancellationSignal);
         return { ...result, generations };
       },
     ),
@@ -118,7 +127,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
         readonly services: readonly string[];
         readonly routed?: boolean;
       }) => {
-        await keepLooking(access, () =>
+        await pollOnChanges(access, () =>
           Promise.all(services.map((service) => requireRegistered(service, isRouted === true))),
         );
       },
@@ -128,7 +137,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     'services.routed': asActivity(
       'wait for services',
       async ({ strength }: { readonly strength: Readonly<Record<string, number>> }) => {
-        await keepLooking(access, async () => {
+        await pollOnChanges(access, async () => {
           const short = await Promise.all(
             Object.entries(strength).map(([service, atLeast]) => missing(service, atLeast)),
           );
@@ -145,17 +154,17 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     'service.drained': asActivity(
       'drain connections',
       ({ service, going, drainSeconds }: ConnectionDrainInput): Promise<ConnectionDrainResult> =>
-        keepLooking(access, async () => {
-          const routing = await routingOf(access, service);
+        pollOnChanges(access, async () => {
+          const routing = await readEffectiveRouting(access, service);
           const { frozenSince } = routing;
           if (frozenSince !== undefined) return { cut: [], frozenSince };
-          const { because, note, open } = draining(
+          const { because, note, open } = checkDrainProgress(
             routing,
-            going.flatMap(numbersOf),
+            going.flatMap(instanceNumbers),
             lastDrainState(),
             drainSeconds,
           );
-          beat({ draining: note ?? '' });
+          sendHeartbeat({ draining: note ?? '' });
           if (because === undefined) return { cut: open };
           throw new NotYet(because, DELAY_MS);
         }),
@@ -165,4 +174,4 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
 
 /** Reads the drain state (routing revision and deadline), which attempts pass on in their heartbeat details. */
 const lastDrainState = (): string | undefined =>
-  (lastBeat() as { draining?: string } | undefined)?.draining || undefined;
+  (lastHeartbeatDetails() as { draining?: string } | undefined)?.draining || undefined;

@@ -1,10 +1,10 @@
 import type { IKeyValue, IRangeResponse } from 'etcd3';
-import { isReached } from '../../domain/discovery/claims.ts';
+import { matchesDefinition } from '../../domain/discovery/claims.ts';
 import {
   BORDERS,
   CHANGED_KEY,
   definitionKey,
-  endOf,
+  prefixRangeEnd,
   frozenKey,
   NODE_ROUTERS,
   PROBLEMS_KEY,
@@ -42,9 +42,9 @@ export interface Routing {
   readonly unreached: string | undefined;
 }
 
-export const below = (prefix: string) => ({
+export const prefixRange = (prefix: string) => ({
   key: Buffer.from(prefix),
-  range_end: Buffer.from(endOf(prefix)),
+  range_end: Buffer.from(prefixRangeEnd(prefix)),
 });
 const exactly = (key: string) => ({ key: Buffer.from(key) });
 
@@ -52,14 +52,14 @@ const exactly = (key: string) => ({ key: Buffer.from(key) });
 export const readRouting = (access: EtcdAccess, service: string): Promise<Routing> =>
   withDiscovery(access, async (client) => {
     const ranges = [
-      below(servicePrefix(service)),
+      prefixRange(servicePrefix(service)),
       exactly(CHANGED_KEY),
       exactly(frozenKey(service)),
-      below(BORDERS),
-      below(ROUTERS),
+      prefixRange(BORDERS),
+      prefixRange(ROUTERS),
       exactly(definitionKey(service)),
       exactly(PROBLEMS_KEY),
-      below(NODE_ROUTERS),
+      prefixRange(NODE_ROUTERS),
     ];
     const { responses } = await client.kv.txn({
       compare: [],
@@ -81,7 +81,7 @@ export const readRouting = (access: EtcdAccess, service: string): Promise<Routin
         ...nodeReports,
       ]),
       definition,
-      unreached: isReached(definition, view)
+      unreached: matchesDefinition(definition, view)
         ? portConflict(service, definition?.hostPort, new Map([...reports, ...nodeReports]))
         : reasonOf(service, problems?.[0]?.value.toString()),
     };
@@ -106,7 +106,7 @@ function portConflict(
 
 /** Builds the wait reason from the problems that the projector has reported for the service. */
 function reasonOf(service: string, problems = '[]'): string {
-  const known = problemSchema.array().safeParse(valueOf(problems)).data ?? [];
+  const known = problemSchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
   const why = own.join('; ') || 'the projector has not written it yet';
   return `waiting until routers load the definition of "${service}": ${why}`;
@@ -115,14 +115,14 @@ function reasonOf(service: string, problems = '[]'): string {
 const lastOf = (key: Buffer | string): string => key.toString().split('/').at(-1) ?? '';
 
 function definitionOf(service: string, text: string): Definition {
-  const value = valueOf(text);
+  const value = parseJsonOrText(text);
   const what = `definition "${definitionKey(service)}"`;
   refuseNewerFormat(value, what);
   return parse(definitionSchema, value, what);
 }
 
 /** Parses JSON. Returns invalid JSON as a plain string, which then fails schema validation. */
-export function valueOf(text: string): unknown {
+export function parseJsonOrText(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -131,7 +131,8 @@ export function valueOf(text: string): unknown {
 }
 
 /** An unreadable report counts as missing, so the router is never assumed to be up to date. */
-const reportOf = (text: string): RouterReport | undefined => routerReportSchema.safeParse(valueOf(text)).data;
+const reportOf = (text: string): RouterReport | undefined =>
+  routerReportSchema.safeParse(parseJsonOrText(text)).data;
 
 function sinceOf(text: string): string {
   try {
@@ -142,14 +143,14 @@ function sinceOf(text: string): string {
 }
 
 /** Returns true if the registered address is the pod's IP. A node could register an instance that it does not run. */
-export const isAt = (ip: string, host: string | undefined): boolean => host?.split(':')[0] === ip;
+export const isRegisteredAt = (ip: string, host: string | undefined): boolean => host?.split(':')[0] === ip;
 
 /** Returns a message for each router that has not loaded the current revision. */
-export const behind = ({ revision, routers }: Routing): string[] =>
+export const outdatedRouters = ({ revision, routers }: Routing): string[] =>
   describeLateRouters(routers, (report) => report.revision >= revision, `revision ${revision}`);
 
 /** Returns a message for each router that still has a process with a configuration older than `revision`. */
-export const undrained = ({ routers }: Routing, revision: number): string[] =>
+export const undrainedRouters = ({ routers }: Routing, revision: number): string[] =>
   describeLateRouters(
     routers,
     (report) => report.drained >= revision,

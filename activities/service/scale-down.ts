@@ -1,28 +1,40 @@
 import { NotYet } from '../../domain/errors.ts';
-import { numbersOf } from '../../domain/services/state/instances.ts';
-import { UNROUTED, withdrawPod } from '../cloud/kubernetes/pods.ts';
+import { instanceNumbers } from '../../domain/services/state/instances.ts';
+import { UNROUTED_ANNOTATION, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
 import type { ServicesAccess } from './access.ts';
-import { draining } from './draining.ts';
-import { mustNotBeMissed } from './guards.ts';
-import type { Instances } from './instances.ts';
-import { routingOf } from './current-routing.ts';
-import { changeSet, listPods, madeBy, type Cluster, type StatefulSet } from './stateful-sets.ts';
+import { checkDrainProgress } from './draining.ts';
+import { requireSafeToDeregister } from './guards.ts';
+import type { InstanceRange } from './instances.ts';
+import { readEffectiveRouting } from './current-routing.ts';
+import {
+  patchStatefulSet,
+  listPods,
+  creatingOperation,
+  type KubernetesClients,
+  type StatefulSet,
+} from './stateful-sets.ts';
 
 /** Instances to remove: a whole generation, or its highest-numbered instances. */
-export interface Retreat extends Instances {
+export interface ScaleDownPlan extends InstanceRange {
   /** Minimum number of other instances that must be registered before these are deregistered. */
   readonly keep: number;
   readonly drainSeconds: number;
 }
 
 /** Returns the StatefulSet's replica count after removing all instances from number `leaving.first` on. */
-export const leftOf = ({ first }: Pick<StatefulSet, 'first'>, leaving: Pick<Instances, 'first'>): number =>
-  leaving.first - first;
+export const remainingReplicas = (
+  { first }: Pick<StatefulSet, 'first'>,
+  leaving: Pick<InstanceRange, 'first'>,
+): number => leaving.first - first;
 
 /** Lists the pods from number `leaving.first` on. If the whole generation is removed, lists all its pods. */
-export async function podsFrom(cluster: Cluster, set: Pick<StatefulSet, 'first'>, leaving: Instances) {
+export async function listLeavingPods(
+  cluster: KubernetesClients,
+  set: Pick<StatefulSet, 'first'>,
+  leaving: InstanceRange,
+) {
   const pods = await listPods(cluster, leaving.service, leaving.generation);
-  return leftOf(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);
+  return remainingReplicas(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);
 }
 
 /**
@@ -31,33 +43,35 @@ export async function podsFrom(cluster: Cluster, set: Pick<StatefulSet, 'first'>
  *
  * @throws {NotYet} until the instances are drained
  */
-export async function retreat(
-  cluster: Cluster,
+export async function deregisterAndDrain(
+  cluster: KubernetesClients,
   access: ServicesAccess,
-  plan: Retreat,
+  plan: ScaleDownPlan,
   set: StatefulSet,
   pollMs: number,
 ): Promise<void> {
   const { service, keep, drainSeconds } = plan;
-  const operation = madeBy(set) ?? 'removal';
-  const numbers = numbersOf(plan);
-  const routing = await routingOf(access, service, keep === 0 ? numbers : []);
+  const operation = creatingOperation(set) ?? 'removal';
+  const numbers = instanceNumbers(plan);
+  const routing = await readEffectiveRouting(access, service, keep === 0 ? numbers : []);
   const requireSafe = () => {
-    if (numbers.some((number) => routing.hosts.has(number))) mustNotBeMissed(service, routing, numbers, keep);
+    if (numbers.some((number) => routing.hosts.has(number)))
+      requireSafeToDeregister(service, routing, numbers, keep);
   };
   // Annotate the pod template only if the whole generation is removed; the remaining pods must be able to register.
-  if (leftOf(set, plan) === 0 && !set.isWithdrawn) {
+  if (remainingReplicas(set, plan) === 0 && !set.isWithdrawn) {
     requireSafe();
-    await changeSet(cluster, set.name, { withdrawn: operation });
+    await patchStatefulSet(cluster, set.name, { withdrawn: operation });
   }
-  const registrable = (await podsFrom(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
-  if (leftOf(set, plan) > 0 && registrable.length > 0) requireSafe();
-  for (const pod of registrable) await withdrawPod(cluster, pod, operation);
+  const registrable = (await listLeavingPods(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
+  if (remainingReplicas(set, plan) > 0 && registrable.length > 0) requireSafe();
+  for (const pod of registrable) await setPodDeregistered(cluster, pod, operation);
   // Check again later, in case an instance registered while it was being deregistered.
   if (registrable.length > 0) throw new NotYet(`deregistering ${set.name}`, pollMs);
-  if (set.replicas <= leftOf(set, plan)) return;
-  const noted = set.annotations[UNROUTED];
-  const { because, note } = draining(routing, numbers, noted, drainSeconds);
-  if (note !== noted) await changeSet(cluster, set.name, { annotations: { [UNROUTED]: note ?? null } });
+  if (set.replicas <= remainingReplicas(set, plan)) return;
+  const noted = set.annotations[UNROUTED_ANNOTATION];
+  const { because, note } = checkDrainProgress(routing, numbers, noted, drainSeconds);
+  if (note !== noted)
+    await patchStatefulSet(cluster, set.name, { annotations: { [UNROUTED_ANNOTATION]: note ?? null } });
   if (because !== undefined) throw new NotYet(`${set.name}: ${because}`, pollMs);
 }

@@ -1,19 +1,25 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { NAMESPACE, setName } from '../../domain/services/kubernetes/objects.ts';
+import { NAMESPACE, statefulSetName } from '../../domain/services/kubernetes/objects.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
-import { place } from '../cloud/kubernetes/placements.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { applyPlacement } from '../cloud/kubernetes/placements.ts';
 import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
-import { settleBudget } from './disruption-budget-handler.ts';
+import { finalizeDisruptionBudget } from './disruption-budget-handler.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
-import { mustBeWell, type Instances } from './instances.ts';
-import { forgetCoordination, writeDefinition } from './definitions.ts';
-import { routingOf } from './current-routing.ts';
-import { leftOf } from './scale-down.ts';
-import { keepLooking } from './watch-changes.ts';
-import { changeSet, connectCluster, listSets, readSet, settledNotes } from './stateful-sets.ts';
+import { requireHealthyInstances, type InstanceRange } from './instances.ts';
+import { deleteCoordinationData, writeDefinition } from './definitions.ts';
+import { readEffectiveRouting } from './current-routing.ts';
+import { remainingReplicas } from './scale-down.ts';
+import { pollOnChanges } from './watch-changes.ts';
+import {
+  patchStatefulSet,
+  connectCluster,
+  listStatefulSets,
+  readStatefulSet,
+  clearUndoAnnotations,
+} from './stateful-sets.ts';
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
@@ -22,19 +28,19 @@ export const serviceMutations = (access: ServicesAccess) => {
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
-      async ({ health, ...instances }: Instances & { readonly health: HealthCheck }) => {
+      async ({ health, ...instances }: InstanceRange & { readonly health: HealthCheck }) => {
         const { service, generation, first, count } = instances;
-        const set = await readSet(cluster(), service, generation);
+        const set = await readStatefulSet(cluster(), service, generation);
         if (!set)
           throw new ZonewrightError(
             'GateFailed',
-            `Cannot start instances: StatefulSet "${setName(service, generation)}" no longer exists`,
+            `Cannot start instances: StatefulSet "${statefulSetName(service, generation)}" no longer exists`,
           );
-        const replicas = leftOf(set, { first }) + count;
-        if (set.replicas < replicas) await changeSet(cluster(), set.name, { replicas });
+        const replicas = remainingReplicas(set, { first }) + count;
+        if (set.replicas < replicas) await patchStatefulSet(cluster(), set.name, { replicas });
         const { cancellationSignal } = Context.current();
-        await keepLooking(access, (isLast) =>
-          mustBeWell(cluster(), instances, health, cancellationSignal, isLast),
+        await pollOnChanges(access, (isLast) =>
+          requireHealthyInstances(cluster(), instances, health, cancellationSignal, isLast),
         );
       },
     ),
@@ -47,14 +53,14 @@ export const serviceMutations = (access: ServicesAccess) => {
 
     /** Scales all the service's StatefulSets to zero. Fails if any instance is still routed. */
     'service.stop': asActivity('stop a service', async ({ service }: { readonly service: string }) => {
-      const { hosts } = await routingOf(access, service);
+      const { hosts } = await readEffectiveRouting(access, service);
       if (hosts.size > 0)
         throw new ZonewrightError(
           'GateFailed',
           `Cannot stop "${service}": ${hosts.size} instances are still routed`,
         );
-      for (const { name, replicas } of await listSets(cluster(), service))
-        if (replicas > 0) await changeSet(cluster(), name, { replicas: 0 });
+      for (const { name, replicas } of await listStatefulSets(cluster(), service))
+        if (replicas > 0) await patchStatefulSet(cluster(), name, { replicas: 0 });
     }),
 
     /**
@@ -77,22 +83,25 @@ export const serviceMutations = (access: ServicesAccess) => {
       }) => {
         const api = cluster();
         for (const generation of stopped) {
-          const set = await readSet(api, service, generation);
+          const set = await readStatefulSet(api, service, generation);
           if (!set) continue;
           if (set.replicas > 0 || !set.isOurs)
             throw new ZonewrightError(
               'GateFailed',
               `Cannot delete StatefulSet "${set.name}": it has ${set.replicas} instances`,
             );
-          await orNoObject(api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: NAMESPACE }));
+          await undefinedIf404(
+            api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: NAMESPACE }),
+          );
         }
-        const changed = stays === undefined ? undefined : await readSet(api, service, stays);
-        if (changed) await changeSet(api, changed.name, { annotations: settledNotes(changed) });
-        if (minAvailable !== undefined) return settleBudget(api, service, minAvailable);
-        await place(api, service, undefined);
-        await forgetCoordination(access.discovery, service);
+        const changed = stays === undefined ? undefined : await readStatefulSet(api, service, stays);
+        if (changed)
+          await patchStatefulSet(api, changed.name, { annotations: clearUndoAnnotations(changed) });
+        if (minAvailable !== undefined) return finalizeDisruptionBudget(api, service, minAvailable);
+        await applyPlacement(api, service, undefined);
+        await deleteCoordinationData(access.discovery, service);
         await openWorkerPort(api, service, undefined);
-        await orNoObject(
+        await undefinedIf404(
           api.policy.deleteNamespacedPodDisruptionBudget({ name: service, namespace: NAMESPACE }),
         );
       },

@@ -1,37 +1,41 @@
 import { Context } from '@temporalio/activity';
-import { cut } from '../../domain/text/truncate.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { moment } from '../../domain/text/time.ts';
-import { instancesText, numbersOf, type InstanceState } from '../../domain/services/state/instances.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import { instancesText, instanceNumbers, type InstanceState } from '../../domain/services/state/instances.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
-import { askInstance } from './probe-instance.ts';
-import { keepLooking } from './watch-changes.ts';
-import { lookAtService, type FoundService } from './describe.ts';
-import type { Instances } from './instances.ts';
-import { isAt } from './routing.ts';
+import { probeInstance } from './probe-instance.ts';
+import { pollOnChanges } from './watch-changes.ts';
+import { describeService, type ServiceDescription } from './describe.ts';
+import type { InstanceRange } from './instances.ts';
+import { isRegisteredAt } from './routing.ts';
 import { connectCluster, listPods } from './stateful-sets.ts';
-import { routingOf } from './current-routing.ts';
-import { serviceGateQueries } from './metric-gate-queries.ts';
+import { readEffectiveRouting } from './current-routing.ts';
+import { metricGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
 
 export const serviceQueries = (access: ServicesAccess) => ({
   /** Returns a service's generations, definition and autoscalers. */
   'service.look': asActivity(
     'describe the service',
-    async ({ service }: { readonly service: string }): Promise<FoundService> =>
-      lookAtService(access, service, Context.current().cancellationSignal),
+    async ({ service }: { readonly service: string }): Promise<ServiceDescription> =>
+      describeService(access, service, Context.current().cancellationSignal),
   ),
   /** Like `service.look`, for several services. */
   'services.look': asActivity(
     'describe the services',
-    async ({ services }: { readonly services: readonly string[] }): Promise<Record<string, FoundService>> => {
+    async ({
+      services,
+    }: {
+      readonly services: readonly string[];
+    }): Promise<Record<string, ServiceDescription>> => {
       const { cancellationSignal } = Context.current();
       const found = services.map(
-        async (name) => [name, await lookAtService(access, name, cancellationSignal)] as const,
+        async (name) => [name, await describeService(access, name, cancellationSignal)] as const,
       );
       return Object.fromEntries(await Promise.all(found));
     },
@@ -39,16 +43,16 @@ export const serviceQueries = (access: ServicesAccess) => ({
   /** Waits until the service has registrations again and its routing is no longer frozen, then describes it. */
   'service.thawed': asActivity(
     'wait for instances to register',
-    async ({ service }: { readonly service: string }): Promise<FoundService> => {
+    async ({ service }: { readonly service: string }): Promise<ServiceDescription> => {
       const { cancellationSignal } = Context.current();
-      return keepLooking(access, async () => {
-        const found = await lookAtService(access, service, cancellationSignal);
+      return pollOnChanges(access, async () => {
+        const found = await describeService(access, service, cancellationSignal);
         if (found.frozenSince === undefined) return found;
         throw new NotYet(`"${service}" has lost all its registrations (since ${found.frozenSince})`, 1_000);
       });
     },
   ),
-  ...serviceGateQueries(access),
+  ...metricGateQueries(access),
   ...serviceInstanceQueries(access),
   ...serviceRoutingQueries(access),
 });
@@ -67,7 +71,10 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
       'describe the instances',
       async ({ service }: { readonly service: string }): Promise<InstanceState[]> => {
         const api = cluster();
-        const [pods, routing] = await Promise.all([listPods(api, service), routingOf(access, service)]);
+        const [pods, routing] = await Promise.all([
+          listPods(api, service),
+          readEffectiveRouting(access, service),
+        ]);
         return Promise.all(
           pods.map(async (pod) => ({
             instance: pod.number,
@@ -76,8 +83,8 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
             address: pod.ip,
             healthy: pod.isUp,
             restarts: pod.restarts,
-            routed: isAt(pod.ip, routing.hosts.get(pod.number)),
-            ...(pod.isUp ? {} : { because: cut(await whyPodIsDown(api.core, pod), MAX_REASON_LENGTH) }),
+            routed: isRegisteredAt(pod.ip, routing.hosts.get(pod.number)),
+            ...(pod.isUp ? {} : { because: truncate(await whyPodIsDown(api.core, pod), MAX_REASON_LENGTH) }),
           })),
         );
       },
@@ -86,8 +93,8 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
     /** Waits until the instances' pods are gone. */
     'service.stopped': asActivity(
       'wait for instances to terminate',
-      async ({ service, generation, first }: Instances) => {
-        await keepLooking(access, async () => {
+      async ({ service, generation, first }: InstanceRange) => {
+        await pollOnChanges(access, async () => {
           const all = await listPods(cluster(), service, generation);
           const pods = all.filter(({ number }) => number >= first);
           if (pods.length > 0)
@@ -106,13 +113,13 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
         until,
         health,
         ...instances
-      }: Instances & { readonly until: string; readonly health: HealthCheck }) => {
-        await keepLooking(access, async () => {
+      }: InstanceRange & { readonly until: string; readonly health: HealthCheck }) => {
+        await pollOnChanges(access, async () => {
           await requireSteady(access, instances, health, signalOf());
           const leftMs = Date.parse(until) - temporalNow();
           if (leftMs > 0)
             throw new NotYet(
-              `watching ${instancesText(instances.service, instances)} until ${moment(until)}`,
+              `watching ${instancesText(instances.service, instances)} until ${formatTime(until)}`,
               Math.min(DELAY_MS, leftMs),
             );
         });
@@ -123,17 +130,17 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
 
 async function requireSteady(
   access: ServicesAccess,
-  instances: Instances,
+  instances: InstanceRange,
   health: HealthCheck,
   signal: AbortSignal,
 ): Promise<void> {
   const { service, generation } = instances;
   const [pods, routing] = await Promise.all([
     listPods(connectCluster(access.kubernetes, signal), service, generation),
-    routingOf(access, service),
+    readEffectiveRouting(access, service),
   ]);
-  const answers = await Promise.all(pods.map(({ ip }) => askInstance(ip, health, signal)));
-  const unregistered = numbersOf(instances).filter((number) => !routing.hosts.has(number));
+  const answers = await Promise.all(pods.map(({ ip }) => probeInstance(ip, health, signal)));
+  const unregistered = instanceNumbers(instances).filter((number) => !routing.hosts.has(number));
   const unhealthy = pods.flatMap(({ number }, at) =>
     answers[at] === undefined ? [] : [`@${number}: ${answers[at]}`],
   );

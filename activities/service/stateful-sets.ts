@@ -4,12 +4,12 @@ import {
   GENERATION_LABEL,
   NAMESPACE,
   OPERATION_ANNOTATION,
-  setName,
+  statefulSetName,
   VERSION_LABEL,
 } from '../../domain/services/kubernetes/objects.ts';
-import { NO_IMAGE, type PodSeen } from '../../domain/failures/pod.ts';
+import { IMAGE_PULL_FAILURES, type PodStatusView } from '../../domain/failures/pod.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import type { PodName } from '../cloud/kubernetes/pods.ts';
 
 /** The StatefulSet of one generation of a service. */
@@ -34,17 +34,22 @@ export interface StatefulSet {
  * StatefulSet annotations that record which operation is changing its instances. Each key gets the first affected
  * instance number as a suffix, because a generation can be scaled in batches.
  */
-export const RETURNING = 'zonewright.dev/returning';
-export const SHRUNK = 'zonewright.dev/shrunk';
-export const GROWN = 'zonewright.dev/grown';
-export const WITHDRAWING = 'zonewright.dev/withdrawn-by';
-const UNDO_ANNOTATIONS = [RETURNING, SHRUNK, GROWN, WITHDRAWING];
+export const REREGISTERING_ANNOTATION = 'zonewright.dev/returning';
+export const SCALED_DOWN_ANNOTATION = 'zonewright.dev/shrunk';
+export const SCALED_UP_ANNOTATION = 'zonewright.dev/grown';
+export const DEREGISTERING_ANNOTATION = 'zonewright.dev/withdrawn-by';
+const UNDO_ANNOTATIONS = [
+  REREGISTERING_ANNOTATION,
+  SCALED_DOWN_ANNOTATION,
+  SCALED_UP_ANNOTATION,
+  DEREGISTERING_ANNOTATION,
+];
 
-export const noteOf = (annotation: string, { first }: { readonly first: number }): string =>
+export const batchAnnotationKey = (annotation: string, { first }: { readonly first: number }): string =>
   `${annotation}-${first}`;
 
 /** Returns a patch that removes these annotations, after which no undo applies to the StatefulSet. */
-export const settledNotes = ({ annotations }: Pick<StatefulSet, 'annotations'>): Annotations =>
+export const clearUndoAnnotations = ({ annotations }: Pick<StatefulSet, 'annotations'>): Annotations =>
   Object.fromEntries(
     Object.keys(annotations)
       .filter((key) => UNDO_ANNOTATIONS.some((annotation) => key.startsWith(`${annotation}-`)))
@@ -53,30 +58,30 @@ export const settledNotes = ({ annotations }: Pick<StatefulSet, 'annotations'>):
 
 type Annotations = Readonly<Record<string, string | null>>;
 
-export interface SetChange {
+export interface StatefulSetPatch {
   readonly replicas?: number;
   readonly annotations?: Annotations;
   /** Id of the operation on whose behalf new pods start deregistered, or `null` to clear it. */
   readonly withdrawn?: string | null;
 }
 
-export type Cluster = ReturnType<typeof connectKubernetes>;
-export const connectCluster = (access: KubernetesAccess, signal: AbortSignal): Cluster =>
+export type KubernetesClients = ReturnType<typeof connectKubernetes>;
+export const connectCluster = (access: KubernetesAccess, signal: AbortSignal): KubernetesClients =>
   connectKubernetes(access, signal);
 
-export async function readSet(
-  cluster: Cluster,
+export async function readStatefulSet(
+  cluster: KubernetesClients,
   service: string,
   generation: number,
 ): Promise<StatefulSet | undefined> {
-  const name = setName(service, generation);
-  const found = await orNoObject(cluster.apps.readNamespacedStatefulSet({ name, namespace: NAMESPACE }));
+  const name = statefulSetName(service, generation);
+  const found = await undefinedIf404(cluster.apps.readNamespacedStatefulSet({ name, namespace: NAMESPACE }));
   return found && setOf(found);
 }
 
 /** Lists the StatefulSets of one service, or of all services, oldest generation first. */
-export async function listSets(
-  cluster: Cluster,
+export async function listStatefulSets(
+  cluster: KubernetesClients,
   service?: string,
 ): Promise<readonly (StatefulSet & { readonly service: string })[]> {
   const labelSelector = service === undefined ? SERVICE_LABEL : `${SERVICE_LABEL}=${service}`;
@@ -103,13 +108,14 @@ function setOf({ metadata, spec, status }: V1StatefulSet): StatefulSet {
   };
 }
 
-export const madeBy = ({ annotations }: StatefulSet): string | undefined => annotations[OPERATION_ANNOTATION];
+export const creatingOperation = ({ annotations }: StatefulSet): string | undefined =>
+  annotations[OPERATION_ANNOTATION];
 
 /** Applies all changes in one atomic patch. */
-export async function changeSet(
-  { apps }: Cluster,
+export async function patchStatefulSet(
+  { apps }: KubernetesClients,
   name: string,
-  { replicas, annotations, withdrawn }: SetChange,
+  { replicas, annotations, withdrawn }: StatefulSetPatch,
 ): Promise<void> {
   const body = {
     ...(annotations === undefined ? {} : { metadata: { annotations } }),
@@ -137,12 +143,12 @@ export interface Pod extends PodName {
   readonly lacksImage: boolean;
   readonly restarts: number;
   /** The raw pod status, used to explain why the pod is not ready. */
-  readonly status: PodSeen;
+  readonly status: PodStatusView;
 }
 
 /** Lists the pods of a service, or of one generation, sorted by instance number. */
 export async function listPods(
-  { core }: Cluster,
+  { core }: KubernetesClients,
   service: string,
   generation?: number,
 ): Promise<readonly Pod[]> {
@@ -168,7 +174,7 @@ function podOf({ metadata, spec, status }: V1Pod): Pod {
     isLeaving: metadata?.deletionTimestamp !== undefined,
     isWithdrawn: metadata?.annotations?.[WITHDRAWN_ANNOTATION] !== undefined,
     isUp,
-    lacksImage: statuses.some(({ state }) => NO_IMAGE.includes(state?.waiting?.reason ?? '')),
+    lacksImage: statuses.some(({ state }) => IMAGE_PULL_FAILURES.includes(state?.waiting?.reason ?? '')),
     restarts: Math.max(0, ...statuses.map(({ restartCount }) => restartCount)),
     status: status ?? {},
   };

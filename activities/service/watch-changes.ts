@@ -21,7 +21,7 @@ const INSTANCES = `/api/v1/namespaces/${NAMESPACE}/pods?labelSelector=${SERVICE_
 const WATCHED = [SERVICES, '/projector/', BORDERS, ROUTERS, NODE_ROUTERS] as const;
 
 /** Counts change events and wakes up waiters. */
-export class Changes {
+export class ChangeCounter {
   #count = 0;
   readonly #waiting = new Set<() => void>();
 
@@ -52,7 +52,7 @@ export class Changes {
 }
 
 interface SharedWatch {
-  readonly changes: Changes;
+  readonly changes: ChangeCounter;
   readonly stopping: AbortController;
   users: number;
   end?: NodeJS.Timeout;
@@ -60,9 +60,9 @@ interface SharedWatch {
 const watches = new Map<string, SharedWatch>();
 
 /** Keeps a shared watch open while `run` is running, and briefly afterwards. */
-export async function listening<T>(
+export async function withServiceWatch<T>(
   access: ServicesAccess,
-  run: (changes: Changes) => Promise<T>,
+  run: (changes: ChangeCounter) => Promise<T>,
 ): Promise<T> {
   const name = JSON.stringify([access.kubernetes, access.discovery]);
   const one = watches.get(name) ?? listen(access);
@@ -82,16 +82,16 @@ export async function listening<T>(
 }
 
 function listen({ kubernetes, discovery }: ServicesAccess): SharedWatch {
-  const changes = new Changes();
+  const changes = new ChangeCounter();
   const stopping = new AbortController();
   const { signal } = stopping;
-  void repeated(signal, () => watchList(kubernetes, INSTANCES, signal, changes.note));
-  void repeated(signal, () => watchKeys(discovery, signal, changes.note));
+  void keepWatching(signal, () => watchList(kubernetes, INSTANCES, signal, changes.note));
+  void keepWatching(signal, () => watchKeys(discovery, signal, changes.note));
   return { changes, stopping, users: 0 };
 }
 
 /** Restarts a watch whenever it ends. Errors are ignored, because waiters also poll. */
-export async function repeated(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
+export async function keepWatching(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
   while (!signal.aborted) {
     await watch().catch(() => undefined);
     await sleep(RECONNECT_MS, undefined, { signal }).catch(() => undefined);
@@ -139,8 +139,11 @@ const DEADLINE_MARGIN_MS = 900;
  * @param check throws `NotYet`, with the maximum pause, until it succeeds. Only the last call's message is shown.
  * @throws {NotYet} from the last check, when the attempt's time is up
  */
-export const keepLooking = <T>(access: ServicesAccess, check: (isLast: boolean) => Promise<T>): Promise<T> =>
-  listening(access, async (changes) => {
+export const pollOnChanges = <T>(
+  access: ServicesAccess,
+  check: (isLast: boolean) => Promise<T>,
+): Promise<T> =>
+  withServiceWatch(access, async (changes) => {
     const { cancellationSignal: signal, info } = Context.current();
     const end = temporalNow() + (access.attemptMs ?? ATTEMPT_MS);
     const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - DEADLINE_MARGIN_MS;
@@ -165,13 +168,13 @@ export const keepLooking = <T>(access: ServicesAccess, check: (isLast: boolean) 
   });
 
 /** Wraps a handler so its methods wait with `pollOnChanges`. They must be safe to repeat after throwing `NotYet`. */
-export const lookingOn = <Plan, Ref>(
+export const withChangePolling = <Plan, Ref>(
   access: ServicesAccess,
   handler: ResourceHandler<Plan, Ref>,
 ): ResourceHandler<Plan, Ref> => ({
   ...handler,
-  create: (...args) => keepLooking(access, () => handler.create(...args)),
+  create: (...args) => pollOnChanges(access, () => handler.create(...args)),
   complete: (ref, ...args) =>
-    keepLooking(access, async () => (await handler.complete?.(ref, ...args)) ?? ref),
-  remove: (...args) => keepLooking(access, () => handler.remove(...args)),
+    pollOnChanges(access, async () => (await handler.complete?.(ref, ...args)) ?? ref),
+  remove: (...args) => pollOnChanges(access, () => handler.remove(...args)),
 });

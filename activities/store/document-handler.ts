@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isOfBackup } from '../../domain/etcd/backup.ts';
+import { isBackupKey } from '../../domain/etcd/backup.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { attemptOfObject, deleteVersion, ownsObject, putObject, readObject } from '../cloud/store/objects.ts';
@@ -43,7 +43,7 @@ export const storeDocumentHandler = (
 
   async leftovers(scope, { signal }) {
     const prefix = 'zone' in scope ? `zones/${scope.zone}/` : 'zones/';
-    const isDocument = (key: string) => key.endsWith('.json') && !isOfBackup(key);
+    const isDocument = (key: string) => key.endsWith('.json') && !isBackupKey(key);
     const mine = await objectsInScope(s3, bucket, prefix, isDocument, scope, signal);
     return mine.map(({ key, versionId, tags }) => leftoverOf({ id: key, versionId }, tags));
   },

@@ -6,14 +6,14 @@ import { machineFolders } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mayChange } from '../cloud/mutation-guard.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
-import { emptyFolders, putObject, putOnce } from '../cloud/store/objects.ts';
+import { deletePrefixes, putObject, putOnce } from '../cloud/store/objects.ts';
 import { mustReadPages, planStore } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export interface Purge {
+export interface PurgeInput {
   readonly zone: string;
   /** Prefixes under `machines/`. Each must belong to an IAM role in the zone manifest. */
   readonly prefixes: readonly string[];
@@ -42,10 +42,10 @@ export const storeMutations = (
    * Deletes all versions of the objects that a zone's machines wrote under the given prefixes.
    * If the zone is being destroyed, also deletes its encrypted initial Secrets.
    */
-  'store.purge': asActivity('empty folders of the zone store', async ({ zone, prefixes }: Purge) => {
+  'store.purge': asActivity('empty folders of the zone store', async ({ zone, prefixes }: PurgeInput) => {
     const signal = Context.current().cancellationSignal;
     const name = { bucket: zoneStore, key: manifestKey(zone) };
-    await mayChange('DeleteObject', name.key);
+    await assertMayMutate('DeleteObject', name.key);
     const { manifest } = await mustReadManifest(s3, name, signal);
     const folders = machineFolders(zone, manifest.made);
     const others = prefixes.filter((prefix) => !folders.some((folder) => prefix.startsWith(folder)));
@@ -55,8 +55,8 @@ export const storeMutations = (
         `Cannot empty ${others.map((prefix) => `"${prefix}"`).join(', ')}: expected machine folders of zone "${zone}"`,
       );
     if (manifest.state === 'destroying')
-      await emptyFolders(s3, zoneStore, [resourceSecretsFolder(zone)], signal);
-    return { deleted: await emptyFolders(s3, zoneStore, prefixes, signal) };
+      await deletePrefixes(s3, zoneStore, [resourceSecretsFolder(zone)], signal);
+    return { deleted: await deletePrefixes(s3, zoneStore, prefixes, signal) };
   }),
 
   /** Stores one page of a text that is too large for a Temporal payload. Overwrites an existing page. */

@@ -13,13 +13,13 @@ import {
 } from '../../domain/zone/operations/watch.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
-import { mayChange } from '../cloud/mutation-guard.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export interface Revived {
+export interface RecreatedAutomation {
   /** True if the zone's watch was restarted. */
   readonly watched: boolean;
   /** Ids of the schedules that were recreated. */
@@ -32,7 +32,7 @@ interface WatchInput extends Pick<ZoneSpec, 'selfReplace'> {
 }
 
 /** Manages a zone's long-lived Temporal objects, its watch and schedules, and recreates them if Temporal lost them. */
-export const revivalMutations = (
+export const adoptionMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
@@ -45,7 +45,7 @@ export const revivalMutations = (
       const Key = watchKey(zone);
       if (selfReplace === undefined) {
         await s3.send(new DeleteObjectCommand({ Bucket: bucket, Key }), { abortSignal: signal });
-        await mayChange('TerminateWorkflowExecution');
+        await assertMayMutate('TerminateWorkflowExecution');
         await temporal.workflow
           .getHandle(watchId(zone))
           .terminate(`stopped by ${approvedBy}`)
@@ -60,7 +60,7 @@ export const revivalMutations = (
       const { afterSeconds, most } = selfReplace;
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
       await putObject(s3, { bucket, key: Key }, watchText(watch), undefined, { signal });
-      await mayChange('StartWorkflowExecution');
+      await assertMayMutate('StartWorkflowExecution');
       await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
     },
   ),
@@ -77,19 +77,19 @@ export const revivalMutations = (
     }: {
       readonly zone: string;
       readonly environment: string;
-    }): Promise<Revived> => {
+    }): Promise<RecreatedAutomation> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
       const watch = await readWatch(s3, bucket, zone, signal);
       const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
       if (watched) {
-        await mayChange('StartWorkflowExecution');
+        await assertMayMutate('StartWorkflowExecution');
         await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
       }
       const schedules: string[] = [];
       const warn = ({ message }: Error): void => Context.current().log.warn(message);
       for (const stored of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
-        await mayChange('CreateSchedule');
+        await assertMayMutate('CreateSchedule');
         try {
           await temporal.schedule.create(scheduleOptions(stored));
           schedules.push(stored.id);

@@ -3,13 +3,13 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { LISTED_KINDS, planAdoption, type AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readHolding } from '../cloud/store/locks.ts';
+import { readLockRecord } from '../cloud/store/locks.ts';
 import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import { findLeftovers, leftOf } from './sweep-queries.ts';
+import { findLeftovers, toRemainingResource } from './sweep-queries.ts';
 
 export interface ZoneToAdopt {
   readonly zone: string;
@@ -32,12 +32,12 @@ export const adoptionQueries = (
       const unreadable: string[] = [];
       const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
         mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal),
-        readHolding(s3, bucket, zone, signal),
+        readLockRecord(s3, bucket, zone, signal),
         findLeftovers(handlers, wanted, signal),
         readWatch(s3, bucket, zone, signal),
         readSchedules(s3, bucket, [zone, environment], signal, ({ message }) => unreadable.push(message)),
       ]);
-      const listed = items.map((item) => leftOf(item));
+      const listed = items.map((item) => toRemainingResource(item));
       return planAdoption({ manifest, holding, listed, watch, schedules, unreadable }, remove);
     },
   ),

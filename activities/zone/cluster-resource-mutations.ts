@@ -1,11 +1,11 @@
 import type { V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
-import { cut } from '../../domain/text/truncate.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
@@ -17,7 +17,7 @@ const QUOTA = 'zonewright-no-claims';
 
 type Cluster = ReturnType<typeof connectKubernetes>;
 
-export const clusterMadeMutations = (access: KubernetesAccess) => ({
+export const clusterResourceMutations = (access: KubernetesAccess) => ({
   /**
    * Makes the cluster's controllers delete the AWS resources they created, which are not in the zone manifest:
    * load balancers, and volumes that a user has marked as recreatable. Waits until they are gone.
@@ -28,7 +28,7 @@ export const clusterMadeMutations = (access: KubernetesAccess) => ({
       const cluster = connectKubernetes(access, Context.current().cancellationSignal);
       const left = [...(await releaseLoadBalancers(cluster)), ...(await releaseVolumes(cluster))];
       if (left.length === 0) return;
-      throw new NotYet(`waiting until the cluster has deleted ${cut(left.join(', '), 1_000)}`, DELAY_MS);
+      throw new NotYet(`waiting until the cluster has deleted ${truncate(left.join(', '), 1_000)}`, DELAY_MS);
     },
   ),
 });
@@ -37,7 +37,8 @@ async function releaseLoadBalancers({ core }: Cluster): Promise<string[]> {
   const { items } = await core.listServiceForAllNamespaces();
   const balanced = items.filter(({ spec }) => spec?.type === 'LoadBalancer');
   for (const { metadata: { name = '', namespace = '', deletionTimestamp } = {} } of balanced)
-    if (deletionTimestamp === undefined) await orNoObject(core.deleteNamespacedService({ name, namespace }));
+    if (deletionTimestamp === undefined)
+      await undefinedIf404(core.deleteNamespacedService({ name, namespace }));
   return balanced.map(({ metadata, status }) => {
     const [at] = status?.loadBalancer?.ingress ?? [];
     const where = at?.hostname ?? at?.ip;
@@ -55,7 +56,7 @@ async function releaseVolumes(cluster: Cluster): Promise<string[]> {
   const body = { metadata: { annotations: { [RECREATABLE_ANNOTATION]: 'true' } } };
   for (const { metadata: { name = '', annotations = {} } = {} } of volumes)
     if (annotations[RECREATABLE_ANNOTATION] !== 'true')
-      await orNoObject(core.patchPersistentVolume({ name, body }));
+      await undefinedIf404(core.patchPersistentVolume({ name, body }));
   const claims = volumes.flatMap(({ spec }) => spec?.claimRef ?? []);
   const namespaces = Map.groupBy(claims, ({ namespace = '' }) => namespace);
   for (const [namespace, claimed] of namespaces) {
@@ -63,11 +64,11 @@ async function releaseVolumes(cluster: Cluster): Promise<string[]> {
     if (!(await forbidNewClaims(cluster, namespace))) continue;
     const names = claimed.map(({ name = '' }) => name);
     for (const name of names)
-      await orNoObject(core.deleteNamespacedPersistentVolumeClaim({ name, namespace }));
+      await undefinedIf404(core.deleteNamespacedPersistentVolumeClaim({ name, namespace }));
     // A claim is not deleted while a pod uses it. A replacement pod cannot be scheduled without the claim.
     const { items } = await core.listNamespacedPod({ namespace });
     for (const pod of items.filter((one) => uses(one, names)))
-      await orNoObject(core.deleteNamespacedPod({ name: pod.metadata?.name ?? '', namespace }));
+      await undefinedIf404(core.deleteNamespacedPod({ name: pod.metadata?.name ?? '', namespace }));
   }
   return volumes.map(({ metadata, spec }) => {
     const id = spec?.csi?.volumeHandle ?? spec?.awsElasticBlockStore?.volumeID;
@@ -83,7 +84,7 @@ const uses = ({ metadata, spec }: V1Pod, claims: readonly string[]): boolean =>
 
 /** Creates a quota that forbids new volume claims in the namespace. Returns true once it is enforced. */
 async function forbidNewClaims({ core }: Cluster, namespace: string): Promise<boolean> {
-  const quota = await orNoObject(core.readNamespacedResourceQuota({ name: QUOTA, namespace }));
+  const quota = await undefinedIf404(core.readNamespacedResourceQuota({ name: QUOTA, namespace }));
   if (quota !== undefined) return quota.status?.hard !== undefined;
   const body = { metadata: { name: QUOTA }, spec: { hard: { persistentvolumeclaims: '0' } } };
   await core.createNamespacedResourceQuota({ namespace, body });

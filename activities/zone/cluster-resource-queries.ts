@@ -1,15 +1,18 @@
 import { Context } from '@temporalio/activity';
-import { clusterMade, type ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import {
+  summarizeClusterResources,
+  type ClusterResources,
+} from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { claimOf, recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
-export const clusterMadeQueries = (access: KubernetesAccess) => ({
+export const clusterResourceQueries = (access: KubernetesAccess) => ({
   /** Returns the persistent volumes and the number of load balancers that the zone's workloads use. */
   'cluster.made': asActivity(
     "list the cluster's load balancers and volumes",
-    async (_input: NoInput): Promise<ClusterMade> => {
+    async (_input: NoInput): Promise<ClusterResources> => {
       const { core } = connectKubernetes(access, Context.current().cancellationSignal);
       const [volumes, recreatable, services] = await Promise.all([
         core.listPersistentVolume(),
@@ -21,7 +24,10 @@ export const clusterMadeQueries = (access: KubernetesAccess) => ({
         const [name, claim] = [volume.metadata?.name ?? '', claimOf(volume)];
         return { volume: name, ...(claim === undefined ? {} : { claim }), recreatable: names.has(name) };
       });
-      return clusterMade(found, services.items.filter(({ spec }) => spec?.type === 'LoadBalancer').length);
+      return summarizeClusterResources(
+        found,
+        services.items.filter(({ spec }) => spec?.type === 'LoadBalancer').length,
+      );
     },
   ),
 });

@@ -1,14 +1,14 @@
 import { Context } from '@temporalio/activity';
-import { batchesOf } from '../../domain/batches.ts';
-import { cut, cutLines } from '../../domain/text/truncate.ts';
+import { chunksOf } from '../../domain/batches.ts';
+import { truncate, truncateLines } from '../../domain/text/truncate.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { PKI_KINDS, resources, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import type { Difference } from '../../domain/zone/operations/drift.ts';
 import { manifestKey, mustBeActive, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
-import { contextOf } from '../runtime/handler-context.ts';
-import { idOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
+import { createHandlerContext } from '../runtime/handler-context.ts';
+import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import type { AnyHandler } from './sweep-queries.ts';
@@ -41,10 +41,10 @@ export const driftQueries = (
       const [survey, end] = [new Map(), performance.now() + PAGE_LIMITS.ms];
       const differences: Difference[] = [];
       let next = from;
-      for (const batch of batchesOf(all.slice(from), PAGE_LIMITS.atOnce)) {
+      for (const batch of chunksOf(all.slice(from), PAGE_LIMITS.atOnce)) {
         const found = batch.map((entry) =>
           differenceOf(handlers[entry.kind] as AnyHandler, entry, {
-            ...contextOf(entry.kind, entry.owner),
+            ...createHandlerContext(entry.kind, entry.owner),
             survey,
           }),
         );
@@ -69,15 +69,15 @@ async function differenceOf(
     ];
   const plan = parse(resources[kind].plan, entry.plan, `the plan of step "${step}"`);
   const all = (await handler.describe(plan, context)).filter(({ leaving }) => leaving !== true);
-  const found = all.find((one) => idOf(one.ref) === ref.id) ?? all[0];
-  const named = { kind, step, id: cut(ref.id, 60) };
+  const found = all.find((one) => resourceIdOf(one.ref) === ref.id) ?? all[0];
+  const named = { kind, step, id: truncate(ref.id, 60) };
   if (found === undefined)
     return [{ ...named, change: 'missing', how: ['it is gone, or has lost its tags'] }];
   const how = [
-    ...(idOf(found.ref) === ref.id ? [] : [`it was replaced by "${idOf(found.ref)}"`]),
+    ...(resourceIdOf(found.ref) === ref.id ? [] : [`it was replaced by "${resourceIdOf(found.ref)}"`]),
     ...(former === undefined ? [] : ['an update to it was interrupted']),
     ...found.mismatch,
     ...(found.lacks ?? []).map((what) => `it lacks ${what}`),
   ];
-  return how.length === 0 ? [] : [{ ...named, change: 'changed', how: cutLines(how, PAGE_LIMITS) }];
+  return how.length === 0 ? [] : [{ ...named, change: 'changed', how: truncateLines(how, PAGE_LIMITS) }];
 }

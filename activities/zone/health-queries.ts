@@ -4,25 +4,25 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
-import { batchesOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/batches.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
-  gistOf,
-  layerOf,
-  MS_A_MACHINE,
-  named,
+  healthKey,
+  layerHealth,
+  HEALTH_MS_PER_MACHINE,
+  capDownMachines,
   type ClusterHealth,
   type Director,
 } from '../../domain/zone/state/health.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { instanceOf, unreadiness } from '../cloud/kubernetes/nodes.ts';
+import { instanceIdOfNode, nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { discoveryQueries } from '../service/discovery-queries.ts';
 import type { etcdMemberQueries } from '../etcd/member-queries.ts';
-import type { kubernetesQueries } from '../node/control-plane-queries.ts';
+import type { controlPlaneQueries } from '../node/control-plane-queries.ts';
 
-export interface ClusterWatched {
+export interface ClusterWatchInput {
   readonly directors: readonly Director[];
   /** Summary of the last result. If omitted, the first check is returned immediately. */
   readonly known?: string | undefined;
@@ -33,7 +33,7 @@ export interface ClusterWatched {
 /** The health checks that operations wait on. The watch runs each of them once per round. */
 type HealthChecks = ReturnType<typeof discoveryQueries> &
   ReturnType<typeof etcdMemberQueries> &
-  ReturnType<typeof kubernetesQueries>;
+  ReturnType<typeof controlPlaneQueries>;
 
 const EVERY_MS = 15_000;
 /** Longer than the activity runs, so it never heartbeats. Temporal persists every heartbeat. */
@@ -45,11 +45,11 @@ export const healthQueries = (access: KubernetesAccess, checks: HealthChecks) =>
   /** Checks the zone's health periodically, and returns when it differs from `known` or `limitMs` has passed. */
   'cluster.watch': asActivity(
     "check the zone's health",
-    async ({ directors, known, limitMs }: ClusterWatched): Promise<ClusterHealth> => {
+    async ({ directors, known, limitMs }: ClusterWatchInput): Promise<ClusterHealth> => {
       const signal = Context.current().cancellationSignal;
       for (const end = Date.now() + limitMs; ;) {
         const health = await healthOf(access, checks, directors);
-        if (gistOf(health) !== known || Date.now() >= end) return health;
+        if (healthKey(health) !== known || Date.now() >= end) return health;
         await sleep(Math.min(EVERY_MS, end - Date.now()), undefined, { signal });
       }
     },
@@ -65,12 +65,12 @@ async function healthOf(
   const { core } = connectKubernetes(access, AbortSignal.timeout(PROBE_MS));
   const servers = { namespace: 'kube-system', labelSelector: 'k8s-app=kube-dns' };
   const [etcd, apis, unreachable, leaders, listed, routing] = await Promise.all([
-    asked(checks['etcd.answers']()),
-    failing(directors, ({ privateIp }) => checks['apiserver.ready']({ address: privateIp })),
-    failing(directors, ({ privateIp }) => probeTls(privateIp, 6443)),
-    asked(checks['components.ready']({})),
-    asked(Promise.all([core.listNode(), core.listNamespacedPod(servers)])),
-    asked(checks['discovery.look']({})),
+    runProbe(checks['etcd.answers']()),
+    findFailingMachines(directors, ({ privateIp }) => checks['apiserver.ready']({ address: privateIp })),
+    findFailingMachines(directors, ({ privateIp }) => probeTls(privateIp, 6443)),
+    runProbe(checks['components.ready']({})),
+    runProbe(Promise.all([core.listNode(), core.listNamespacedPod(servers)])),
+    runProbe(checks['discovery.look']({})),
   ]);
   // `*.zone.local` is served from the discovery etcd. While that is down, reporting DNS first would hide the cause.
   const hostnames = routing.found ? [CLUSTER_NAME, ZONE_NAME] : [CLUSTER_NAME];
@@ -78,17 +78,17 @@ async function healthOf(
   const { routers = {} } = routing.found ?? {};
   return {
     layers: [
-      layerOf('etcd', etcd.problems),
-      layerOf('API server', [...formatFailures(apis), ...listed.problems]),
-      layerOf('controllers', workers && leaders.problems),
+      layerHealth('etcd', etcd.problems),
+      layerHealth('API server', [...formatFailures(apis), ...listed.problems]),
+      layerHealth('controllers', workers && leaders.problems),
       ...(['kubelets', 'proxies', 'network', 'DNS'] as const).map((layer) =>
-        layerOf(layer, workers?.[layer]),
+        layerHealth(layer, workers?.[layer]),
       ),
-      layerOf('routers', routing.found ? routingProblems(routing.found) : routing.problems),
+      layerHealth('routers', routing.found ? routingProblems(routing.found) : routing.problems),
     ],
     silent: {
-      Kubernetes: named(workers?.unheard ?? []),
-      border: named([...unreachable, ...(workers?.mute ?? [])]).map(({ instanceId }) => instanceId),
+      Kubernetes: capDownMachines(workers?.unheard ?? []),
+      border: capDownMachines([...unreachable, ...(workers?.mute ?? [])]).map(({ instanceId }) => instanceId),
       discovery: Object.keys(routers).filter((id) => routers[id] === null),
     },
   };
@@ -102,20 +102,20 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], ho
     return {
       node,
       machine: slot === undefined ? name : `worker-${slot}`,
-      instanceId: instanceOf(node) ?? '',
+      instanceId: instanceIdOfNode(node) ?? '',
       address: node.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? name,
       pod: servers.find(({ spec, status }) => spec?.nodeName === name && status?.podIP)?.status?.podIP,
     };
   });
   const withPod = workers.filter(({ pod }) => pod !== undefined);
   const [unreachable, proxies, network, names] = await Promise.all([
-    failing(workers, ({ address }) => probeTls(address, 10_250)),
-    failing(workers, ({ address }) => probeHttp(`http://${address}:10256/healthz`)),
-    failing(withPod, ({ pod }) => probeHttp(`http://${pod}:8081/health`)),
-    failing(withPod, ({ pod }) => probeDns(`${pod}:1053`, hostnames)),
+    findFailingMachines(workers, ({ address }) => probeTls(address, 10_250)),
+    findFailingMachines(workers, ({ address }) => probeHttp(`http://${address}:10256/healthz`)),
+    findFailingMachines(withPod, ({ pod }) => probeHttp(`http://${pod}:8081/health`)),
+    findFailingMachines(withPod, ({ pod }) => probeDns(`${pod}:1053`, hostnames)),
   ]);
   const unready = workers.flatMap(({ machine, node }) => {
-    const why = unreadiness(node);
+    const why = nodeNotReadyReason(node);
     return why === undefined ? [] : [{ machine, why }];
   });
   const podless = workers
@@ -173,7 +173,7 @@ async function probeDns(server: string, names: readonly string[]): Promise<void>
 }
 
 /** Returns the probe's result, or its error or timeout as a problem. */
-export async function asked<T>(probe: Promise<T>): Promise<{ found?: T; problems: string[] }> {
+export async function runProbe<T>(probe: Promise<T>): Promise<{ found?: T; problems: string[] }> {
   const late = sleep(
     PROBE_MS - 100,
     { problems: [`no response within ${PROBE_MS / 1_000} s`] },
@@ -190,12 +190,15 @@ export async function asked<T>(probe: Promise<T>): Promise<{ found?: T; problems
 const BATCH_SIZE = 20;
 
 /** Returns the machines whose probe fails, in order. A batch starts when the previous one ends or its time is up. */
-export async function failing<M>(machines: readonly M[], probe: (machine: M) => Promise<unknown>) {
-  const whyNot = async (one: M) => (await asked(probe(one))).problems.map((why) => ({ ...one, why }));
+export async function findFailingMachines<M>(
+  machines: readonly M[],
+  probe: (machine: M) => Promise<unknown>,
+) {
+  const whyNot = async (one: M) => (await runProbe(probe(one))).problems.map((why) => ({ ...one, why }));
   const answers = [];
-  for (const batch of batchesOf(machines, BATCH_SIZE)) {
+  for (const batch of chunksOf(machines, BATCH_SIZE)) {
     answers.push(Promise.all(batch.map(whyNot)));
-    await Promise.race([answers.at(-1), sleep(BATCH_SIZE * MS_A_MACHINE, 0, { ref: false })]);
+    await Promise.race([answers.at(-1), sleep(BATCH_SIZE * HEALTH_MS_PER_MACHINE, 0, { ref: false })]);
   }
   return (await Promise.all(answers)).flat(2);
 }

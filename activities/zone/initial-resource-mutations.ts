@@ -18,7 +18,7 @@ import { readStage, type StageRef } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ZoneAccess } from '../zone-access.ts';
 
-export interface ObjectsApplied {
+export interface ApplyObjectsInput {
   /** Default namespace for objects that specify none. */
   readonly namespace: string;
   /** Each object as gzipped JSON in Base64, as returned by `resources.page`. */
@@ -90,7 +90,7 @@ export const initialResourceMutations = (access: KubernetesAccess) => ({
   /** Applies objects in order, for plans without stages. Idempotent. Returns the objects that must become ready. */
   'objects.apply': asActivity(
     'apply objects',
-    async ({ namespace, objects }: ObjectsApplied): Promise<readonly ObjectRef[]> => {
+    async ({ namespace, objects }: ApplyObjectsInput): Promise<readonly ObjectRef[]> => {
       const api = objectsApi(access, Context.current().cancellationSignal);
       const refs: ObjectRef[] = [];
       for (const packed of objects) {

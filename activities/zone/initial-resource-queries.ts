@@ -4,20 +4,20 @@ import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { exactJson } from '../../domain/input/exact-json.ts';
 import { refOf, type ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { failureOf, lastingOf, unready } from '../../domain/zone/kubernetes/readiness.ts';
+import { failureOf, longRunningObjects, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { orNoObject } from '../cloud/kubernetes/errors.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
 import {
-  readRendered,
+  readRenderedResources,
   readStage,
   type StagedObject,
   type StageRef,
 } from '../cloud/store/rendered-resources.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface ResourcesWanted {
+export interface ResourcePageInput {
   readonly bucket: string;
   readonly digest: string;
   /** Index of the first object. */
@@ -29,12 +29,12 @@ const PAGE_LENGTH = 26_000;
 const DELAY_MS = 2_000;
 
 /** Reads the initial resources that a client rendered and uploaded. The zone's Temporal worker applies them. */
-export const renderedQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const renderedResourceQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Returns one page of a zone's initial resources, compressed. `next` is the index where the next page starts. */
   'resources.page': asActivity(
     'read initial resources',
-    async ({ bucket, digest, from }: ResourcesWanted) => {
-      const { namespace, objects: all } = await readRendered(s3, bucket, digest);
+    async ({ bucket, digest, from }: ResourcePageInput) => {
+      const { namespace, objects: all } = await readRenderedResources(s3, bucket, digest);
       const objects: string[] = [];
       let length = 0;
       for (const object of all.slice(from)) {
@@ -52,11 +52,11 @@ export const renderedQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
   'resources.lasting': asActivity(
     'read initial resources',
     async ({ bucket, digests }: { readonly bucket: string; readonly digests: readonly string[] }) => {
-      const all = await Promise.all(digests.map((digest) => readRendered(s3, bucket, digest)));
+      const all = await Promise.all(digests.map((digest) => readRenderedResources(s3, bucket, digest)));
       return all.flatMap(({ namespace, objects, stages }) => {
         // Exclude hooks, which may have been deleted.
         const awaited = stages && new Set(stages.flatMap((stage) => stage.awaited));
-        return lastingOf(
+        return longRunningObjects(
           objects.filter((_, at) => awaited?.has(at) ?? true),
           namespace,
         );
@@ -71,10 +71,10 @@ export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3'
     const { namespace, awaited } = await readStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
     const check = async ({ object, label }: StagedObject): Promise<string[]> => {
-      const live = await orNoObject(api.read(refOf(object, namespace)));
+      const live = await undefinedIf404(api.read(refOf(object, namespace)));
       const failure = failureOf(object, live);
       if (failure !== undefined) throw new ZonewrightError('GateFailed', `${label} has failed: ${failure}`);
-      const because = unready(object, live);
+      const because = notReadyReason(object, live);
       return because === undefined ? [] : [`${label}: ${because}`];
     };
     const missing = (await pMap(awaited, check, { concurrency: 8 })).flat();
@@ -91,7 +91,7 @@ export const objectQueries = (access: KubernetesAccess) => ({
       const api = objectsApi(access, Context.current().cancellationSignal);
       const results = await Promise.all(
         objects.map(async (ref) => {
-          const because = unready(ref, await orNoObject(api.read(ref)));
+          const because = notReadyReason(ref, await undefinedIf404(api.read(ref)));
           return because === undefined ? [] : [`${ref.kind} ${ref.name}: ${because}`];
         }),
       );

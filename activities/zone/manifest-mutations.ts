@@ -1,27 +1,27 @@
 import { Context } from '@temporalio/activity';
-import { leadsTo } from '../../domain/environment.ts';
+import { whyZoneGetsTraffic } from '../../domain/environment.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   mustBeActive,
   newManifest,
-  withMade,
+  withEntry,
   withMigrated,
   withNeeds,
-  withoutMade,
+  withoutEntries,
   withState,
   type ManifestEntry,
-  type Migrated,
+  type MigrationResult,
   type ZoneManifest,
   type ZoneState,
 } from '../../domain/zone/state/manifest.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { stillLed, stillLedText } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, liveRecordsText } from '../../domain/zone/dns/live-records.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
 import { mustReadManifest, readManifest } from '../cloud/store/manifests.ts';
-import { overSeen, putObject, type ObjectName } from '../cloud/store/objects.ts';
-import { nameSources } from '../cloud/aws/dns-sources.ts';
+import { ifUnchanged, putObject, type ObjectName } from '../cloud/store/objects.ts';
+import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -33,12 +33,12 @@ export interface ManifestChange extends ObjectName {
 }
 
 /** Input for a zone's first manifest, which is built from the stored plan of `CreateZone`. */
-export interface ManifestOpening extends ManifestChange {
+export interface NewManifestInput extends ManifestChange {
   readonly spec: ZoneSpec;
   readonly facts: ZoneFacts;
 }
 
-export interface ManifestNote extends ManifestChange {
+export interface ManifestEntriesUpdate extends ManifestChange {
   readonly made: readonly ManifestEntry[];
   /** Dependencies of the steps in `made` that are not part of the zone's original plan. */
   readonly needs?: ZoneManifest['needs'];
@@ -60,20 +60,25 @@ export const manifestMutations = (
   const requireNoDnsTraffic = async (bucket: string, manifest: ZoneManifest) => {
     const { zone } = manifest;
     const why =
-      leadsTo(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
-      stillLedText(await stillLed(manifest, nameSources(route53, dns, signalOf())));
+      whyZoneGetsTraffic(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
+      liveRecordsText(await findLiveRecords(manifest, dnsRecordSources(route53, dns, signalOf())));
     if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot destroy zone "${zone}": ${why}`);
   };
   return {
     /** Creates the manifest of a new zone. */
-    'manifest.open': asActivity('create the manifest', async ({ spec, facts, ...input }: ManifestOpening) => {
-      const existing = await readManifest(s3, input, signalOf());
-      if (existing?.manifest.operation === input.operation) return;
-      if (existing && existing.manifest.state !== 'destroyed') throw heldBy(input, existing.manifest);
-      const plan = await readPlan<'CreateZone'>(planStore(s3, input.bucket), input.operation, signalOf());
-      const first = { ...newManifest(plan, spec, input.at, facts), operation: input.operation };
-      await putObject(s3, input, JSON.stringify(first), overSeen(existing?.etag), { signal: signalOf() });
-    }),
+    'manifest.open': asActivity(
+      'create the manifest',
+      async ({ spec, facts, ...input }: NewManifestInput) => {
+        const existing = await readManifest(s3, input, signalOf());
+        if (existing?.manifest.operation === input.operation) return;
+        if (existing && existing.manifest.state !== 'destroyed') throw heldBy(input, existing.manifest);
+        const plan = await readPlan<'CreateZone'>(planStore(s3, input.bucket), input.operation, signalOf());
+        const first = { ...newManifest(plan, spec, input.at, facts), operation: input.operation };
+        await putObject(s3, input, JSON.stringify(first), ifUnchanged(existing?.etag), {
+          signal: signalOf(),
+        });
+      },
+    ),
 
     /** Makes the operation the manifest's only writer, and sets the zone's state. */
     'manifest.hold': asActivity(
@@ -96,15 +101,15 @@ export const manifestMutations = (
     ),
 
     /** Records the result of a migration in the manifest. */
-    'manifest.migrate': asActivity('write the manifest', (input: ManifestChange & Migrated) =>
+    'manifest.migrate': asActivity('write the manifest', (input: ManifestChange & MigrationResult) =>
       change(input, (manifest) => ({ ...withMigrated(manifest, input), updatedAt: input.at })),
     ),
 
     /** Adds or updates resource entries, and optionally sets the zone's state. */
-    'manifest.note': asActivity('write the manifest', (input: ManifestNote) =>
+    'manifest.note': asActivity('write the manifest', (input: ManifestEntriesUpdate) =>
       change(input, (manifest) => {
         const grown = withNeeds(manifest, input.needs ?? {});
-        const updated = input.made.reduce((all, entry) => withMade(all, entry, input.at), grown);
+        const updated = input.made.reduce((all, entry) => withEntry(all, entry, input.at), grown);
         return input.state === undefined ? updated : withState(updated, input.state, input.at);
       }),
     ),
@@ -114,7 +119,7 @@ export const manifestMutations = (
       'write the manifest',
       (input: ManifestChange & { readonly steps: readonly string[]; readonly state?: ZoneState }) =>
         change(input, (manifest) => {
-          const updated = withoutMade(manifest, input.steps, input.at);
+          const updated = withoutEntries(manifest, input.steps, input.at);
           return input.state === undefined ? updated : withState(updated, input.state, input.at);
         }),
     ),

@@ -1,13 +1,13 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { destroyHash, nextToGo, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
+import { destroyHash, nextToDelete, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
 import {
-  aboutZone,
-  partsOf,
+  zoneOverview,
+  selectEntries,
   refsOf,
   type ManifestEntry,
-  type PartsWanted,
-  type ZoneAbout,
+  type EntrySelector,
+  type ZoneOverview,
 } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest, readManifest } from '../cloud/store/manifests.ts';
@@ -31,8 +31,8 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
     }),
 
     /** Returns the basic facts about a zone that operations need for planning. */
-    'manifest.about': asActivity('read the manifest', async (name: ObjectName): Promise<ZoneAbout> =>
-      aboutZone((await mustRead(name)).manifest),
+    'manifest.about': asActivity('read the manifest', async (name: ObjectName): Promise<ZoneOverview> =>
+      zoneOverview((await mustRead(name)).manifest),
     ),
 
     /** Returns the instance ids of all worker nodes, by machine name. */
@@ -43,8 +43,8 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
     /** Returns the selected resource entries of the manifest. */
     'manifest.parts': asActivity(
       'read the manifest',
-      async ({ bucket, key, ...wanted }: ObjectName & PartsWanted): Promise<readonly ManifestEntry[]> =>
-        partsOf((await mustRead({ bucket, key })).manifest, wanted),
+      async ({ bucket, key, ...wanted }: ObjectName & EntrySelector): Promise<readonly ManifestEntry[]> =>
+        selectEntries((await mustRead({ bucket, key })).manifest, wanted),
     ),
 
     /** Returns a summary of the zone, with enough detail to approve its destruction. */
@@ -68,7 +68,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
     'manifest.nextToGo': asActivity(
       'read the manifest',
       async ({ limit, ...name }: ObjectName & { readonly limit: number }): Promise<readonly DestroyStep[]> =>
-        nextToGo((await mustRead(name)).manifest).slice(0, limit),
+        nextToDelete((await mustRead(name)).manifest).slice(0, limit),
     ),
   };
 };

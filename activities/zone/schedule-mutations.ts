@@ -4,9 +4,9 @@ import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
 import { combinedRules, retentionSchema } from '../../domain/etcd/retention.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { limitsOf, scheduleKey, scheduleOptions, storedSchedule } from '../../domain/schedules.ts';
-import { storeOf } from '../cloud/store/backups.ts';
-import { mayChange } from '../cloud/mutation-guard.ts';
+import { scheduleTimeouts, scheduleKey, scheduleOptions, storedSchedule } from '../../domain/schedules.ts';
+import { s3BackupStore } from '../cloud/store/backups.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -32,13 +32,13 @@ export const scheduleMutations = (
     const { retention, ...input } = found.input;
     if (retention !== undefined) {
       const rules = parse(retentionSchema, retention, `the retention of schedule "${id}"`);
-      await changeRetention(storeOf(s3, bucket, signal), found.zone, (record) =>
+      await changeRetention(s3BackupStore(s3, bucket, signal), found.zone, (record) =>
         withRules(record, combinedRules(record.rules, rules)),
       );
     }
-    const schedule = { ...found, input: { ...input, limitMs: limitsOf(found.everyMs).limitMs } };
+    const schedule = { ...found, input: { ...input, limitMs: scheduleTimeouts(found.everyMs).limitMs } };
     await putObject(s3, { bucket, key: scheduleKey(id) }, JSON.stringify(schedule), undefined, { signal });
-    await mayChange('UpdateSchedule');
+    await assertMayMutate('UpdateSchedule');
     const { spec, action, policies } = scheduleOptions(schedule);
     await handle.update(({ state }) => ({
       spec,

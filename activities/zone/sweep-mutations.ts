@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { machineFolders } from '../../domain/zone/operations/destroy.ts';
@@ -9,23 +9,30 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { LostZone } from '../../domain/zone/operations/wipe.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
-import { mayChange } from '../cloud/mutation-guard.ts';
-import { emptyFolders } from '../cloud/store/objects.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
+import { deletePrefixes } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
-import { findLeftovers, leftOf, type AnyHandler, type Item, type Left, type Sweep } from './sweep-queries.ts';
+import {
+  findLeftovers,
+  toRemainingResource,
+  type AnyHandler,
+  type SweepItem,
+  type RemainingResource,
+  type SweepInput,
+} from './sweep-queries.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 /** Instances and gateways take a while to delete. Resources that still exist after this time are reported. */
 const REMOVAL_MS = 30_000;
 
-export const leftoversMutations = (
+export const sweepMutations = (
   { s3 }: Pick<Clients, 's3'>,
   handlers: Partial<ResourceHandlers>,
   { pollMs, bucket }: Pick<ActivitySettings, 'pollMs' | 'bucket'>,
 ) => ({
   /** Deletes the leftovers of an operation or zone, in reverse dependency order. Returns those that remain. */
-  'sweep.remove': asActivity('remove leftovers', (input: Sweep): Promise<readonly Left[]> =>
+  'sweep.remove': asActivity('remove leftovers', (input: SweepInput): Promise<readonly RemainingResource[]> =>
     removeAll(handlers, input, pollMs),
   ),
 
@@ -37,14 +44,14 @@ export const leftoversMutations = (
     const signal = Context.current().cancellationSignal;
     const roles = await findLeftovers(handlers, { scope, kinds: ['role'] }, signal);
     const entries = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
-    await mayChange('DeleteObject', manifestKey(zone));
-    await emptyFolders(s3, bucket, machineFolders(zone, entries), signal);
+    await assertMayMutate('DeleteObject', manifestKey(zone));
+    await deletePrefixes(s3, bucket, machineFolders(zone, entries), signal);
     mustBeGone(await removeAll(handlers, { scope }, pollMs));
   }),
 });
 
 /** @throws {NotYet} listing some of the remaining resources */
-function mustBeGone(left: readonly Left[]): void {
+function mustBeGone(left: readonly RemainingResource[]): void {
   if (left.length === 0) return;
   const named = left
     .slice(0, 5)
@@ -54,16 +61,17 @@ function mustBeGone(left: readonly Left[]): void {
 
 async function removeAll(
   handlers: Partial<ResourceHandlers>,
-  input: Sweep,
+  input: SweepInput,
   pollMs: number,
-): Promise<readonly Left[]> {
+): Promise<readonly RemainingResource[]> {
   const signal = Context.current().cancellationSignal;
   const end = Date.now() + REMOVAL_MS;
   let items = await findLeftovers(handlers, input, signal);
   while (items.length > 0) {
     const problems = await removeOnce(handlers, items, signal);
     items = await findLeftovers(handlers, input, signal);
-    if (Date.now() > end) return items.map((item) => leftOf(item, problems.get(item.leftover.id)));
+    if (Date.now() > end)
+      return items.map((item) => toRemainingResource(item, problems.get(item.leftover.id)));
     if (items.length > 0) await sleep(pollMs, undefined, { signal });
   }
   return [];
@@ -72,7 +80,7 @@ async function removeAll(
 /** Runs one pass in reverse dependency order. Resources that are still blocked are left for the next pass. */
 async function removeOnce(
   handlers: Partial<ResourceHandlers>,
-  items: readonly Item[],
+  items: readonly SweepItem[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
   const problems = new Map<string, string>();
@@ -90,7 +98,7 @@ async function removeOnce(
           problems.set(leftover.id, known.message);
         }
       },
-      SOME_AT_ONCE,
+      BOUNDED_CONCURRENCY,
     );
   }
   return problems;

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { mustBeLost, planWipe, type LostZone } from '../../domain/zone/operations/wipe.ts';
+import { mustBeWipeable, planWipe, type LostZone } from '../../domain/zone/operations/wipe.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
 import type { Leftover, SweepScope } from '../cloud/aws/found.ts';
@@ -10,7 +10,7 @@ import type { ResourceHandler, ResourceHandlers } from '../runtime/handler-types
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export interface Sweep {
+export interface SweepInput {
   readonly scope: SweepScope;
   /** Ids of resources to keep. They are neither deleted nor reported. */
   readonly kept?: readonly string[];
@@ -22,7 +22,7 @@ export interface Sweep {
   readonly kinds?: readonly Kind[];
 }
 
-export interface Left {
+export interface RemainingResource {
   readonly kind: Kind;
   readonly id: string;
   /** The step and operation that created the resource, according to its tags. */
@@ -33,13 +33,13 @@ export interface Left {
 }
 
 export interface SweepResult {
-  readonly left: readonly Left[];
+  readonly left: readonly RemainingResource[];
   /** Milliseconds after which all in-flight requests have taken effect or failed, so a second sweep is conclusive. */
   readonly againAfterMs: number;
 }
 
 export type AnyHandler = ResourceHandler<unknown, { readonly id: string }>;
-export type Item = { readonly kind: Kind; readonly leftover: Leftover<{ readonly id: string }> };
+export type SweepItem = { readonly kind: Kind; readonly leftover: Leftover<{ readonly id: string }> };
 
 export const sweepQueries = (
   { s3 }: Pick<Clients, 's3'>,
@@ -47,10 +47,10 @@ export const sweepQueries = (
   settings: Omit<ActivitySettings, 'dns'>,
 ) => ({
   /** Lists the resources of all kinds that an operation or zone has left behind. */
-  sweep: asActivity('find leftover resources', async (input: Sweep): Promise<SweepResult> => {
+  sweep: asActivity('find leftover resources', async (input: SweepInput): Promise<SweepResult> => {
     const items = await findLeftovers(handlers, input, Context.current().cancellationSignal);
     const againAfterMs = settings.requestTimeoutMs + settings.consistencyWindowMs;
-    return { left: items.map((item) => leftOf(item)), againAfterMs };
+    return { left: items.map((item) => toRemainingResource(item)), againAfterMs };
   }),
 
   /** Plans the wipe of a zone whose manifest is lost, by listing the resources that have its tags. */
@@ -59,11 +59,11 @@ export const sweepQueries = (
     // Check this worker's own bucket: the client may be configured with another one, which also has no manifest.
     const { bucket } = settings;
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, signal);
-    mustBeLost(zone, stored?.manifest, (await readEnvironment(s3, bucket, signal))?.record);
+    mustBeWipeable(zone, stored?.manifest, (await readEnvironment(s3, bucket, signal))?.record);
     const items = await findLeftovers(handlers, { scope: { zone, environment } }, signal);
     return planWipe(
       zone,
-      items.map((item) => leftOf(item)),
+      items.map((item) => toRemainingResource(item)),
     );
   }),
 });
@@ -73,15 +73,15 @@ const LARGE_KINDS: readonly Kind[] = ['instance', 'network-interface', 'data-vol
 
 export async function findLeftovers(
   handlers: Partial<ResourceHandlers>,
-  { scope, kept = [], only, steps, kinds: wanted = kinds }: Sweep,
+  { scope, kept = [], only, steps, kinds: wanted = kinds }: SweepInput,
   signal: AbortSignal,
-): Promise<Item[]> {
-  const list = async (kind: Kind): Promise<Item[]> => {
+): Promise<SweepItem[]> {
+  const list = async (kind: Kind): Promise<SweepItem[]> => {
     const handler = handlers[kind] as AnyHandler | undefined;
     if (!handler || handler.leftovers === 'with its parent') return [];
     return (await handler.leftovers(scope, { signal })).map((leftover) => ({ kind, leftover }));
   };
-  let last = Promise.resolve<Item[]>([]);
+  let last = Promise.resolve<SweepItem[]>([]);
   const listSequentially = (kind: Kind) => (last = last.then(() => list(kind)));
   const found = await Promise.all(
     wanted.map((kind) => (LARGE_KINDS.includes(kind) ? listSequentially(kind) : list(kind))),
@@ -91,7 +91,7 @@ export async function findLeftovers(
   return found.flat().filter(({ leftover }) => isSelected(leftover.id) && isOfSteps(leftover.step));
 }
 
-export function leftOf({ kind, leftover }: Item, because?: string): Left {
+export function toRemainingResource({ kind, leftover }: SweepItem, because?: string): RemainingResource {
   const { id, step, operation } = leftover;
   return {
     kind,

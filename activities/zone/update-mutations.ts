@@ -13,25 +13,25 @@ import {
   UntagRoleCommand,
 } from '@aws-sdk/client-iam';
 import { Context } from '@temporalio/activity';
-import { batchesOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/batches.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { resources, type Kind, type RefOf } from '../../domain/resources/index.ts';
 import type { Amendment } from '../../domain/zone/operations/amend.ts';
-import { manifestKey, type PartRef } from '../../domain/zone/state/manifest.ts';
-import { TAGGED_KINDS, type Changes } from '../../domain/zone/spec/tags.ts';
+import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
+import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
 import type { LostZone } from '../../domain/zone/operations/wipe.ts';
-import { BalancedPorts } from '../cloud/aws/load-balancer-ports.ts';
+import { LoadBalancerPorts } from '../cloud/aws/load-balancer-ports.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mayChange } from '../cloud/mutation-guard.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { scopeFilters } from '../cloud/aws/tags.ts';
 import { tagHostedZone } from '../dns/hosted-zone-handlers.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { findLeftovers, type AnyHandler } from './sweep-queries.ts';
 
-export const amendMutations = (handlers: Partial<ResourceHandlers>) => ({
+export const resourceUpdateMutations = (handlers: Partial<ResourceHandlers>) => ({
   /** Updates a resource in place and returns its new ref. */
   'part.amend': asActivity('update the resource', async ({ step, kind, ref, plan, former }: Amendment) => {
     const signal = Context.current().cancellationSignal;
@@ -40,7 +40,7 @@ export const amendMutations = (handlers: Partial<ResourceHandlers>) => ({
     if (handler?.amend === undefined)
       throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
     const read = (one: unknown) => parse(schema, one, `the plan of step "${step}"`);
-    return (await handler.amend(ref, read(plan), former.map(read), { signal })) as PartRef;
+    return (await handler.amend(ref, read(plan), former.map(read), { signal })) as ResourceRef;
   }),
 });
 
@@ -55,9 +55,9 @@ export const tagMutations = (
   /** Sets or removes tags on all resources of a zone. Idempotent. */
   'zone.tagged': asActivity(
     'tag the zone',
-    async ({ zone, environment, tags }: LostZone & { readonly tags: Changes }) => {
+    async ({ zone, environment, tags }: LostZone & { readonly tags: TagChanges }) => {
       const abortSignal = Context.current().cancellationSignal;
-      await mayChange('CreateTags', manifestKey(zone));
+      await assertMayMutate('CreateTags', manifestKey(zone));
       const scope = { zone, environment };
       const items = await findLeftovers(handlers, { scope, kinds: TAGGED_KINDS }, abortSignal);
       const refsOf = <K extends Kind>(kind: K) =>
@@ -77,7 +77,7 @@ export const tagMutations = (
         .filter(({ kind }) => !NON_EC2_KINDS.includes(kind))
         .map(({ leftover }) => leftover.id);
       const keys = TagKeys.map((Key) => ({ Key }));
-      for (const Resources of batchesOf(
+      for (const Resources of chunksOf(
         [...new Set([...ids, ...(await volumeAndInterfaceIds(ec2, scope, abortSignal))])],
         BATCH_SIZE,
       ))
@@ -118,11 +118,11 @@ async function volumeAndInterfaceIds(
   abortSignal: AbortSignal,
 ): Promise<string[]> {
   const Filters = scopeFilters(scope);
-  const volumes = await everything(
+  const volumes = await collectPages(
     paginateDescribeVolumes({ client }, { Filters }, { abortSignal }),
     (page) => page.Volumes,
   );
-  const interfaces = await everything(
+  const interfaces = await collectPages(
     paginateDescribeNetworkInterfaces({ client }, { Filters }, { abortSignal }),
     (page) => page.NetworkInterfaces,
   );
@@ -139,6 +139,6 @@ async function loadBalancerArns(
   signal: AbortSignal,
 ): Promise<string[]> {
   const arns = refs.filter(({ dnsName }) => dnsName !== '').map(({ id }) => id);
-  const ports = await Promise.all(arns.map((arn) => new BalancedPorts(elb, arn, signal).list()));
+  const ports = await Promise.all(arns.map((arn) => new LoadBalancerPorts(elb, arn, signal).list()));
   return [...arns, ...ports.flat().flatMap(({ group, listener = [] }) => [group, listener].flat())];
 }

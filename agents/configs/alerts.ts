@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
-import { isTold, settingsIn, type MachineConfig } from '../../domain/machine-config.ts';
-import { ALERTS, ALERTS_PLACE, type AlertReceiver } from '../../domain/machines/alerts.ts';
+import { hasAgentSettings, readAgentSettings, type MachineConfig } from '../../domain/machine-config.ts';
+import { ALERTS, ALERTMANAGER_FILES, type AlertReceiver } from '../../domain/machines/alerts.ts';
 import type { MachineFile } from '../host/files.ts';
 
 /** Alertmanager's config, with the zone file's receivers or else the image's default. Empty if alerting is off. */
@@ -8,9 +8,9 @@ export function alertsFiles(
   config: MachineConfig,
   read: (path: string) => string | undefined,
 ): readonly MachineFile[] {
-  if (!isTold(config, ALERTS)) return [];
-  const receivers = settingsIn(config, ALERTS);
-  const { config: path, image, user: owner } = ALERTS_PLACE;
+  if (!hasAgentSettings(config, ALERTS)) return [];
+  const receivers = readAgentSettings(config, ALERTS);
+  const { config: path, image, user: owner } = ALERTMANAGER_FILES;
   const text = receivers.length === 0 ? (read(image) ?? '') : stringify(alertsConfig(receivers));
   return [{ path, text: `# Written by the join.\n${text}`, owner, mode: 0o600 }];
 }

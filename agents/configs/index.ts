@@ -1,5 +1,5 @@
 import { AGENTS } from '../../domain/agents.ts';
-import { agentsOn } from '../../domain/machines/agent.ts';
+import { agentsForRole } from '../../domain/machines/agent.ts';
 import { SSH_HOST } from '../../domain/pki/authorities.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
@@ -12,11 +12,11 @@ import { clusterDnsService } from './cluster-dns.ts';
 import { containerdConfig } from './containerd.ts';
 import { egressRules } from './egress.ts';
 import { kubeconfig } from './kubeconfig.ts';
-import { namesConfig } from './names.ts';
+import { coreDnsConfig } from './names.ts';
 import { resolverFiles } from './resolvers.ts';
 import { signInFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';
-import { kubeletConfig, kubeProxyConfig, networkConfig } from './worker.ts';
+import { kubeletConfig, kubeProxyConfig, cniConfig } from './worker.ts';
 
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
@@ -37,7 +37,7 @@ export function configFiles(input: ConfigInput): readonly MachineFile[] {
     nodeEnvironment(config, facts),
     clusterEnvironment(config),
     ...resolverFiles(config),
-    ...agentsOn(config.role, AGENTS).flatMap(([name]) => AGENT_FILES[name]?.(input) ?? []),
+    ...agentsForRole(config.role, AGENTS).flatMap(([name]) => AGENT_FILES[name]?.(input) ?? []),
     ...roleFiles(input),
   ];
 }
@@ -46,7 +46,7 @@ export function configFiles(input: ConfigInput): readonly MachineFile[] {
 const AGENT_FILES: Readonly<Record<string, (input: ConfigInput) => readonly MachineFile[]>> = {
   alertmanager: ({ config, read }) => alertsFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
-  names: ({ config, facts }) => [namesConfig(config, facts)],
+  names: ({ config, facts }) => [coreDnsConfig(config, facts)],
   'sign-in': ({ config }) => signInFiles(config),
   ssh: (input) => sshdConfig(profile(input, SSH_HOST.id)),
   'zone-worker': (input) => [
@@ -76,7 +76,7 @@ function workerFiles(input: ConfigInput): readonly MachineFile[] {
   return [
     kubelet.file,
     kubeProxyConfig(config, facts, read(`${PROFILE}/kube-proxy.yaml`)),
-    networkConfig(config),
+    cniConfig(config),
     egressRules(config, facts),
     containerdConfig(kubelet.cgroupDriver, read(`${PROFILE}/containerd.toml`)),
     kubeconfig('/etc/kubernetes/kubelet.kubeconfig', api, profile(input, 'kubelet-client')),

@@ -1,5 +1,5 @@
-import { NAME_SECONDS } from '../../domain/discovery/names.ts';
-import { type MachineConfig, settingsIn } from '../../domain/machine-config.ts';
+import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
+import { type MachineConfig, readAgentSettings } from '../../domain/machine-config.ts';
 import { FORWARDING } from '../../domain/machines/names.ts';
 import type { DiscoveryAccess } from '../discovery/client.ts';
 import type { MachineFile } from '../host/files.ts';
@@ -8,18 +8,21 @@ import { discoveryAccess } from '../host/settings.ts';
 import { VPC_RESOLVER } from './resolvers.ts';
 
 /** The CoreDNS config of a border. */
-export function namesConfig(config: MachineConfig, { privateIp }: Pick<NodeFacts, 'privateIp'>): MachineFile {
+export function coreDnsConfig(
+  config: MachineConfig,
+  { privateIp }: Pick<NodeFacts, 'privateIp'>,
+): MachineFile {
   const text = corefile({
     address: privateIp,
     port: 53,
     resolver: VPC_RESOLVER,
     access: discoveryAccess(config, 'discovery-names'),
-    ...settingsIn(config, FORWARDING),
+    ...readAgentSettings(config, FORWARDING),
   });
   return { path: '/etc/zonewright/names.corefile', text: `# Written by the join.\n${text}` };
 }
 
-export interface NameServer {
+export interface CorefileOptions {
   readonly address: string;
   readonly port: number;
   /** The upstream resolver for names outside the zone. */
@@ -33,7 +36,7 @@ export interface NameServer {
 const REFUSE = ['template ANY ANY {', '  rcode REFUSED', '}'];
 
 /** Serves `zone.local` and forwards the other domains that the zone file allows. The most specific domain wins. */
-export function corefile({ address, port, resolver, access, allow, deny }: NameServer): string {
+export function corefile({ address, port, resolver, access, allow, deny }: CorefileOptions): string {
   const forward = [`forward . ${resolver}`, 'cache 30'];
   const names = [
     'etcd {',
@@ -41,7 +44,7 @@ export function corefile({ address, port, resolver, access, allow, deny }: NameS
     `  tls ${access.certFile} ${access.keyFile} ${access.caFile}`,
     '  no_apex_fallback',
     '}',
-    `cache ${NAME_SECONDS}`,
+    `cache ${DNS_TTL_SECONDS}`,
     'loadbalance',
   ];
   const block = (domain: string, lines: readonly string[]): string =>

@@ -7,7 +7,7 @@ export const VPC_RESOLVER = '169.254.169.253';
 const MAX_NAME_SERVERS = 3;
 
 /** The resolv.conf that the kubelet gives pods. It has no search domain, which would add a query per external name. */
-export const PODS_RESOLVERS = '/etc/zonewright/resolv.conf';
+export const POD_RESOLV_CONF = '/etc/zonewright/resolv.conf';
 
 /**
  * Lists the borders first, because they serve `zone.local`. The VPC resolver is the fallback after a one-second timeout,
@@ -22,7 +22,7 @@ export function resolverFiles({ cluster }: Pick<MachineConfig, 'cluster'>): read
     '',
   ].join('\n');
   return [
-    { path: PODS_RESOLVERS, text },
+    { path: POD_RESOLV_CONF, text },
     // systemd-resolved forwards queries under `.local` only for search domains.
     { path: '/etc/resolv.conf', text: `${text}search zone.local\n` },
   ];

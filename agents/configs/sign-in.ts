@@ -1,8 +1,8 @@
-import { isTold, type MachineConfig, settingsIn } from '../../domain/machine-config.ts';
+import { hasAgentSettings, type MachineConfig, readAgentSettings } from '../../domain/machine-config.ts';
 import {
-  SIGN_IN_PLACE,
+  SIGN_IN_FILES,
   SIGN_IN_SETTINGS,
-  type SignInPlace,
+  type SignInFiles,
   type SignInSettings,
 } from '../../domain/machines/sign-in.ts';
 import { SESSION_COOKIE } from '../../domain/discovery/haproxy-sign-in.ts';
@@ -10,11 +10,11 @@ import type { MachineFile } from '../host/files.ts';
 
 /** The config files of oauth2-proxy, which signs users in. Empty if the zone has no sign-in. */
 export function signInFiles(config: MachineConfig): readonly MachineFile[] {
-  if (!isTold(config, SIGN_IN_SETTINGS)) return [];
-  const settings = settingsIn(config, SIGN_IN_SETTINGS);
-  const { config: path, authority } = SIGN_IN_PLACE;
+  if (!hasAgentSettings(config, SIGN_IN_SETTINGS)) return [];
+  const settings = readAgentSettings(config, SIGN_IN_SETTINGS);
+  const { config: path, authority } = SIGN_IN_FILES;
   return [
-    { path, text: `# Written by the join.\n${signInConfig(settings, SIGN_IN_PLACE)}` },
+    { path, text: `# Written by the join.\n${signInConfig(settings, SIGN_IN_FILES)}` },
     ...(settings.authority === undefined ? [] : [{ path: authority, text: settings.authority }]),
   ];
 }
@@ -25,7 +25,7 @@ export function signInFiles(config: MachineConfig): readonly MachineFile[] {
  */
 export function signInConfig(
   { issuer, clientId, emailDomains, authority }: SignInSettings,
-  place: SignInPlace,
+  place: SignInFiles,
 ): string {
   const lines: Readonly<Record<string, string | boolean | readonly string[]>> = {
     http_address: `unix://${place.proxy},mode=0660`,

@@ -1,4 +1,4 @@
-import { MAY, type May } from '../../domain/access.ts';
+import { ACCESS_LEVELS, type AccessLevel } from '../../domain/access.ts';
 import { SSH_HOST } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { MachineFile } from '../host/files.ts';
@@ -29,10 +29,10 @@ Subsystem sftp internal-sftp
 `;
   return [
     { path: '/etc/zonewright/sshd.conf', text },
-    { path: PRINCIPALS, text: MAY.map((may) => `${LIMITS[may]}${may}\n`).join('') },
+    { path: PRINCIPALS, text: ACCESS_LEVELS.map((may) => `${LIMITS[may]}${may}\n`).join('') },
   ];
 }
 
 /** Users other than cluster-admin can only forward a port to the API server. They get no shell. */
 const ONLY_API = 'restrict,port-forwarding,permitopen="127.0.0.1:6443",command="/bin/false" ';
-const LIMITS: Readonly<Record<May, string>> = { 'cluster-admin': '', edit: ONLY_API, view: ONLY_API };
+const LIMITS: Readonly<Record<AccessLevel, string>> = { 'cluster-admin': '', edit: ONLY_API, view: ONLY_API };

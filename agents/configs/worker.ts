@@ -5,7 +5,7 @@ import { minorOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import { providerId } from './environment.ts';
-import { PODS_RESOLVERS } from './resolvers.ts';
+import { POD_RESOLV_CONF } from './resolvers.ts';
 
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
@@ -33,7 +33,7 @@ export function kubeletConfig(
     ...imagePullVerification(config),
     providerID: providerId(facts),
     registerWithTaints: [JOINING_TAINT],
-    resolvConf: PODS_RESOLVERS,
+    resolvConf: POD_RESOLV_CONF,
     rotateCertificates: false,
     seccompDefault: true,
     serverTLSBootstrap: false,
@@ -76,7 +76,7 @@ export function kubeProxyConfig(
 }
 
 /** CNI config. Pods on this node share a bridge, and reach pods on other nodes through VPC routes without NAT. */
-export function networkConfig({ cluster }: MachineConfig): MachineFile {
+export function cniConfig({ cluster }: MachineConfig): MachineFile {
   const subnet = cluster.nodePodCidr;
   if (subnet === undefined)
     throw new Error('Cannot write the pod network config: cluster.nodePodCidr is required on a worker node');

@@ -5,7 +5,7 @@ const MIN_RETRY_MS = 10_000;
 const MAX_RETRY_MS = 10 * MINUTE;
 
 /** Tracks this machine's unanswered requests by id, and repeats them with exponential backoff. */
-export class Asked {
+export class PendingRequests {
   /** When each request was last sent, and how long to wait before repeating it. */
   readonly #requests = new Map<string, { readonly at: number; readonly retryMs: number }>();
 
@@ -15,19 +15,19 @@ export class Asked {
   }
 
   /** Records that a request was sent. */
-  note(id: string, now: number): void {
+  recordSent(id: string, now: number): void {
     const before = this.#requests.get(id)?.retryMs;
     const retryMs = before === undefined ? MIN_RETRY_MS : Math.min(2 * before, MAX_RETRY_MS);
     this.#requests.set(id, { at: now, retryMs });
     if (before !== undefined) console.log(`no response to request ${id} yet; sending it again`);
   }
 
-  forget(id: string): void {
+  remove(id: string): void {
     this.#requests.delete(id);
   }
 
   /** When to poll for a response next; `undefined` if no request is pending. */
-  nextLook(ids: readonly string[], now: number): number | undefined {
+  nextPollAt(ids: readonly string[], now: number): number | undefined {
     if (ids.length === 0) return undefined;
     const delays = ids.map((id) => this.#requests.get(id)?.retryMs ?? MIN_RETRY_MS);
     return now + Math.min(...delays) / 10;

@@ -6,29 +6,29 @@ import {
   credentialsFolder,
   serviceProfiles,
   userFolder,
-  wantedSchema,
-  type WantedCredentials,
+  credentialsAnnotationSchema,
+  type CredentialsAnnotation,
 } from '../../domain/services/spec/credentials.ts';
 import {
   ensureKeys,
-  noteEnds,
-  putRequests,
+  writeRenewalMetrics,
+  uploadSigningRequests,
   readCertificates,
-  stillMissing,
-  type Missing,
+  unsignedProfileIds,
+  type MissingCertificate,
 } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import type { MachineStore } from '../host/store.ts';
-import { Asked } from './asked.ts';
-import { ownerOf } from './owner.ts';
-import { Unused } from './unused.ts';
-import { wantedOf } from './wanted.ts';
+import { PendingRequests } from './asked.ts';
+import { credentialFileOwner } from './owner.ts';
+import { UnusedFolderCleaner } from './unused.ts';
+import { collectPodRequests } from './wanted.ts';
 
 export interface CredentialsOptions {
   readonly files: MachineFiles;
   readonly store: MachineStore;
-  readonly pods: Pick<NodePods, 'all' | 'isKnown'>;
+  readonly pods: Pick<NodePods, 'all' | 'hasSynced'>;
   /** The zone's domain. */
   readonly domain: string;
   readonly host: Pick<MachineFacts, 'instanceId' | 'role' | 'privateIp'>;
@@ -43,54 +43,57 @@ export interface CredentialsOptions {
 export class ServiceCredentials {
   readonly #options: CredentialsOptions;
   /** Certificate requests, by profile id. */
-  readonly #requests = new Asked();
-  readonly #unused: Unused;
+  readonly #requests = new PendingRequests();
+  readonly #unused: UnusedFolderCleaner;
 
   constructor(options: CredentialsOptions) {
     this.#options = options;
-    this.#unused = new Unused(options.files, CREDENTIALS);
+    this.#unused = new UnusedFolderCleaner(options.files, CREDENTIALS);
   }
 
   /** Reconciles the files with what this node's pods need. Returns when to run again, if earlier than usual. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, domain, host, pods } = this.#options;
-    const wanted = wantedOf(pods.all(), CREDENTIALS_ANNOTATION, wantedSchema, ({ service, credentials }) =>
-      credentialsFolder(service, credentials),
+    const wanted = collectPodRequests(
+      pods.all(),
+      CREDENTIALS_ANNOTATION,
+      credentialsAnnotationSchema,
+      ({ service, credentials }) => credentialsFolder(service, credentials),
     );
     const all = [...wanted.values()];
     const profiles = all.flatMap(({ service, credentials }) => serviceProfiles(host, service, credentials));
     const missing = await ensureKeys(files, domain, profiles);
     const pending = missing.length === 0 ? [] : await this.#obtain(missing, now);
-    noteEnds(files, 'credentials', profiles);
+    writeRenewalMetrics(files, 'credentials', profiles);
     for (const one of all) this.#writeMountedFiles(one);
-    if (pods.isKnown) this.#unused.remove(new Set(wanted.keys()), now);
-    return this.#requests.nextLook(
+    if (pods.hasSynced) this.#unused.remove(new Set(wanted.keys()), now);
+    return this.#requests.nextPollAt(
       pending.map(({ profile }) => profile.id),
       now,
     );
   }
 
   /** Installs the certificates that have been signed, and requests and returns the others. */
-  async #obtain(missing: readonly Missing[], now: number): Promise<readonly Missing[]> {
+  async #obtain(missing: readonly MissingCertificate[], now: number): Promise<readonly MissingCertificate[]> {
     const { files, store, domain } = this.#options;
     const document = await readCertificates(store);
-    const unanswered = stillMissing(document, missing);
+    const unanswered = unsignedProfileIds(document, missing);
     for (const { profile } of missing.filter(({ profile }) => !unanswered.includes(profile.id))) {
       const authority = authorityProfile(profile.authority, domain).path;
       files.write({ path: authority, text: document?.authorities[profile.authority] ?? '' });
       files.write({ path: `${profile.path}.crt`, text: document?.certificates[profile.id] ?? '' });
-      this.#requests.forget(profile.id);
+      this.#requests.remove(profile.id);
       console.log(`installed certificate ${profile.id} for ${profile.commonName}`);
     }
     const pending = missing.filter(({ profile }) => unanswered.includes(profile.id));
     const due = pending.filter(({ profile }) => this.#requests.isDue(profile.id, now));
-    await putRequests(store, due);
-    for (const { profile } of due) this.#requests.note(profile.id, now);
+    await uploadSigningRequests(store, due);
+    for (const { profile } of due) this.#requests.recordSent(profile.id, now);
     return pending;
   }
 
   /** Writes the files that containers mount, once all certificates are available. */
-  #writeMountedFiles({ service, credentials, users }: WantedCredentials): void {
+  #writeMountedFiles({ service, credentials, users }: CredentialsAnnotation): void {
     const { files, domain, host, endpoints } = this.#options;
     const pairs = serviceProfiles(host, service, credentials).map((profile) => ({
       ...profile,
@@ -106,7 +109,12 @@ export class ServiceCredentials {
           .map(({ name }) => ({ path: `x509/${name}/endpoints`, text: endpoints.join() })),
         ...pairs.flatMap(({ seenAt, authoritySeenAt, known = '', certificate = '', key = '' }) => [
           { path: authoritySeenAt, text: known },
-          { path: `${seenAt}/private_key.pem`, text: key, mode: 0o600, owner: ownerOf(files, service, user) },
+          {
+            path: `${seenAt}/private_key.pem`,
+            text: key,
+            mode: 0o600,
+            owner: credentialFileOwner(files, service, user),
+          },
           { path: `${seenAt}/cert.pem`, text: certificate },
         ]),
       ]);

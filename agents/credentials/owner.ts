@@ -2,7 +2,7 @@ import { templatePath, UNIT_USER } from '../../domain/services/kubernetes/unit.t
 import type { MachineFiles } from '../host/files.ts';
 
 /** The owner of a service's credential files. For a systemd unit this is the `User=` of its template, name or uid. */
-export function ownerOf(files: MachineFiles, service: string, user: number): string | number {
+export function credentialFileOwner(files: MachineFiles, service: string, user: number): string | number {
   if (user !== UNIT_USER) return user;
   const [, owner = 'root'] = /^User=(\S+)$/m.exec(files.read(templatePath(service)) ?? '') ?? [];
   if (/^\d+$/.test(owner)) return Number(owner);

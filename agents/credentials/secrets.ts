@@ -3,43 +3,46 @@ import {
   SECRETS,
   SECRETS_ANNOTATION,
   secretsFolder,
-  secretsRequest,
-  wantedSecretsSchema,
-  type WantedSecrets,
+  secretsRequestId,
+  secretsAnnotationSchema,
+  type SecretsAnnotation,
 } from '../../domain/services/spec/secrets.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import { SealedSecrets } from '../host/sealed-secrets.ts';
 import type { MachineStore } from '../host/store.ts';
-import { Asked } from './asked.ts';
-import { ownerOf } from './owner.ts';
-import { Unused } from './unused.ts';
-import { wantedOf } from './wanted.ts';
+import { PendingRequests } from './asked.ts';
+import { credentialFileOwner } from './owner.ts';
+import { UnusedFolderCleaner } from './unused.ts';
+import { collectPodRequests } from './wanted.ts';
 
 export interface SecretsOptions {
   readonly files: MachineFiles;
   readonly store: MachineStore;
-  readonly pods: Pick<NodePods, 'all' | 'isKnown'>;
+  readonly pods: Pick<NodePods, 'all' | 'hasSynced'>;
 }
 
 /** Manages the secrets of this node's services. Decrypted secrets stay in memory, so a reboot decrypts them again. */
 export class ServiceSecrets {
   readonly #options: SecretsOptions;
   readonly #sealed: SealedSecrets;
-  readonly #requests = new Asked();
-  readonly #unused: Unused;
+  readonly #requests = new PendingRequests();
+  readonly #unused: UnusedFolderCleaner;
 
   constructor(options: SecretsOptions) {
     this.#options = options;
     this.#sealed = new SealedSecrets(options.files, options.store);
-    this.#unused = new Unused(options.files, SECRETS);
+    this.#unused = new UnusedFolderCleaner(options.files, SECRETS);
   }
 
   /** Reconciles the files with what this node's pods need. Returns when to run again, if earlier than usual. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, pods } = this.#options;
-    const wanted = wantedOf(pods.all(), SECRETS_ANNOTATION, wantedSecretsSchema, ({ service, secrets }) =>
-      secretsFolder(service, secrets),
+    const wanted = collectPodRequests(
+      pods.all(),
+      SECRETS_ANNOTATION,
+      secretsAnnotationSchema,
+      ({ service, secrets }) => secretsFolder(service, secrets),
     );
     const missing = [...wanted].filter(([folder, { users }]) =>
       users.some((user) => files.list(userFolder(folder, user)).length === 0),
@@ -48,12 +51,12 @@ export class ServiceSecrets {
     for (const [folder, one] of missing)
       if (!(await this.#writeMountedFiles(folder, one))) pending.add(one.service);
     for (const service of pending) await this.#request(service, now);
-    if (pods.isKnown) this.#unused.remove(new Set(wanted.keys()), now);
-    return this.#requests.nextLook([...pending].map(secretsRequest), now);
+    if (pods.hasSynced) this.#unused.remove(new Set(wanted.keys()), now);
+    return this.#requests.nextPollAt([...pending].map(secretsRequestId), now);
   }
 
   /** Writes the files that containers mount. Returns false, and writes nothing, until all secrets are available. */
-  async #writeMountedFiles(folder: string, { service, secrets, users }: WantedSecrets): Promise<boolean> {
+  async #writeMountedFiles(folder: string, { service, secrets, users }: SecretsAnnotation): Promise<boolean> {
     const { files } = this.#options;
     const values = await this.#sealed.read(service);
     const found = secrets.map(({ name, version, mode }) => {
@@ -65,9 +68,9 @@ export class ServiceSecrets {
     for (const user of users)
       files.writeTogether(
         userFolder(folder, user),
-        all.map((file) => ({ ...file, owner: ownerOf(files, service, user) })),
+        all.map((file) => ({ ...file, owner: credentialFileOwner(files, service, user) })),
       );
-    this.#requests.forget(secretsRequest(service));
+    this.#requests.remove(secretsRequestId(service));
     console.log(
       `installed secrets for ${service}: ${secrets.map(({ name, version }) => `${name} ${version}`).join(', ')}`,
     );
@@ -75,9 +78,9 @@ export class ServiceSecrets {
   }
 
   async #request(service: string, now: number): Promise<void> {
-    const id = secretsRequest(service);
+    const id = secretsRequestId(service);
     if (!this.#requests.isDue(id, now)) return;
     await this.#sealed.ask(service);
-    this.#requests.note(id, now);
+    this.#requests.recordSent(id, now);
   }
 }

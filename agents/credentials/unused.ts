@@ -5,7 +5,7 @@ import type { MachineFiles } from '../host/files.ts';
 const UNUSED_MS = 2 * DAY;
 
 /** Deletes the folders `<root>/<service>/<digest>` that no pod on this node has used for two days. */
-export class Unused {
+export class UnusedFolderCleaner {
   readonly #files: MachineFiles;
   readonly #root: string;
   readonly #since = new Map<string, number>();

@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import type { Pod } from '../host/pods.ts';
 
 /** Collects what pods request in an annotation, by folder. Merges `users`, which can differ between service versions. */
-export function wantedOf<S extends z.ZodType<{ readonly users: number[] }>>(
+export function collectPodRequests<S extends z.ZodType<{ readonly users: number[] }>>(
   pods: readonly Pod[],
   annotation: string,
   schema: S,

@@ -7,7 +7,7 @@ import type { DiscoveryAccess } from './client.ts';
 const TIMEOUT_MS = 2_000;
 
 /** Finds the zone's directors: lists the discovery etcd's members and reads each instance id from its certificate. */
-export class Directors {
+export class DirectorCache {
   readonly #access: DiscoveryAccess;
   /** By member id, which changes when a new machine takes over a slot. */
   #known: ReadonlyMap<string, NamedMachine> = new Map();

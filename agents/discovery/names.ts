@@ -1,35 +1,35 @@
 import type { Etcd3 } from 'etcd3';
 import { BORDERS } from '../../domain/discovery/keys.ts';
 import { nameRecords, type NamedMachine } from '../../domain/discovery/names.ts';
-import { readAll, type Projection } from '../../domain/discovery/projection.ts';
-import { borderSchema, type Entry, type ServiceViews } from '../../domain/discovery/values.ts';
-import { doAll, put, remove } from './operations.ts';
+import { parseEntries, type Projection } from '../../domain/discovery/projection.ts';
+import { borderSchema, type EtcdEntry, type ServiceViews } from '../../domain/discovery/values.ts';
+import { commitInBatches, putOp, deleteOp } from './operations.ts';
 
-export interface NamedThings extends Pick<Projection, 'members' | 'definitions'> {
+export interface DnsRecordSources extends Pick<Projection, 'members' | 'definitions'> {
   readonly services: ServiceViews;
-  readonly borders: readonly Entry[];
+  readonly borders: readonly EtcdEntry[];
   readonly directors: readonly NamedMachine[];
 }
 
 /** Syncs the zone's internal DNS records in etcd with its machines and services, and deletes all other records. */
-export async function writeNames(
+export async function syncDnsRecords(
   client: Etcd3,
-  stored: readonly Entry[],
-  sources: NamedThings,
+  stored: readonly EtcdEntry[],
+  sources: DnsRecordSources,
 ): Promise<void> {
   const existing = new Map(stored.map(({ key, value }) => [key, value]));
   const wanted = nameRecords(machinesOf(sources), sources.services, sources.definitions);
   const changes = [
-    ...[...existing.keys()].filter((key) => !wanted.has(key)).map(remove),
+    ...[...existing.keys()].filter((key) => !wanted.has(key)).map(deleteOp),
     ...[...wanted]
       .filter(([key, value]) => existing.get(key) !== value)
-      .map(([key, value]) => put(key, value)),
+      .map(([key, value]) => putOp(key, value)),
   ];
-  await doAll(client, changes);
+  await commitInBatches(client, changes);
 }
 
-function machinesOf({ members, borders, directors }: NamedThings): NamedMachine[] {
-  const routers = [...readAll(borders, BORDERS, borderSchema, [])].map(([instanceId, border]) => ({
+function machinesOf({ members, borders, directors }: DnsRecordSources): NamedMachine[] {
+  const routers = [...parseEntries(borders, BORDERS, borderSchema, [])].map(([instanceId, border]) => ({
     instanceId,
     ...border,
   }));

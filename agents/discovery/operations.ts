@@ -1,10 +1,10 @@
 /** Builds and commits the operations of etcd transactions. */
 import type { Etcd3, IRequestOp } from 'etcd3';
 
-export const put = (key: string, value: string): IRequestOp => ({
+export const putOp = (key: string, value: string): IRequestOp => ({
   request_put: { key: Buffer.from(key), value: Buffer.from(value) },
 });
-export const remove = (key: string): IRequestOp => ({ request_delete_range: { key: Buffer.from(key) } });
+export const deleteOp = (key: string): IRequestOp => ({ request_delete_range: { key: Buffer.from(key) } });
 
 /** etcd allows at most 128 operations in a transaction. */
 const BATCH_SIZE = 100;
@@ -14,7 +14,7 @@ const BATCH_SIZE = 100;
  *
  * @param trailer operations to append to every transaction
  */
-export async function doAll(
+export async function commitInBatches(
   client: Etcd3,
   operations: readonly IRequestOp[],
   trailer: readonly IRequestOp[] = [],

@@ -13,16 +13,16 @@ import {
   SERVICES,
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
-import { project, type Projection } from '../../domain/discovery/projection.ts';
-import { settle, type Settled } from '../../domain/discovery/pending-changes.ts';
-import type { Entry, Problem, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
+import { projectRegistrations, type Projection } from '../../domain/discovery/projection.ts';
+import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/pending-changes.ts';
+import type { EtcdEntry, Problem, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
 import { openDiscovery, type DiscoveryAccess } from './client.ts';
-import { Directors } from './directors.ts';
-import { writeNames } from './names.ts';
-import { doAll, put, remove } from './operations.ts';
-import { Bell, makeRounds } from './rounds.ts';
-import { keepSessions, watchPrefixes } from './session.ts';
-import { readBelow } from './snapshot.ts';
+import { DirectorCache } from './directors.ts';
+import { syncDnsRecords } from './names.ts';
+import { commitInBatches, putOp, deleteOp } from './operations.ts';
+import { Trigger, runReconcileLoop } from './rounds.ts';
+import { runEtcdSessions, watchPrefixes } from './session.ts';
+import { readPrefixes } from './snapshot.ts';
 
 const INPUT_PREFIXES = [MEMBERS, BORDERS, DEFINITIONS, NODES] as const;
 const OUTPUT_PREFIXES = [SERVICES, '/projector/', NAMES] as const;
@@ -35,12 +35,12 @@ export interface ProjectorOptions {
 
 /** Until aborted, projects the nodes' authorized registrations into `/services/` and updates internal DNS records. */
 export async function runProjector({ access, signal }: ProjectorOptions): Promise<void> {
-  const state = { silence: new AbsentNodes(), directors: new Directors(access) };
+  const state = { silence: new AbsentNodes(), directors: new DirectorCache(access) };
   const open = () => openDiscovery(access, PROBLEMS_KEY);
-  await keepSessions({ name: 'projector', open, signal }, async (session) => {
-    const trigger = new Bell();
-    await watchPrefixes(session, INPUT_PREFIXES, trigger.ring);
-    await makeRounds({ bell: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+  await runEtcdSessions({ name: 'projector', open, signal }, async (session) => {
+    const trigger = new Trigger();
+    await watchPrefixes(session, INPUT_PREFIXES, trigger.fire);
+    await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
       projectOnce(session.client, state),
     );
   });
@@ -61,21 +61,21 @@ class AbsentNodes {
 /** Writes all changes, with one transaction per service. Returns when to run again. */
 async function projectOnce(
   client: Etcd3,
-  { silence, directors }: { readonly silence: AbsentNodes; readonly directors: Directors },
+  { silence, directors }: { readonly silence: AbsentNodes; readonly directors: DirectorCache },
 ): Promise<number | undefined> {
   const now = Date.now();
-  const { below } = await readBelow(client, [...INPUT_PREFIXES, ...OUTPUT_PREFIXES]);
+  const { byPrefix: below } = await readPrefixes(client, [...INPUT_PREFIXES, ...OUTPUT_PREFIXES]);
   const at = (prefix: string) => below.get(prefix) ?? [];
   const stored = at(SERVICES);
   const { services: current, problems } = readServices(stored);
-  const projection = project(at(NODES), at(MEMBERS), at(DEFINITIONS), current);
+  const projection = projectRegistrations(at(NODES), at(MEMBERS), at(DEFINITIONS), current);
   silence.note(projection, now);
-  const settled = settle({ ...projection, current, silentSince: silence.since, now });
+  const settled = nextRoutingTable({ ...projection, current, silentSince: silence.since, now });
   for (const name of serviceNames(stored, settled.services))
     await writeService(client, name, stored, settled.services.get(name));
   await writeFindings(client, at('/projector/'), settled, current, [...projection.problems, ...problems]);
   // DNS records come last, so that they never delay the routers.
-  await writeNames(client, at(NAMES), {
+  await syncDnsRecords(client, at(NAMES), {
     ...projection,
     services: settled.services,
     borders: at(BORDERS),
@@ -85,7 +85,7 @@ async function projectOnce(
 }
 
 /** Names of all stored and all desired services, including those with unreadable keys. */
-const serviceNames = (stored: readonly Entry[], services: ServiceViews): ReadonlySet<string> =>
+const serviceNames = (stored: readonly EtcdEntry[], services: ServiceViews): ReadonlySet<string> =>
   new Set([...stored.map(({ key }) => key.slice(SERVICES.length).split('/')[0] ?? ''), ...services.keys()]);
 
 /**
@@ -95,7 +95,7 @@ const serviceNames = (stored: readonly Entry[], services: ServiceViews): Readonl
 async function writeService(
   client: Etcd3,
   name: string,
-  stored: readonly Entry[],
+  stored: readonly EtcdEntry[],
   view: ServiceView | undefined,
 ): Promise<void> {
   const prefix = servicePrefix(name);
@@ -108,20 +108,20 @@ async function writeService(
   if (gone.length === 0 && changed.length === 0) return;
   const scheme = `${prefix}scheme`;
   // etcd rejects a transaction that writes the same key twice.
-  const puts = changed.filter(([key]) => key !== scheme).map(([key, value]) => put(key, value));
+  const puts = changed.filter(([key]) => key !== scheme).map(([key, value]) => putOp(key, value));
   const trailer = [
-    ...(view === undefined ? [] : [put(scheme, view.scheme)]),
-    put(CHANGED_KEY, JSON.stringify({ service: name })),
+    ...(view === undefined ? [] : [putOp(scheme, view.scheme)]),
+    putOp(CHANGED_KEY, JSON.stringify({ service: name })),
   ];
-  const all = [...puts, ...gone.map(remove)];
-  await (all.length === 0 ? doAll(client, trailer) : doAll(client, all, trailer));
+  const all = [...puts, ...gone.map(deleteOp)];
+  await (all.length === 0 ? commitInBatches(client, trailer) : commitInBatches(client, all, trailer));
 }
 
 /** Publishes skipped registrations and frozen services, for operators and health checks. */
 async function writeFindings(
   client: Etcd3,
-  stored: readonly Entry[],
-  { frozen }: Settled,
+  stored: readonly EtcdEntry[],
+  { frozen }: NextRoutingTable,
   current: ServiceViews,
   problems: readonly Problem[],
 ): Promise<void> {
@@ -132,13 +132,13 @@ async function writeFindings(
   );
   const since = new Date().toISOString();
   const changes = [
-    ...(existing.get(PROBLEMS_KEY) === found ? [] : [put(PROBLEMS_KEY, found)]),
-    ...thawed.map(remove),
+    ...(existing.get(PROBLEMS_KEY) === found ? [] : [putOp(PROBLEMS_KEY, found)]),
+    ...thawed.map(deleteOp),
     ...[...frozen]
       .filter((name) => !existing.has(frozenKey(name)))
       .map((name) => {
         const hosts = Object.keys(current.get(name)?.hosts ?? {}).length;
-        return put(frozenKey(name), JSON.stringify({ since, hosts }));
+        return putOp(frozenKey(name), JSON.stringify({ since, hosts }));
       }),
   ];
   if (changes.length > 0) await client.kv.txn({ compare: [], failure: [], success: changes });

@@ -1,9 +1,9 @@
 /** Wakes a reconcile loop. Any number of calls during a run cause exactly one more run. */
-export class Bell {
+export class Trigger {
   #isTriggered = false;
   #wake = () => {};
 
-  readonly ring = (): void => {
+  readonly fire = (): void => {
     this.#isTriggered = true;
     this.#wake();
   };
@@ -23,8 +23,8 @@ export class Bell {
   }
 }
 
-export interface Rounds {
-  readonly bell: Bell;
+export interface ReconcileLoopOptions {
+  readonly trigger: Trigger;
   readonly signal: AbortSignal;
   /** Resync interval: the loop runs at least this often, to catch missed events. */
   readonly everyMs: number;
@@ -35,11 +35,11 @@ export interface Rounds {
  *
  * @param round may return when the next run is due, in milliseconds since the epoch
  */
-export async function makeRounds(
-  { bell, signal, everyMs }: Rounds,
+export async function runReconcileLoop(
+  { trigger: bell, signal, everyMs }: ReconcileLoopOptions,
   round: () => Promise<number | undefined>,
 ): Promise<never> {
-  signal.addEventListener('abort', bell.ring, { once: true });
+  signal.addEventListener('abort', bell.fire, { once: true });
   for (;;) {
     signal.throwIfAborted();
     const due = await round();

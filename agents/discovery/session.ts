@@ -20,7 +20,7 @@ export interface SessionOptions {
 }
 
 /** Runs sessions one after another until aborted. A failure is logged and starts a new session. */
-export async function keepSessions(
+export async function runEtcdSessions(
   { name, open, signal, pauseMs = 200 }: SessionOptions,
   run: (session: Session) => Promise<void>,
 ): Promise<void> {

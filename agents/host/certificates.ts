@@ -3,14 +3,14 @@ import { X509Certificate } from 'node:crypto';
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { CERTIFICATE_LATE, lateAt, LEFT_METRICS } from '../../domain/machines/monitoring.ts';
+import { CERTIFICATE_LATE, renewalLateAt, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import type { MachineFiles } from './files.ts';
-import { certificateFits, ensureKey, renewalOf, signingRequest } from './key-pairs.ts';
+import { isCertificateUsable, ensureKey, renewalTimeOf, signingRequest } from './key-pairs.ts';
 import type { MachineStore } from './store.ts';
 import { readStored } from '../../domain/store/formats.ts';
 
 /** A certificate that the machine needs, with its private key. */
-export interface Missing {
+export interface MissingCertificate {
   readonly profile: CertificateProfile;
   readonly keyPem: string;
 }
@@ -20,33 +20,36 @@ export async function ensureKeys(
   files: MachineFiles,
   domain: string,
   profiles: readonly CertificateProfile[],
-): Promise<readonly Missing[]> {
-  const missing: Missing[] = [];
+): Promise<readonly MissingCertificate[]> {
+  const missing: MissingCertificate[] = [];
   for (const profile of profiles) {
     if (profile.neededUntil !== undefined && files.read(profile.neededUntil) !== undefined) continue;
     const keyPem = await ensureKey(files, profile.path, profile.owner);
     const authority = files.read(authorityProfile(profile.authority, domain).path);
-    if (!certificateFits(files.read(`${profile.path}.crt`), keyPem, authority))
+    if (!isCertificateUsable(files.read(`${profile.path}.crt`), keyPem, authority))
       missing.push({ profile, keyPem });
   }
   return missing;
 }
 
-export async function putRequests(store: MachineStore, missing: readonly Missing[]): Promise<void> {
+export async function uploadSigningRequests(
+  store: MachineStore,
+  missing: readonly MissingCertificate[],
+): Promise<void> {
   for (const { profile, keyPem } of missing) {
     await store.put(store.keys.request(profile.id), signingRequest(keyPem, profile.id));
   }
 }
 
 /** Ids of the profiles that the document has no valid certificate for. It may be the response to an older request. */
-export function stillMissing(
+export function unsignedProfileIds(
   document: MachineCertificates | undefined,
-  missing: readonly Missing[],
+  missing: readonly MissingCertificate[],
 ): readonly string[] {
   return missing
     .filter(
       ({ profile, keyPem }) =>
-        !certificateFits(
+        !isCertificateUsable(
           document?.certificates[profile.id],
           keyPem,
           document?.authorities[profile.authority],
@@ -67,7 +70,7 @@ export async function readCertificates(store: MachineStore): Promise<MachineCert
  *
  * @param agent the agent that manages these certificates
  */
-export function noteEnds(
+export function writeRenewalMetrics(
   files: MachineFiles,
   agent: string,
   profiles: readonly Pick<CertificateProfile, 'id' | 'path' | 'neededUntil'>[],
@@ -75,8 +78,8 @@ export function noteEnds(
   const lines = profiles.flatMap(({ id, path, neededUntil }) => {
     const pem = neededUntil === undefined ? files.read(`${path}.crt`) : undefined;
     if (pem === undefined) return [];
-    const late = lateAt(renewalOf(pem), Date.parse(new X509Certificate(pem).validTo));
+    const late = renewalLateAt(renewalTimeOf(pem), Date.parse(new X509Certificate(pem).validTo));
     return `${CERTIFICATE_LATE}{certificate="${id}"} ${late / 1_000}\n`;
   });
-  files.write({ path: `${LEFT_METRICS}/${agent}.prom`, text: lines.join('') });
+  files.write({ path: `${TEXTFILE_METRICS_DIR}/${agent}.prom`, text: lines.join('') });
 }

@@ -80,7 +80,7 @@ export class MachineFiles {
   }
 
   /** Changes the owner of a folder recursively. */
-  giveTo(path: string, owner: string): void {
+  chownRecursive(path: string, owner: string): void {
     const { uid, gid } = this.#user(owner);
     const folder = this.at(path);
     for (const name of ['', ...readdirSync(folder, { recursive: true, encoding: 'utf8' })])

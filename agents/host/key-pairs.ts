@@ -36,7 +36,7 @@ export async function ensureKey(files: MachineFiles, path: string, owner: string
   return privateKey;
 }
 
-export const publicHalf = (keyPem: string): string =>
+export const publicKeyPemOf = (keyPem: string): string =>
   createPublicKey(keyPem).export({ type: 'spki', format: 'pem' }).toString();
 
 /**
@@ -45,7 +45,7 @@ export const publicHalf = (keyPem: string): string =>
  */
 export function signingRequest(keyPem: string, profileId: string): string {
   const request = forge.pki.createCertificationRequest();
-  request.publicKey = forge.pki.publicKeyFromPem(publicHalf(keyPem));
+  request.publicKey = forge.pki.publicKeyFromPem(publicKeyPemOf(keyPem));
   request.setSubject([{ name: 'commonName', value: profileId }]);
   request.siginfo.algorithmOid = request.signatureOid = forge.pki.oids['sha256WithRSAEncryption'] ?? '';
   const der = forge.asn1.toDer(toBeSigned.getCertificationRequestInfo(request)).getBytes();
@@ -54,14 +54,14 @@ export function signingRequest(keyPem: string, profileId: string): string {
 }
 
 /** When a certificate is due for renewal: after two thirds of its lifetime. */
-export function renewalOf(certificatePem: string): number {
+export function renewalTimeOf(certificatePem: string): number {
   const { validFrom, validTo } = new X509Certificate(certificatePem);
   const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
   return to - (to - from) / 3;
 }
 
 /** True if the certificate matches the key, is signed by the CA, and is not yet due for renewal. */
-export function certificateFits(
+export function isCertificateUsable(
   certificatePem: string | undefined,
   keyPem: string,
   authorityPem: string | undefined,
@@ -73,6 +73,6 @@ export function certificateFits(
   return (
     certificate.checkPrivateKey(createPrivateKey(keyPem)) &&
     certificate.verify(authority.publicKey) &&
-    now < renewalOf(certificatePem)
+    now < renewalTimeOf(certificatePem)
   );
 }

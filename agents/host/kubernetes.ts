@@ -33,7 +33,7 @@ interface Request {
 }
 
 /** An error response from the API server. */
-export class ApiRefusal extends Error {
+export class ApiServerError extends Error {
   override readonly name = 'ApiRefusal';
   readonly status: number;
 
@@ -112,7 +112,7 @@ export class KubernetesApi {
       const call = request(new URL(path, server), { method, headers, agent, signal, timeout }, (response) => {
         if (response.statusCode !== undefined && response.statusCode < 300) return resolve(response);
         textOf(response).then(
-          (text) => reject(new ApiRefusal(`${method} ${path}`, response.statusCode ?? 0, text)),
+          (text) => reject(new ApiServerError(`${method} ${path}`, response.statusCode ?? 0, text)),
           reject,
         );
       });

@@ -1,5 +1,5 @@
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { OUTSIDE } from '../../domain/hosts.ts';
+import { HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 
 /** Facts about this machine: from IMDSv2 on EC2, and from the machine config on other hosts. */
 export interface NodeFacts {
@@ -24,7 +24,13 @@ export async function readNodeFacts({
   region,
 }: Pick<MachineConfig, 'host' | 'region'>): Promise<NodeFacts> {
   if (host === undefined) return readInstanceFacts();
-  return { ...OUTSIDE, instanceId: host.id, privateIp: host.address, region, vpcCidrs: host.vpcCidrs };
+  return {
+    ...HOST_PLACEHOLDERS,
+    instanceId: host.id,
+    privateIp: host.address,
+    region,
+    vpcCidrs: host.vpcCidrs,
+  };
 }
 
 /** Undefined if the instance has no user data. @throws {Error} if a request to the metadata service fails */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { ApiRefusal, type KubernetesApi } from './kubernetes.ts';
+import { ApiServerError, type KubernetesApi } from './kubernetes.ts';
 
 /** The fields of a pod that node agents use. */
 export const podSchema = z.object({
@@ -56,7 +56,7 @@ export class NodePods {
   readonly #path: string;
   readonly #pods = new Map<string, Pod>();
   /** False until the first list succeeds. Until then an empty cache does not mean that there are no pods. */
-  isKnown = false;
+  hasSynced = false;
   onChange = () => {};
 
   constructor(api: KubernetesApi, node: string) {
@@ -94,7 +94,7 @@ export class NodePods {
     const { metadata, items } = listSchema.parse(await this.#api.get(this.#path, signal));
     this.#pods.clear();
     for (const pod of items) this.#pods.set(keyOf(pod), pod);
-    this.isKnown = true;
+    this.hasSynced = true;
     this.onChange();
     return metadata.resourceVersion;
   }
@@ -110,7 +110,7 @@ export class NodePods {
       const { type, object } = eventSchema.parse(document);
       // The resource version has expired. The next list catches up.
       if (type === 'ERROR')
-        throw new ApiRefusal('watch pods', Number(object['code'] ?? 0), JSON.stringify(object));
+        throw new ApiServerError('watch pods', Number(object['code'] ?? 0), JSON.stringify(object));
       if (type === 'BOOKMARK') continue;
       const pod = podSchema.parse(object);
       if (type === 'DELETED') this.#pods.delete(keyOf(pod));

@@ -1,5 +1,9 @@
 import { sealedForMachineSchema } from '../../domain/machine-config.ts';
-import { secretsRequest, secretValuesSchema, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import {
+  secretsRequestId,
+  secretValuesSchema,
+  type SecretValues,
+} from '../../domain/services/spec/secrets.ts';
 import type { MachineFiles } from './files.ts';
 import { ensureKey, signingRequest } from './key-pairs.ts';
 import { openSealed } from './open-sealed.ts';
@@ -21,7 +25,7 @@ export class SealedSecrets {
 
   /** @param id a service name, or the id of another set of secrets that the machine may request */
   async ask(id: string): Promise<void> {
-    const request = secretsRequest(id);
+    const request = secretsRequestId(id);
     await this.#store.put(this.#store.keys.request(request), signingRequest(await this.#key(), request));
   }
 
@@ -32,7 +36,7 @@ export class SealedSecrets {
     const key = await this.#key();
     try {
       const sealed = readStored(sealedForMachineSchema, response, 'the sealed secrets of a service');
-      return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequest(id), key)));
+      return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequestId(id), key)));
     } catch (error) {
       // Treat them as missing, so that they are requested again.
       console.error(`cannot read the secrets of ${id}: ${(error as Error).message}`);

@@ -8,7 +8,7 @@ export const readMachineConfig = (): MachineConfig =>
   parseMachineConfig(readFileSync(MACHINE_CONFIG_PATH, 'utf8'));
 
 /** Reads an environment variable that the join sets for systemd units. @throws {Error} if it is not set */
-export function variable(name: string): string {
+export function requiredEnv(name: string): string {
   const value = process.env[name];
   if (value === undefined || value === '') throw new Error(`Cannot start: ${name} is not in the environment`);
   return value;
@@ -23,7 +23,7 @@ export const discoveryAccess = ({ cluster, domain }: MachineConfig, pair: string
 });
 
 /** Runs an agent until systemd stops its unit, then exits the process. */
-export async function untilStopped(run: (signal: AbortSignal) => Promise<unknown>): Promise<never> {
+export async function runUntilStopped(run: (signal: AbortSignal) => Promise<unknown>): Promise<never> {
   const stopping = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT'] as const) process.once(name, () => stopping.abort());
   await run(stopping.signal);

@@ -19,7 +19,7 @@ import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts'
 import { SEALING_KEY } from '../../domain/store/keys.ts';
 import { refuseNewerObject } from '../../domain/store/formats.ts';
 
-export interface Fetched {
+export interface DownloadedObject {
   /** Hexadecimal. */
   readonly sha256: string;
   readonly metadata: Readonly<Record<string, string>>;
@@ -35,7 +35,7 @@ export interface MachineStore {
   /** Undefined if the object does not exist. */
   get(key: string): Promise<string | undefined>;
   /** Streams an object to a file. Undefined if the object does not exist. */
-  fetch(key: string, path: string): Promise<Fetched | undefined>;
+  fetch(key: string, path: string): Promise<DownloadedObject | undefined>;
 }
 
 type StoreLocation = Pick<MachineConfig, 'region' | 'bucket' | 'storePrefix'>;

@@ -2,7 +2,7 @@ import { resolve4 } from 'node:dns/promises';
 import type { PublicCertificates } from '../../domain/discovery/values.ts';
 
 /** True if `host` resolves to at least one of the addresses of `border`, the DNS name of the zone's borders. */
-export async function leadsTo(border: string, host: string): Promise<boolean> {
+export async function resolvesToBorder(border: string, host: string): Promise<boolean> {
   const [borderAddresses = [], hostAddresses = []] = await Promise.all(
     [border, host].map((name) => resolve4(name).catch((): string[] => [])),
   );
@@ -10,7 +10,7 @@ export async function leadsTo(border: string, host: string): Promise<boolean> {
 }
 
 /** Finds a host that pointed elsewhere when its order failed and points here now, because this zone was promoted. */
-export async function arrived(
+export async function findPromotedHost(
   hosts: readonly string[],
   states: PublicCertificates,
   pointsHere: (host: string) => Promise<boolean>,

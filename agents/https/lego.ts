@@ -23,7 +23,7 @@ export function thumbprintOf(accountKey: string): string {
   return createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
 }
 
-export interface Order {
+export interface CertificateOrder {
   readonly host: string;
   /** The email address of the ACME account. */
   readonly contact: string;
@@ -46,7 +46,7 @@ export interface Order {
  * @returns a new key, the certificate and its chain, as PEM
  * @throws {Error} with the CA's error message
  */
-export async function orderCertificate(order: Order): Promise<string> {
+export async function orderCertificate(order: CertificateOrder): Promise<string> {
   const { host, contact, directory, authority, accountKey, program, signal, region = '' } = order;
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-order-'));
   try {

@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto';
 import { HTTPS_RENEWED } from '../../domain/discovery/keys.ts';
 
 /** Blocks new orders for 1/40 of the certificate's lifetime (about 2 of 90 days), regardless of the borders' clocks. */
-export async function noteNew(
+export async function markRecentlyIssued(
   client: Etcd3,
   host: string,
   { validFrom, validTo }: X509Certificate,
@@ -14,5 +14,5 @@ export async function noteNew(
 }
 
 /** @param entries the discovery etcd's entries under `/https/` */
-export const isNew = (host: string, entries: readonly { readonly key: string }[]): boolean =>
+export const isRecentlyIssued = (host: string, entries: readonly { readonly key: string }[]): boolean =>
   entries.some(({ key }) => key === `${HTTPS_RENEWED}${host}`);

@@ -1,33 +1,39 @@
 import type { Lease } from 'etcd3';
 import {
-  dueAt,
+  certificateDueAt,
   publicHosts,
   readPublicCertificates,
-  retryAfter,
+  nextOrderAttemptAt,
   type PublicDomains,
 } from '../../domain/discovery/https.ts';
 import {
   HTTPS,
   HTTPS_ACCOUNT,
   HTTPS_NAMES,
-  HTTPS_TURN,
+  HTTPS_ORDER_LOCK,
   ROUTERS,
   SERVICES,
 } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import {
   routerReportSchema,
-  type Entry,
+  type EtcdEntry,
   type PublicCertificate,
   type PublicCertificates as States,
 } from '../../domain/discovery/values.ts';
 import type { Session } from '../discovery/session.ts';
-import { readBelow } from '../discovery/snapshot.ts';
+import { readPrefixes } from '../discovery/snapshot.ts';
 import type { InstalledCertificates } from './installed.ts';
-import { arrived } from './leads-to.ts';
-import { isNew, noteNew } from './new-certificates.ts';
+import { findPromotedHost } from './leads-to.ts';
+import { isRecentlyIssued, markRecentlyIssued } from './new-certificates.ts';
 import { newAccountKey, thumbprintOf } from './lego.ts';
-import { ACCOUNT_KEY, certificateIn, isFresh, stateOf, storedAs } from './pem.ts';
+import {
+  ACCOUNT_KEY,
+  parseCertificateBundle,
+  isFreshCertificate,
+  certificateStatusOf,
+  certificateObjectName,
+} from './pem.ts';
 
 export interface PublicCertificatesOptions extends PublicDomains {
   readonly instanceId: string;
@@ -40,7 +46,7 @@ export interface PublicCertificatesOptions extends PublicDomains {
   /** Orders a key, certificate and chain for one host. @throws {Error} with the CA's error message */
   readonly order: (host: string, accountKey: string, signal: AbortSignal) => Promise<string>;
   /** Whether a host name resolves to this zone's borders. */
-  readonly leadsHere: (host: string) => Promise<boolean>;
+  readonly pointsHere: (host: string) => Promise<boolean>;
   /** Default: `Date.now`. */
   readonly now?: () => number;
 }
@@ -66,7 +72,7 @@ export class PublicCertificates {
 
   /** Installs missing certificates. The lock holder also orders one that is due. Returns when to run again. */
   async round(): Promise<number | undefined> {
-    const { below } = await readBelow(this.#session.client, [SERVICES, HTTPS, ROUTERS]);
+    const { byPrefix: below } = await readPrefixes(this.#session.client, [SERVICES, HTTPS, ROUTERS]);
     const at = (prefix: string) => below.get(prefix) ?? [];
     const states = readPublicCertificates(at(HTTPS));
     const hosts = publicHosts(readServices(at(SERVICES)).services, this.#options);
@@ -78,13 +84,13 @@ export class PublicCertificates {
     await this.#deleteUnusedStates(hosts, states);
     // Skip recently issued certificates. To a border whose clock is ahead, even a new one looks due.
     const candidates = hosts.filter(
-      (host) => states[host]?.fingerprint === undefined || !isNew(host, at(HTTPS)),
+      (host) => states[host]?.fingerprint === undefined || !isRecentlyIssued(host, at(HTTPS)),
     );
-    const first = candidates.toSorted((a, b) => dueAt(states[a]) - dueAt(states[b]))[0];
+    const first = candidates.toSorted((a, b) => certificateDueAt(states[a]) - certificateDueAt(states[b]))[0];
     if (first === undefined) return undefined;
-    const isDue = dueAt(states[first]) <= this.#now();
-    const next = isDue ? first : await arrived(candidates, states, this.#options.leadsHere);
-    if (next === undefined) return dueAt(states[first]);
+    const isDue = certificateDueAt(states[first]) <= this.#now();
+    const next = isDue ? first : await findPromotedHost(candidates, states, this.#options.pointsHere);
+    if (next === undefined) return certificateDueAt(states[first]);
     await this.#obtain(next, accountKey, states[next]);
     return Date.now();
   }
@@ -94,25 +100,28 @@ export class PublicCertificates {
   /** Installs a host's certificate from the zone store if this border does not have the current one. */
   async #installFromStore(host: string, fingerprint: string | undefined): Promise<void> {
     const { installed, store } = this.#options;
-    if (fingerprint === undefined || certificateIn(installed.read(host))?.fingerprint256 === fingerprint)
+    if (
+      fingerprint === undefined ||
+      parseCertificateBundle(installed.read(host))?.fingerprint256 === fingerprint
+    )
       return;
-    const pem = await store.get(storedAs(host));
-    if (pem !== undefined && certificateIn(pem)) installed.write(host, pem);
+    const pem = await store.get(certificateObjectName(host));
+    if (pem !== undefined && parseCertificateBundle(pem)) installed.write(host, pem);
   }
 
   /** Acquires or keeps the ordering lock. A dead border holds it until its lease expires. */
-  async #holdsLock(entries: readonly Entry[]): Promise<boolean> {
+  async #holdsLock(entries: readonly EtcdEntry[]): Promise<boolean> {
     const { instanceId } = this.#options;
-    const holder = entries.find(({ key }) => key === HTTPS_TURN)?.value;
+    const holder = entries.find(({ key }) => key === HTTPS_ORDER_LOCK)?.value;
     if (holder !== undefined && holder !== instanceId) return (this.#isHolding = false);
     if (this.#isHolding && holder !== undefined) return true;
-    const acquire = this.#lease.put(HTTPS_TURN).value(instanceId);
+    const acquire = this.#lease.put(HTTPS_ORDER_LOCK).value(instanceId);
     const { client } = this.#session;
     // Rewrite a lock from this border's previous session, or it would expire with that session's lease.
     const free =
       holder === undefined
-        ? client.if(HTTPS_TURN, 'Create', '==', 0)
-        : client.if(HTTPS_TURN, 'Value', '==', instanceId);
+        ? client.if(HTTPS_ORDER_LOCK, 'Create', '==', 0)
+        : client.if(HTTPS_ORDER_LOCK, 'Value', '==', instanceId);
     const { succeeded } = await free.then(acquire).commit();
     return (this.#isHolding = succeeded);
   }
@@ -129,8 +138,8 @@ export class PublicCertificates {
   /** True once all routers answer the account's challenges. The CA may contact any of them, or several at once. */
   async #areRoutersReady(
     thumbprint: string,
-    entries: readonly Entry[],
-    reports: readonly Entry[],
+    entries: readonly EtcdEntry[],
+    reports: readonly EtcdEntry[],
   ): Promise<boolean> {
     const { client } = this.#session;
     const published = entries.find(({ key }) => key === HTTPS_ACCOUNT);
@@ -152,27 +161,27 @@ export class PublicCertificates {
 
   /** Reuses a fresh stored or installed certificate, so that a crash or a new etcd does not cause a second order. */
   async #obtain(host: string, accountKey: string, before: PublicCertificate | undefined): Promise<void> {
-    const { store, installed, order, leadsHere } = this.#options;
+    const { store, installed, order, pointsHere: leadsHere } = this.#options;
     const now = this.#now();
     const { signal } = this.#session;
     const publish = (state: Partial<PublicCertificate>) =>
       this.#session.client.put(`${HTTPS_NAMES}${host}`).value(JSON.stringify(state)).exec();
     try {
-      const stored = await store.get(storedAs(host));
-      const existing = [stored, installed.read(host)].find((one) => isFresh(one, now));
+      const stored = await store.get(certificateObjectName(host));
+      const existing = [stored, installed.read(host)].find((one) => isFreshCertificate(one, now));
       const pem = existing ?? (await order(host, accountKey, signal));
-      const certificate = certificateIn(pem);
+      const certificate = parseCertificateBundle(pem);
       if (!certificate) throw new Error('the certificate from the CA is invalid or does not match its key');
-      if (existing === undefined) await noteNew(this.#session.client, host, certificate);
+      if (existing === undefined) await markRecentlyIssued(this.#session.client, host, certificate);
       installed.write(host, pem);
-      if (pem !== stored) await store.put(storedAs(host), pem);
-      await publish(stateOf(certificate));
+      if (pem !== stored) await store.put(certificateObjectName(host), pem);
+      await publish(certificateStatusOf(certificate));
       console.log(`installed a certificate for ${host}, valid until ${certificate.validTo}`);
     } catch (cause) {
       if (signal.aborted) throw cause;
       const error = (cause as Error).message;
       const failures = (before?.failures ?? 0) + 1;
-      const retryAt = new Date(retryAfter(error, failures, this.#now())).toISOString();
+      const retryAt = new Date(nextOrderAttemptAt(error, failures, this.#now())).toISOString();
       const elsewhere = (await leadsHere(host)) ? undefined : true;
       await publish({ ...before, error, failures, retryAt, elsewhere });
       console.error(`cannot obtain a certificate for ${host}, next attempt at ${retryAt}: ${error}`);

@@ -1,7 +1,7 @@
 import { hkdfSync } from 'node:crypto';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { SIGN_IN, SIGN_IN_PLACE, type SignInPlace } from '../../domain/machines/sign-in.ts';
-import { Bell, makeRounds } from '../discovery/rounds.ts';
+import { SIGN_IN, SIGN_IN_FILES, type SignInFiles } from '../../domain/machines/sign-in.ts';
+import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { SealedSecrets } from '../host/sealed-secrets.ts';
 
@@ -11,7 +11,7 @@ export interface SignInSecretsOptions {
   /** Reads the ACME account key, a secret that only the zone's borders share. Undefined until it exists. */
   readonly accountKey: () => Promise<string | undefined>;
   /** Default: the user and paths of a border. */
-  readonly place?: Pick<SignInPlace, 'user' | 'clientSecret' | 'cookieSecret'>;
+  readonly place?: Pick<SignInFiles, 'user' | 'clientSecret' | 'cookieSecret'>;
 }
 
 const INTERVAL_MS = MINUTE;
@@ -20,16 +20,18 @@ const POLL_MS = 5_000;
 const MIN_RETRY_MS = 10_000;
 
 /** Keeps the sign-in secrets current until aborted. */
-export async function keepSignInSecrets(options: SignInSecretsOptions, signal: AbortSignal): Promise<void> {
+export async function runSignInSecrets(options: SignInSecretsOptions, signal: AbortSignal): Promise<void> {
   const secrets = new SignInSecrets(options);
   const round = () =>
     secrets.round().catch((error: unknown) => {
       console.error(`cannot update the sign-in secrets: ${(error as Error).message}`);
       return undefined;
     });
-  await makeRounds({ bell: new Bell(), signal, everyMs: INTERVAL_MS }, round).catch((error: unknown) => {
-    if (!signal.aborted) throw error;
-  });
+  await runReconcileLoop({ trigger: new Trigger(), signal, everyMs: INTERVAL_MS }, round).catch(
+    (error: unknown) => {
+      if (!signal.aborted) throw error;
+    },
+  );
 }
 
 /** Writes the OIDC client secret and the cookie secret, readable only by oauth2-proxy. */
@@ -44,7 +46,7 @@ export class SignInSecrets {
 
   /** Returns when to run again if a secret is still missing. */
   async round(now = Date.now()): Promise<number | undefined> {
-    const { files, sealed, accountKey, place = SIGN_IN_PLACE } = this.#options;
+    const { files, sealed, accountKey, place = SIGN_IN_FILES } = this.#options;
     const [secret] = await sealed.read(SIGN_IN);
     const account = await accountKey();
     const file = { mode: 0o400, owner: place.user };

@@ -1,10 +1,10 @@
 import type { MachineCertificates } from '../../domain/machine-config.ts';
 import { authorityProfiles, SERVICE_ACCOUNT_KEY, SSH_HOST } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { readCertificates, type Missing } from '../host/certificates.ts';
+import { readCertificates, type MissingCertificate } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import { openSealed } from '../host/open-sealed.ts';
-import { ensureKey, publicHalf, renewalOf } from '../host/key-pairs.ts';
+import { ensureKey, publicKeyPemOf, renewalTimeOf } from '../host/key-pairs.ts';
 import type { MachineStore } from '../host/store.ts';
 
 /**
@@ -23,7 +23,7 @@ export async function ensureServiceAccountKey(
     if (sealed)
       files.write({ path: `${path}.key`, text: openSealed(sealed, id, decryptionKey), mode: 0o600, owner });
   }
-  const publicKey = publicHalf(await ensureKey(files, path, owner));
+  const publicKey = publicKeyPemOf(await ensureKey(files, path, owner));
   files.write({ path: `${path}.pub`, text: publicKey });
   await store.put(store.keys.serviceAccountPublicKey, publicKey);
 }
@@ -31,19 +31,19 @@ export async function ensureServiceAccountKey(
 /** When the first of these certificates is due for renewal, in milliseconds since the epoch. */
 export function nextRenewal(files: MachineFiles, profiles: readonly CertificateProfile[]): number {
   const renewable = profiles.filter(({ neededUntil }) => neededUntil === undefined);
-  return Math.min(...renewable.map(({ path }) => renewalOf(files.read(`${path}.crt`) ?? '')));
+  return Math.min(...renewable.map(({ path }) => renewalTimeOf(files.read(`${path}.crt`) ?? '')));
 }
 
 /** What a renewal changed. Programs reload their certificates, but need a restart to pick up a new CA. */
-export type Renewed = 'nothing' | 'certificates' | 'authorities';
+export type RenewalChange = 'nothing' | 'certificates' | 'authorities';
 
 /** Writes the signed certificates and the CA certificates, and returns what changed. */
 export function installCertificates(
   files: MachineFiles,
   domain: string,
   document: MachineCertificates,
-  missing: readonly Missing[],
-): Renewed {
+  missing: readonly MissingCertificate[],
+): RenewalChange {
   const authorities = authorityProfiles(domain).map(({ id, path }) => {
     const text = document.authorities[id];
     return text !== undefined && files.write({ path, text });

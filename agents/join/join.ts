@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AGENTS } from '../../domain/agents.ts';
-import { OWN_NODE } from '../../domain/discovery/names.ts';
+import { LOCAL_NODE_LABEL } from '../../domain/discovery/names.ts';
 import {
   MACHINE_CONFIG_PATH,
   parseMachineConfig,
@@ -12,20 +12,31 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import { hostsFact } from '../../domain/machines/host-relay.ts';
 import { monitoringFact } from '../../domain/machines/monitoring.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
-import { agentsOf } from '../../domain/machines/agent.ts';
+import { enabledAgents } from '../../domain/machines/agent.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { configFiles } from '../configs/index.ts';
-import { ensureKeys, noteEnds, putRequests, readCertificates, stillMissing } from '../host/certificates.ts';
+import {
+  ensureKeys,
+  writeRenewalMetrics,
+  uploadSigningRequests,
+  readCertificates,
+  unsignedProfileIds,
+} from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
 import type { Systemd } from '../host/systemd.ts';
-import { type Renewed, nextRenewal, ensureServiceAccountKey, installCertificates } from './certificates.ts';
+import {
+  type RenewalChange,
+  nextRenewal,
+  ensureServiceAccountKey,
+  installCertificates,
+} from './certificates.ts';
 import type { JoinMachine } from './machine.ts';
 import { mountDisks } from './disks.ts';
 import { restoreEtcd } from './restore.ts';
-import { EARLY, probe, probesOf, readingOnce, unitsOf } from './units.ts';
+import { EARLY_UNITS, probe, probesOf, unitsToRestartOnRenewal, unitsOf } from './units.ts';
 
 /**
  * Joins a booted machine to its zone. Runs at every boot and keeps existing state, so a rebooted machine rejoins by
@@ -34,7 +45,7 @@ import { EARLY, probe, probesOf, readingOnce, unitsOf } from './units.ts';
 export async function joinZone(machine: JoinMachine): Promise<void> {
   const { files, report } = machine;
   const config = parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? 'null');
-  const early = EARLY[config.role];
+  const early = EARLY_UNITS[config.role];
   if (early) await machine.systemd.start(early);
   await report.enter('metadata');
   const facts = await machine.readFacts(config);
@@ -44,7 +55,7 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   setHostname(files, config, facts);
   const renewed = await obtainCertificates(machine, config, facts, store);
   const profiles = profilesOf(config, facts);
-  noteEnds(files, 'join', profiles);
+  writeRenewalMetrics(files, 'join', profiles);
   const decryptionProfile = profiles.find(({ id }) => id === SERVICE_ACCOUNT_KEY.sealedFor);
   if (decryptionProfile) await ensureServiceAccountKey(files, store, decryptionProfile);
   await report.enter('configuration');
@@ -64,7 +75,7 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
 function softwareOf(config: MachineConfig): Software {
   return {
     release: RELEASE,
-    agents: ['join', ...agentsOf(config, AGENTS).map(([name]) => name)],
+    agents: ['join', ...enabledAgents(config, AGENTS).map(([name]) => name)],
     ...(config.role === 'border' && { activities: borderActivities(RELEASE) }),
   };
 }
@@ -89,21 +100,21 @@ async function obtainCertificates(
   config: MachineConfig,
   facts: NodeFacts,
   store: MachineStore,
-): Promise<Renewed> {
+): Promise<RenewalChange> {
   await report.enter('keys');
   const missing = await ensureKeys(files, config.domain, profilesOf(config, facts));
   if (missing.length === 0) return 'nothing';
   await report.enter('requests');
-  await putRequests(store, missing);
+  await uploadSigningRequests(store, missing);
   await report.enter('certificates');
   for (let polls = 1; ; polls += 1) {
     const document = await readCertificates(store);
-    const pending = stillMissing(document, missing);
+    const pending = unsignedProfileIds(document, missing);
     if (document && pending.length === 0) return installCertificates(files, config.domain, document, missing);
     await report.detail(`waiting for certificates: ${pending.join(', ')}`);
     // A request uploaded while others were being signed is older than the response, so the signer skips it.
     if (document && polls % POLLS_BEFORE_RESEND === 0)
-      await putRequests(
+      await uploadSigningRequests(
         store,
         missing.filter(({ profile }) => pending.includes(profile.id)),
       );
@@ -124,7 +135,7 @@ function setHostname(
   const others = (files.read('/etc/hosts') ?? '127.0.0.1 localhost\n')
     .split('\n')
     .filter((line) => line !== '' && !line.endsWith(HOSTS_MARK));
-  const line = `${privateIp} ${name} ${nodeName({ instanceId, role })} ${OWN_NODE}.zone.local ${HOSTS_MARK}`;
+  const line = `${privateIp} ${name} ${nodeName({ instanceId, role })} ${LOCAL_NODE_LABEL}.zone.local ${HOSTS_MARK}`;
   files.write({ path: '/etc/hosts', text: `${[...others, line].join('\n')}\n` });
 }
 
@@ -132,7 +143,7 @@ function setHostname(
 async function startUnits(
   systemd: Systemd,
   config: MachineConfig,
-  renewed: Renewed,
+  renewed: RenewalChange,
   hasConfigChanged: boolean,
 ): Promise<void> {
   const units = unitsOf(config);
@@ -140,7 +151,7 @@ async function startUnits(
   await systemd.enable(units);
   if (hasConfigChanged || renewed === 'authorities') return systemd.restart(units);
   await systemd.start(units);
-  const needRestart = readingOnce(config);
+  const needRestart = unitsToRestartOnRenewal(config);
   if (renewed === 'certificates' && needRestart.length > 0) await systemd.restart(needRestart);
 }
 

@@ -55,7 +55,7 @@ export async function restoreEtcd(
     `--bump-revision=${bumpOf(metadata)}`,
     '--mark-compacted',
   ]);
-  files.giveTo(FOLDER, 'etcd');
+  files.chownRecursive(FOLDER, 'etcd');
   // The rename commits the restore, so it comes last.
   renameSync(staging, files.at(DATA));
   rmSync(snapshot, { force: true });

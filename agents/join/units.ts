@@ -1,21 +1,21 @@
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { AGENTS } from '../../domain/agents.ts';
-import { type Agents, agentsOf, unitName } from '../../domain/machines/agent.ts';
+import { type Agents, enabledAgents, unitName } from '../../domain/machines/agent.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { minorOf } from '../../domain/zone/spec/versions.ts';
 
 /** Slow units that need no certificate. They start while the join waits for its certificates. */
-export const EARLY: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
+export const EARLY_UNITS: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
   worker: ['zonewright-images.service'],
 };
 
 /** A machine's units in start order: the agents marked `first`, then the servers, then the other agents. */
 export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AGENTS): readonly string[] {
   const [before = [], after = []] = [true, false].map((first) =>
-    agentsOf(config, agents)
+    enabledAgents(config, agents)
       .filter(([, agent]) => (agent.first ?? false) === first)
       .map(([name, agent]) => unitName(name, agent)),
   );
@@ -23,11 +23,11 @@ export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AG
 }
 
 /** Units that need a restart to load a renewed certificate. All others reload theirs. */
-export function readingOnce(
+export function unitsToRestartOnRenewal(
   config: Pick<MachineConfig, 'role' | 'cluster'>,
   agents: Agents = AGENTS,
 ): readonly string[] {
-  const agentUnits = agentsOf(config, agents).flatMap(([name, agent]) =>
+  const agentUnits = enabledAgents(config, agents).flatMap(([name, agent]) =>
     agent.readsCertificatesOnce === true ? [unitName(name, agent)] : [],
   );
   // Before 1.36 a kubelet serves its old certificate to clients that dial its IP address, as the API server does:

@@ -16,7 +16,7 @@ export class ReadinessGates {
     this.#retry = retry;
   }
 
-  keep(pods: readonly Pod[]): void {
+  reconcile(pods: readonly Pod[]): void {
     for (const pod of pods) {
       const { uid, resourceVersion } = pod.metadata;
       const patch = gatePatch(pod, new Date());

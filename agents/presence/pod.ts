@@ -21,7 +21,7 @@ export const conditionOf = ({ status }: Pod, type: string): string | undefined =
 const statefulSetOf = ({ metadata: { ownerReferences } }: Pod): string | undefined =>
   ownerReferences.find(({ kind, controller }) => controller && kind === 'StatefulSet')?.name;
 
-export interface Announcement {
+export interface PodRegistration {
   readonly service: string;
   readonly number: number;
   /** `ip:port` */
@@ -29,7 +29,7 @@ export interface Announcement {
 }
 
 /** Returns the registration for a serving pod, or a message that explains why it cannot be registered. */
-export function announcementOf(pod: Pod): Announcement | string {
+export function podRegistrationOf(pod: Pod): PodRegistration | string {
   const { labels, name } = pod.metadata;
   const service = labels[SERVICE_LABEL] ?? '';
   const number = labels[NUMBER_LABEL] ?? '';

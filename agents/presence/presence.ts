@@ -1,18 +1,18 @@
 import type { Lease } from 'etcd3';
-import { agentKey, nodePrefix, parseNodeKey, presenceKey } from '../../domain/discovery/keys.ts';
-import { agentSchema, LEASE_SECONDS, type Presence } from '../../domain/discovery/values.ts';
-import { doAll, remove } from '../discovery/operations.ts';
-import { Bell, makeRounds } from '../discovery/rounds.ts';
-import { holdLease, keepSessions, type Session, type SessionOptions } from '../discovery/session.ts';
-import { readBelow } from '../discovery/snapshot.ts';
+import { agentKey, nodePrefix, parseNodeKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
+import { agentSchema, LEASE_SECONDS, type InstanceRegistration } from '../../domain/discovery/values.ts';
+import { commitInBatches, deleteOp } from '../discovery/operations.ts';
+import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
+import { holdLease, runEtcdSessions, type Session, type SessionOptions } from '../discovery/session.ts';
+import { readPrefixes } from '../discovery/snapshot.ts';
 import { ReadinessGates } from './gates.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { KubernetesApi } from '../host/kubernetes.ts';
 import { NodePods, type Pod } from '../host/pods.ts';
-import { announcementOf, isServing } from './pod.ts';
+import { podRegistrationOf, isServing } from './pod.ts';
 import { ServiceUnits } from './units.ts';
 
-export interface PresenceOptions extends Omit<SessionOptions, 'name'> {
+export interface RegistrationAgentOptions extends Omit<SessionOptions, 'name'> {
   /** The Kubernetes node name. */
   readonly node: string;
   /** The current boot id. Registrations from an earlier boot are not taken over. */
@@ -30,24 +30,24 @@ const INTERVAL_MS = 10_000;
  * placeholder pods. Restarting the agent deregisters nothing: the keys live until the lease expires, and the new
  * process takes them over.
  */
-export async function runPresence(options: PresenceOptions): Promise<void> {
+export async function runRegistrationAgent(options: RegistrationAgentOptions): Promise<void> {
   const { signal, api, node, files } = options;
-  const trigger = new Bell();
+  const trigger = new Trigger();
   const pods = new NodePods(api, node);
   const gates = new ReadinessGates(api, signal, () => pods.onChange());
   const units = new ServiceUnits(files, node, () => pods.onChange());
   pods.onChange = () => {
-    gates.keep(pods.all());
-    units.keep(pods.all());
-    trigger.ring();
+    gates.reconcile(pods.all());
+    units.reconcile(pods.all());
+    trigger.fire();
   };
   await Promise.all([
     pods.follow(signal),
-    keepSessions({ ...options, name: 'presence' }, async (session) => {
+    runEtcdSessions({ ...options, name: 'presence' }, async (session) => {
       const lease = await holdLease(session, LEASE_SECONDS);
       const keys = new RegistrationKeys(options, session, lease);
       try {
-        await makeRounds({ bell: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+        await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
           keys.round(pods),
         );
       } finally {
@@ -59,14 +59,14 @@ export async function runPresence(options: PresenceOptions): Promise<void> {
 
 /** Manages the keys under `/nodes/<node>/` for one session. */
 class RegistrationKeys {
-  readonly #options: PresenceOptions;
+  readonly #options: RegistrationAgentOptions;
   readonly #client: Session['client'];
   readonly #lease: Lease;
   /** The keys that are attached to this session's lease. */
   readonly #leasedKeys = new Map<string, string>();
   #lastLogged = '';
 
-  constructor(options: PresenceOptions, { client }: Session, lease: Lease) {
+  constructor(options: RegistrationAgentOptions, { client }: Session, lease: Lease) {
     this.#options = options;
     this.#client = client;
     this.#lease = lease;
@@ -74,9 +74,9 @@ class RegistrationKeys {
 
   async round(pods: NodePods): Promise<undefined> {
     const prefix = nodePrefix(this.#options.node);
-    const { below } = await readBelow(this.#client, [prefix]);
+    const { byPrefix: below } = await readPrefixes(this.#client, [prefix]);
     const existing = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));
-    const wanted = pods.isKnown ? this.#registrationsOf(pods.all()) : this.#inherited(existing);
+    const wanted = pods.hasSynced ? this.#registrationsOf(pods.all()) : this.#inherited(existing);
     const mark = agentKey(this.#options.node);
     wanted.set(mark, this.#leasedKeys.get(mark) ?? this.#agentRecord());
     const gone = [...existing.keys()].filter((key) => !wanted.has(key));
@@ -85,11 +85,11 @@ class RegistrationKeys {
     );
     if (gone.length === 0 && put.length === 0) return;
     const lease = await this.#lease.grant();
-    await doAll(this.#client, [
+    await commitInBatches(this.#client, [
       ...put.map(([key, value]) => ({
         request_put: { key: Buffer.from(key), value: Buffer.from(value), lease },
       })),
-      ...gone.map(remove),
+      ...gone.map(deleteOp),
     ]);
     for (const key of gone) this.#leasedKeys.delete(key);
     for (const [key, value] of put) this.#leasedKeys.set(key, value);
@@ -108,12 +108,12 @@ class RegistrationKeys {
     const problems: string[] = [];
     for (const pod of pods.filter(isServing)) {
       const { name, uid } = pod.metadata;
-      const registration = announcementOf(pod);
+      const registration = podRegistrationOf(pod);
       if (typeof registration === 'string') problems.push(`cannot register pod "${name}": ${registration}`);
       else {
-        const value: Presence = { address: registration.address, pod: name, uid };
+        const value: InstanceRegistration = { address: registration.address, pod: name, uid };
         wanted.set(
-          presenceKey(this.#options.node, registration.service, registration.number),
+          instanceRegistrationKey(this.#options.node, registration.service, registration.number),
           JSON.stringify(value),
         );
       }

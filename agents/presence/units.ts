@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { OWN_VARIABLES } from '../../domain/services/spec/attributes.ts';
+import { RESERVED_VARIABLE_PREFIX } from '../../domain/services/spec/attributes.ts';
 import { CREDENTIALS } from '../../domain/services/spec/credentials.ts';
 import { SECRETS } from '../../domain/services/spec/secrets.ts';
 import { templatePath, UNIT_LABEL, unitName } from '../../domain/services/kubernetes/unit.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { Pod } from '../host/pods.ts';
-import { announcementOf, type Announcement } from './pod.ts';
+import { podRegistrationOf, type PodRegistration } from './pod.ts';
 
 const run = promisify(execFile);
 
@@ -16,7 +16,7 @@ const SYSTEMD = '/run/systemd/system';
 const DROP_IN_FOLDER = /^(.+@\d+\.service)\.d$/;
 const RETRY_MS = 2_000;
 
-interface Instance extends Announcement {
+interface Instance extends PodRegistration {
   readonly pod: Pod;
 }
 
@@ -38,7 +38,7 @@ export class ServiceUnits {
   }
 
   /** @param pods all service pods on this node */
-  keep(pods: readonly Pod[]): void {
+  reconcile(pods: readonly Pod[]): void {
     const wanted = new Map(pods.flatMap(instanceOf));
     const existing = this.#files.list(SYSTEMD).flatMap((name) => {
       const unit = DROP_IN_FOLDER.exec(name)?.[1];
@@ -103,7 +103,9 @@ export class ServiceUnits {
       '# The credentials of the machine are none of its services’.',
       'IPAddressDeny=169.254.169.254',
       `NetworkNamespacePath=${await this.#networkOf(pod.metadata.uid)}`,
-      ...Object.entries(about).map(([name, value]) => `Environment=${OWN_VARIABLES}${name}=${value}`),
+      ...Object.entries(about).map(
+        ([name, value]) => `Environment=${RESERVED_VARIABLE_PREFIX}${name}=${value}`,
+      ),
       '# It sees nothing that is kept here for others, also as root, which is why that may not do everything.',
       'CapabilityBoundingSet=~CAP_SYS_ADMIN CAP_SYS_PTRACE CAP_SYS_MODULE CAP_SYS_RAWIO CAP_MKNOD',
       'InaccessiblePaths=-/run/containerd -/var/lib/kubelet -/etc/kubernetes -/var/lib/containerd',
@@ -130,7 +132,7 @@ export class ServiceUnits {
 function instanceOf(pod: Pod): [unit: string, instance: Instance][] {
   const { labels, deletionTimestamp } = pod.metadata;
   if (labels[UNIT_LABEL] === undefined || deletionTimestamp !== undefined) return [];
-  const about = announcementOf(pod);
+  const about = podRegistrationOf(pod);
   return typeof about === 'string' ? [] : [[unitName(about.service, about.number), { ...about, pod }]];
 }
 

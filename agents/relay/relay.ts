@@ -11,7 +11,7 @@ import { hostKeys, invitationSchema, isHost } from '../../domain/hosts.ts';
 import { OWN_KEYS } from '../host/relayed-store.ts';
 import type { MachineStore } from '../host/store.ts';
 
-export interface Asked {
+export interface RelayRequest {
   readonly path: string;
   readonly from: string;
   /** The join token or the host's secret. */
@@ -26,10 +26,10 @@ type Store = Pick<MachineStore, 'get' | 'put'>;
 const WRITABLE_KEYS = /^(phase\.json|log|csr\/[\w.@-]+\.pem)$/;
 const READABLE_KEYS = /^(certificates|secrets\/[\w.@-]+)\.json$/;
 
-export async function relay(
+export async function handleRelayRequest(
   store: Store,
   { zone, storePrefix }: Pick<MachineConfig, 'zone' | 'storePrefix'>,
-  request: Asked,
+  request: RelayRequest,
 ): Promise<RelayResponse> {
   const { path, from, bearer, body } = request;
   const [, id = '', key = ''] = /^\/([^/]+)\/(.+)$/.exec(path) ?? [];
@@ -56,7 +56,7 @@ async function claim(
   store: Store,
   key: string,
   { tokenSha256, expiresAt }: { readonly tokenSha256: string; readonly expiresAt: string },
-  { bearer, body = '' }: Asked,
+  { bearer, body = '' }: RelayRequest,
 ): Promise<RelayResponse> {
   if (sha256Hex(bearer) !== tokenSha256) return [403, 'wrong join token for this host'];
   if (!/^[0-9a-f]{64}$/.test(body)) return [400, 'expected the SHA-256 of a secret'];

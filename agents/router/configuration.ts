@@ -1,8 +1,8 @@
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { describedIn } from '../../domain/discovery/haproxy.ts';
-import type { HaproxyProcess, Loaded } from './haproxy-process.ts';
-import { changeServers, routesBy } from './servers.ts';
+import { digestInConfig } from '../../domain/discovery/haproxy.ts';
+import type { HaproxyProcess, HaproxyState } from './haproxy-process.ts';
+import { changeServers, matchesConfig } from './servers.ts';
 
 const LOAD_MS = 10_000;
 /** HAProxy keeps removed servers in memory. Beyond this many it is reloaded, once the config has been stable. */
@@ -37,7 +37,7 @@ export class RouterConfiguration {
 
   /** False if only servers were added or removed, which HAProxy's runtime API can apply. */
   needsReload(config: string): boolean {
-    return describedIn(this.read() ?? '') !== describedIn(config);
+    return digestInConfig(this.read() ?? '') !== digestInConfig(config);
   }
 
   /**
@@ -45,7 +45,7 @@ export class RouterConfiguration {
    *
    * @throws {Error} if HAProxy rejects or fails to load the config; the previous one then stays loaded and in the file
    */
-  async load(config: string): Promise<Loaded> {
+  async load(config: string): Promise<HaproxyState> {
     const before = this.read();
     const isNew = before !== config;
     if (isNew) this.changedAt = Date.now();
@@ -59,26 +59,26 @@ export class RouterConfiguration {
     }
     if (isNew) await this.#validateAndWrite(config);
     const running = await this.#running();
-    return routesBy(running.current, config) ? running : this.#reload(running, config, before);
+    return matchesConfig(running.current, config) ? running : this.#reload(running, config, before);
   }
 
-  #hasManyRemovedServers({ current }: Loaded): boolean {
+  #hasManyRemovedServers({ current }: HaproxyState): boolean {
     const gone = [...(current?.servers.values() ?? [])].filter(({ isOut }) => isOut).length;
     return gone > MAX_REMOVED_SERVERS && Date.now() - this.changedAt > QUIET_MS;
   }
 
   /** @throws {Error} if HAProxy does not respond */
-  #running(): Promise<Loaded> {
+  #running(): Promise<HaproxyState> {
     return this.#haproxy.loadedWithin(LOAD_MS, ({ current }) => current !== undefined);
   }
 
-  async #reload(former: Loaded, config: string, before: string | undefined): Promise<Loaded> {
+  async #reload(former: HaproxyState, config: string, before: string | undefined): Promise<HaproxyState> {
     await this.#haproxy.reload();
     const loaded = await this.#haproxy.loadedWithin(
       LOAD_MS,
-      ({ current }) => current?.pid !== former.current?.pid && routesBy(current, config),
+      ({ current }) => current?.pid !== former.current?.pid && matchesConfig(current, config),
     );
-    if (routesBy(loaded.current, config)) return loaded;
+    if (matchesConfig(loaded.current, config)) return loaded;
     if (before !== undefined && before !== config) this.#write(before);
     throw new Error('haproxy validated the configuration but did not load it');
   }
@@ -94,7 +94,7 @@ export class RouterConfiguration {
    * Returns the ports that another program is listening on. HAProxy would pause its traffic while it tries to bind such a
    * port, and then fail the whole reload.
    */
-  async taken(ports: readonly number[], bind = ''): Promise<readonly number[]> {
+  async portsInUse(ports: readonly number[], bind = ''): Promise<readonly number[]> {
     const own = new Set(
       [...(this.read() ?? '').matchAll(/^ {2}bind \S*:(\d+)$/gm)].map(([, port]) => Number(port)),
     );

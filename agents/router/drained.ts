@@ -1,4 +1,4 @@
-import type { Loaded } from './haproxy-process.ts';
+import type { HaproxyState } from './haproxy-process.ts';
 
 /** The routing state of one HAProxy process. */
 interface ProcessState {
@@ -9,7 +9,7 @@ interface ProcessState {
 }
 
 /** Tracks the revisions that HAProxy still serves, through old processes and open connections to removed servers. */
-export class Drained {
+export class DrainTracker {
   readonly #known = new Map<string, ProcessState>();
   /** The highest revision that is loaded. */
   revision = 0;
@@ -18,7 +18,7 @@ export class Drained {
   isDraining = false;
 
   /** @param revision the revision that the current process routes by */
-  note({ current, former }: Loaded, revision: number): void {
+  update({ current, former }: HaproxyState, revision: number): void {
     if (current === undefined) return;
     const routes = this.#stateOf(current.pid);
     for (const [name, { isOut }] of current.servers) {

@@ -21,7 +21,7 @@ export interface RouterProcess {
   readonly servers: ReadonlyMap<string, ServerState>;
 }
 
-export interface Loaded {
+export interface HaproxyState {
   /** The process that accepts new connections, if there is one. */
   readonly current: RouterProcess | undefined;
   /** Old processes that still have connections after a reload. */
@@ -64,7 +64,7 @@ export class HaproxyProcess {
   }
 
   /** @throws {Error} if the master does not respond, for example during a reload */
-  async loaded(): Promise<Loaded> {
+  async loaded(): Promise<HaproxyState> {
     const { workers, former } = readProcesses(await this.#send('show proc'));
     const [current] = workers;
     return {
@@ -87,7 +87,7 @@ export class HaproxyProcess {
   }
 
   /** Polls until `isDone` or for `ms`, and returns the last state. @throws {Error} if the master is still unresponsive */
-  async loadedWithin(ms: number, isDone: (loaded: Loaded) => boolean): Promise<Loaded> {
+  async loadedWithin(ms: number, isDone: (loaded: HaproxyState) => boolean): Promise<HaproxyState> {
     const until = Date.now() + ms;
     for (;;) {
       try {

@@ -2,8 +2,8 @@
 import { createServer } from 'node:http';
 import { Gauge, Registry } from 'prom-client';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
-import type { Entry } from '../../domain/discovery/values.ts';
-import { CERTIFICATE_LATE, lateAt } from '../../domain/machines/monitoring.ts';
+import type { EtcdEntry } from '../../domain/discovery/values.ts';
+import { CERTIFICATE_LATE, renewalLateAt } from '../../domain/machines/monitoring.ts';
 
 export class RouterMetrics {
   readonly #registry = new Registry();
@@ -25,12 +25,12 @@ export class RouterMetrics {
   }
 
   /** @param https the certificate entries in the discovery etcd */
-  note(https: readonly Entry[], isCurrent: boolean): void {
+  update(https: readonly EtcdEntry[], isCurrent: boolean): void {
     if (isCurrent) this.#current.setToCurrentTime();
     this.#late.reset();
     for (const [certificate, { renewAt, notAfter }] of Object.entries(readPublicCertificates(https)))
       if (notAfter !== undefined && renewAt !== undefined)
-        this.#late.set({ certificate }, lateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000);
+        this.#late.set({ certificate }, renewalLateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000);
   }
 
   /** @param address `127.0.0.1:9466` */

@@ -12,7 +12,7 @@ import { HaproxyProcess } from './haproxy-process.ts';
 import { runRouter } from './router.ts';
 
 /** The settings that differ from a border's router. A zone may have hundreds of these, each routing to all instances. */
-export const ofNode = (node: string, privateIp: string) => ({
+export const nodeRouterSettings = (node: string, privateIp: string) => ({
   key: nodeRouterKey(node),
   /** How long a roll waits for the router of a dead node. */
   leaseSeconds: 20,
@@ -21,18 +21,18 @@ export const ofNode = (node: string, privateIp: string) => ({
   settings: { bind: privateIp, isOneOfMany: true },
 });
 
-export interface NodeRouter {
+export interface NodeRouterOptions {
   readonly signal: AbortSignal;
   readonly config: MachineConfig;
   readonly node: string;
   readonly privateIp: string;
 }
 
-export async function runNodeRouter({ signal, config, node, privateIp }: NodeRouter): Promise<void> {
+export async function runNodeRouter({ signal, config, node, privateIp }: NodeRouterOptions): Promise<void> {
   // HAProxy's unit creates the folder, then waits for the config file.
   while (!existsSync(dirname(ROUTER_FILE)) && !signal.aborted) await sleep(100);
   if (signal.aborted) return;
-  const options = ofNode(node, privateIp);
+  const options = nodeRouterSettings(node, privateIp);
   await runRouter({
     ...options,
     signal,

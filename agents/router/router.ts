@@ -4,20 +4,20 @@ import { HTTPS, SERVICES } from '../../domain/discovery/keys.ts';
 import { renderHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import { LEASE_SECONDS, type RouterReport } from '../../domain/discovery/values.ts';
-import { Bell, makeRounds } from '../discovery/rounds.ts';
+import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
 import {
   holdLease,
-  keepSessions,
+  runEtcdSessions,
   watchPrefixes,
   type Session,
   type SessionOptions,
 } from '../discovery/session.ts';
 import { RouterConfiguration } from './configuration.ts';
 import type { HaproxyProcess } from './haproxy-process.ts';
-import { Drained } from './drained.ts';
+import { DrainTracker } from './drained.ts';
 import { readHttps, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
-import { readTold, withoutPorts, type Told } from './told.ts';
+import { readRouterInput, withoutPorts, type RouterInput } from './told.ts';
 
 export interface RouterOptions extends Omit<SessionOptions, 'name'> {
   /** The etcd key for the router's status report, which is written under a lease. */
@@ -52,14 +52,14 @@ const MIN_RELOAD_INTERVAL_MS = 500;
 export async function runRouter(options: RouterOptions): Promise<void> {
   const configuration = new RouterConfiguration(options.file, options.haproxy);
   configuration.ensure(renderHaproxy(new Map(), options.settings));
-  const drained = new Drained();
+  const drained = new DrainTracker();
   const { leaseSeconds = LEASE_SECONDS, everyMs = INTERVAL_MS } = options;
-  await keepSessions({ ...options, name: 'router' }, async (session) => {
+  await runEtcdSessions({ ...options, name: 'router' }, async (session) => {
     const lease = await holdLease(session, leaseSeconds);
     const router = new Router(options, configuration, drained, session, lease);
-    const trigger = new Bell();
-    await watchPrefixes(session, prefixesOf(options), trigger.ring);
-    await makeRounds({ bell: trigger, signal: session.signal, everyMs }, () => router.round());
+    const trigger = new Trigger();
+    await watchPrefixes(session, prefixesOf(options), trigger.fire);
+    await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs }, () => router.round());
   });
 }
 
@@ -69,7 +69,7 @@ const prefixesOf = ({ https }: RouterOptions): readonly string[] => (https ? [SE
 class Router {
   readonly #options: RouterOptions;
   readonly #configuration: RouterConfiguration;
-  readonly #drained: Drained;
+  readonly #drained: DrainTracker;
   readonly #session: Session;
   readonly #lease: Lease;
   #reported = '';
@@ -84,7 +84,7 @@ class Router {
   constructor(
     options: RouterOptions,
     configuration: RouterConfiguration,
-    drained: Drained,
+    drained: DrainTracker,
     session: Session,
     lease: Lease,
   ) {
@@ -98,12 +98,12 @@ class Router {
   /** Loads changes and reports the status. Returns when to run again. */
   async round(): Promise<number | undefined> {
     const { https, metrics } = this.#options;
-    const input = await readTold(this.#session.client, prefixesOf(this.#options));
+    const input = await readRouterInput(this.#session.client, prefixesOf(this.#options));
     const config = await this.#desiredConfig(input, https && readHttps(https, input.thumbprint));
     const due = this.#dueAt(this.#rejected?.config !== config && this.#configuration.needsReload(config));
     if (due > Date.now()) return due;
     const error = await this.#load(config, input.revision);
-    metrics?.note(input.https, error === undefined);
+    metrics?.update(input.https, error === undefined);
     await this.#report(error);
     const now = Date.now();
     if (this.#drained.isDraining)
@@ -119,13 +119,13 @@ class Router {
       : Math.max(this.#pendingSince + DEBOUNCE_MS, this.#reloadedAt + MIN_RELOAD_INTERVAL_MS);
   }
 
-  async #desiredConfig(input: Told, https: RouterSettings['https']): Promise<string> {
+  async #desiredConfig(input: RouterInput, https: RouterSettings['https']): Promise<string> {
     const before = this.#configuration.read();
     if (input.services.length === 0 && !input.isProjected && before !== undefined) return before;
     const { settings, servicesAuthority } = this.#options;
     const { services } = readServices(input.services);
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
-    this.#portsInUse = await this.#configuration.taken(ports, settings.bind);
+    this.#portsInUse = await this.#configuration.portsInUse(ports, settings.bind);
     return renderHaproxy(withoutPorts(services, this.#portsInUse), {
       ...settings,
       https,
@@ -141,7 +141,7 @@ class Router {
       const loaded = await this.#configuration.load(config);
       if (needsReload) this.#reloadedAt = Date.now();
       this.#pendingSince = undefined;
-      this.#drained.note(loaded, revision);
+      this.#drained.update(loaded, revision);
       this.#rejected = undefined;
       return undefined;
     } catch (cause) {

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describedIn } from '../../domain/discovery/haproxy.ts';
+import { digestInConfig } from '../../domain/discovery/haproxy.ts';
 import { serversIn } from '../../domain/discovery/haproxy-servers.ts';
-import type { HaproxyProcess, Loaded, RouterProcess } from './haproxy-process.ts';
+import type { HaproxyProcess, HaproxyState, RouterProcess } from './haproxy-process.ts';
 
 /** After this delay, a request that was just assigned to a server shows up in that server's connection count. */
 const SETTLE_MS = 20;
 
 /** True if a process routes to exactly the servers in this config. */
-export function routesBy(process: RouterProcess | undefined, config: string): boolean {
-  if (process === undefined || process.description !== describedIn(config)) return false;
+export function matchesConfig(process: RouterProcess | undefined, config: string): boolean {
+  if (process === undefined || process.description !== digestInConfig(config)) return false;
   const wanted = serversIn(config);
   const existing = [...process.servers].filter(([, { isOut }]) => !isOut);
   return (
@@ -25,12 +25,12 @@ export function routesBy(process: RouterProcess | undefined, config: string): bo
  */
 export async function changeServers(
   haproxy: HaproxyProcess,
-  before: Loaded,
+  before: HaproxyState,
   config: string,
-): Promise<Loaded | undefined> {
+): Promise<HaproxyState | undefined> {
   const process = before.current;
-  if (process === undefined || process.description !== describedIn(config)) return undefined;
-  if (routesBy(process, config)) return before;
+  if (process === undefined || process.description !== digestInConfig(config)) return undefined;
+  if (matchesConfig(process, config)) return before;
   const wanted = serversIn(config);
   const hasAddressChanged = [...wanted].some(([name, { address }]) => {
     const existing = process.servers.get(name);
@@ -56,7 +56,7 @@ export async function changeServers(
     await sleep(SETTLE_MS);
   }
   const after = await haproxy.loaded();
-  return routesBy(after.current, config) ? after : undefined;
+  return matchesConfig(after.current, config) ? after : undefined;
 }
 
 const hasAll = (process: RouterProcess | undefined, wanted: ReadonlyMap<string, unknown>): boolean =>

@@ -1,13 +1,13 @@
 /** Reads a router's input from the discovery etcd at a single revision. */
 import type { Etcd3 } from 'etcd3';
 import { CHANGED_KEY, HTTPS, HTTPS_ACCOUNT, SERVICES } from '../../domain/discovery/keys.ts';
-import type { Entry, ServiceViews } from '../../domain/discovery/values.ts';
-import { readBelow } from '../discovery/snapshot.ts';
+import type { EtcdEntry, ServiceViews } from '../../domain/discovery/values.ts';
+import { readPrefixes } from '../discovery/snapshot.ts';
 
-export interface Told {
-  readonly services: readonly Entry[];
+export interface RouterInput {
+  readonly services: readonly EtcdEntry[];
   /** Certificate entries; empty if the router does not serve HTTPS. */
-  readonly https: readonly Entry[];
+  readonly https: readonly EtcdEntry[];
   /** Thumbprint of the ACME account key. */
   readonly thumbprint: string | undefined;
   /**
@@ -20,8 +20,8 @@ export interface Told {
 }
 
 /** @param prefixes `/services/`, and the certificate prefix if the zone has HTTPS */
-export async function readTold(client: Etcd3, prefixes: readonly string[]): Promise<Told> {
-  const { revision, below } = await readBelow(client, prefixes);
+export async function readRouterInput(client: Etcd3, prefixes: readonly string[]): Promise<RouterInput> {
+  const { revision, byPrefix: below } = await readPrefixes(client, prefixes);
   const { kvs } = await client.get(CHANGED_KEY).revision(revision).exec();
   const changed = Number(kvs[0]?.mod_revision ?? 0);
   const https = below.get(HTTPS) ?? [];

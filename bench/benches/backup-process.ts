@@ -1,8 +1,8 @@
 /** Takes one backup in a separate process, like a zone's Temporal worker. Reads its task from stdin and prints the cost. */
 import { readFileSync } from 'node:fs';
 import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
-import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
-import { connect, type ConnectionOptions } from '../../activities/cloud/aws/clients.ts';
+import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
+import { createAwsClients, type ConnectionOptions } from '../../activities/cloud/aws/clients.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
 import { inActivity } from '../../test/activities/run-effect.ts';
@@ -25,7 +25,7 @@ export interface BackupCost {
 }
 
 const { access, store, scratch, bucket, backup } = JSON.parse(readFileSync(0, 'utf8')) as BackupTask;
-const { s3 } = connect(store);
+const { s3 } = createAwsClients(store);
 const mutations = backupMutations(access, { s3, scratch });
 const input = { bucket, folder: `zones/zone03/backups/${backup}/`, backup, lease: { none: backup } };
 
@@ -38,7 +38,7 @@ const { user, system } = process.cpuUsage(cpu);
 const seconds = (performance.now() - began) / 1_000;
 clearInterval(timer);
 
-await inActivity(() => backupsMutations({ s3 })['backup.settle']({ ...input, record }));
+await inActivity(() => retentionMutations({ s3 })['backup.settle']({ ...input, record }));
 
 const proving = performance.now();
 const { verdict } = await inActivity(() => mutations['etcd.prove']({ ...input, operation: backup }));

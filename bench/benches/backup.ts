@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createReadStream, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../../test/activities/etcd-fixture.ts';
@@ -44,7 +44,7 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
     credentials: server.root,
     requestTimeoutMs: 120_000,
   };
-  const { s3 } = connect(store);
+  const { s3 } = createAwsClients(store);
   try {
     const bucket = 'backup-bench';
     await s3.send(new CreateBucketCommand({ Bucket: bucket }));

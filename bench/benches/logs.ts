@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
-import { keptLogs, type Whose } from '../../clients/access/stored-logs.ts';
+import { streamStoredLogs, type LogSource } from '../../clients/access/stored-logs.ts';
 import { TestLogs, TestMachine } from '../../test/agents/log-fixture.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
@@ -54,7 +54,7 @@ async function measure(figures: Measurements, writer: 'container' | 'unit'): Pro
     }
     end();
     const wrote = performance.now();
-    const whose: Whose = writer === 'container' ? { service: 'web' } : { machine: WORKER };
+    const whose: LogSource = writer === 'container' ? { service: 'web' } : { machine: WORKER };
     const found = await settled(() => countOf(store.store));
     const { rssMiB = Number.NaN } = memoryOfProcess(sender.pid ?? 0) ?? {};
     const about = { group } as const;
@@ -66,7 +66,7 @@ async function measure(figures: Measurements, writer: 'container' | 'unit'): Pro
     for (const [what, grep] of SEARCHES) {
       const lines: string[] = [];
       const search = () =>
-        keptLogs(store.store, { whose, wish: { grep } }, ({ text }) => lines.push(text), never);
+        streamStoredLogs(store.store, { whose, wish: { grep } }, ({ text }) => lines.push(text), never);
       await figures.time(`search ${what}`, search, { target: 1, ...about });
       if (lines.length === 0) throw new Error(`Cannot measure: nothing matches "${grep}"`);
     }

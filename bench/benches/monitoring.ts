@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
-import { agentsOn, unitName } from '../../domain/machines/agent.ts';
+import { agentsForRole, unitName } from '../../domain/machines/agent.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { ROLES } from '../../domain/pki/facts.ts';
 import { inside, machinesOf, type Machine } from '../../test/system/machines.ts';
@@ -51,7 +51,7 @@ async function addMachine(
   role: (typeof ROLES)[number],
   machine: Machine,
 ): Promise<void> {
-  const agents = agentsOn(role, { ...MONITORS, ...LOG_AGENTS });
+  const agents = agentsForRole(role, { ...MONITORS, ...LOG_AGENTS });
   const sample = () => Promise.all(agents.map(([name, agent]) => unitUsage(machine, unitName(name, agent))));
   const before = await sample();
   await sleep(MINUTE * 1_000);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { reset } from '../../sandbox/reset.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
 import { callsSince, countCalls, lastSequence, ownCalls } from '../calls.ts';
@@ -33,7 +33,7 @@ export const operations: Bench = {
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
-      await reset();
+      await resetSandbox();
       await withSandbox((state) => lifeOfZone(state, figures));
       say(`${round} of ${repeat}`);
     }

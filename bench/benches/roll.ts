@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
-import { reset } from '../../sandbox/reset.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
 import { readOperationFigures, stage } from '../history.ts';
@@ -22,7 +22,7 @@ export const roll: Bench = {
   what: `Rollouts of 5 and 20 instances on machines, under ${RATE} requests per second`,
   async run({ repeat, say }) {
     const figures = new Measurements();
-    await reset();
+    await resetSandbox();
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-roll-'));
     try {
       await withSandbox(async () => {

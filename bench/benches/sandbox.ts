@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { down } from '../../sandbox/down.ts';
+import { stopSandbox } from '../../sandbox/down.ts';
 import { up } from '../../sandbox/up.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
@@ -14,7 +14,7 @@ export const sandbox: Bench = {
     for (let round = 1; round <= repeat; round++) {
       await figures.time(BASELINE, async () => void execFileSync(process.execPath, ['-e', '0']));
       await figures.time('up', () => upByStep(figures), { baseline: BASELINE });
-      await figures.time('down', down, { baseline: BASELINE });
+      await figures.time('down', stopSandbox, { baseline: BASELINE });
       say(`${round} of ${repeat}`);
     }
     return figures.all();

@@ -1,6 +1,6 @@
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { reset } from '../../sandbox/reset.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import type { Bench } from '../bench.ts';
@@ -48,7 +48,7 @@ export const start: Bench = {
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
-      await reset();
+      await resetSandbox();
       const cache = cacheOfToolsOnly();
       try {
         await once({ group: UNBAKED, target: 300 }, UNBAKED_PHASES, cache, figures);

@@ -6,14 +6,14 @@ import type { HttpRequest } from '@smithy/types';
 import { WorkflowFailedError } from '@temporalio/client';
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { nobodyPolls } from '../../connections/pollers.ts';
+import { noPollerError } from '../../connections/pollers.ts';
 import { withTemporal } from '../../connections/session.ts';
-import { PROVES, provenText, type AccessRequest, type Pass } from '../../domain/access.ts';
+import { PROOF_HEADER, proofSubject, type AccessRequest, type AccessPass } from '../../domain/access.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { ask } from '../zones/inspect.ts';
+import { runQueryWorkflow } from '../zones/inspect.ts';
 
-export interface Entry extends Pass {
+export interface ZoneCredentials extends AccessPass {
   /** PEM. */
   readonly privateKey: string;
 }
@@ -23,20 +23,20 @@ export interface Entry extends Pass {
  *
  * @throws {ClientError} with the signer's message if access is denied
  */
-export async function enter(zone: string): Promise<Entry> {
+export async function requestZoneCredentials(zone: string): Promise<ZoneCredentials> {
   const { privateKey, publicKey } = await promisify(generateKeyPair)('rsa', {
     modulusLength: 2048,
     publicKeyEncoding: { type: 'spki', format: 'pem' },
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
   const pass = await withTemporal(async ({ context, client }) => {
-    const proof = await withAws(context, ({ sts }) => proofOf(sts, { zone, publicKey }));
+    const proof = await withAws(context, ({ sts }) => signIdentityProof(sts, { zone, publicKey }));
     const request: AccessRequest = { zone, publicKey, proof };
-    return ask<Pass>(client, 'LetIn', request).catch((error: unknown) => {
+    return runQueryWorkflow<AccessPass>(client, 'LetIn', request).catch((error: unknown) => {
       throw error instanceof WorkflowFailedError ? accessDeniedError(error) : error;
     });
   });
-  if (pass === undefined) throw nobodyPolls(QUEUES.pki);
+  if (pass === undefined) throw noPollerError(QUEUES.pki);
   return { ...pass, privateKey };
 }
 
@@ -47,7 +47,7 @@ function accessDeniedError(error: WorkflowFailedError): ClientError {
 }
 
 /** Signs an STS GetCallerIdentity request without sending it. The signer replays its headers to identify the user. */
-export async function proofOf(
+export async function signIdentityProof(
   sts: STSClient,
   request: Omit<AccessRequest, 'proof'>,
 ): Promise<AccessRequest['proof']> {
@@ -55,7 +55,7 @@ export async function proofOf(
   let signed: AccessRequest['proof'] = {};
   command.middlewareStack.add(
     (next) => (args) => {
-      (args.request as HttpRequest).headers[PROVES] = sha256Hex(provenText(request));
+      (args.request as HttpRequest).headers[PROOF_HEADER] = sha256Hex(proofSubject(request));
       return next(args);
     },
     { name: 'sayWhatFor', step: 'build' },

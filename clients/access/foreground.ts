@@ -5,16 +5,16 @@ import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
 import type { Output } from '../terminal/output.ts';
 
 /** With `--json`, captures the program's output in the JSON document. @returns the program's exit code */
-export async function attend(
+export async function runInForeground(
   output: Output,
   program: string,
   args: readonly string[],
   env = process.env,
 ): Promise<ExitCode> {
-  if (!output.json) return (await endOf(spawn(program, args, { stdio: 'inherit', env }))) as ExitCode;
+  if (!output.json) return (await waitForExit(spawn(program, args, { stdio: 'inherit', env }))) as ExitCode;
   const child = spawn(program, args, { stdio: ['inherit', 'pipe', 'pipe'], env });
   const [exitCode, stdout, stderr] = await Promise.all([
-    endOf(child),
+    waitForExit(child),
     text(child.stdout),
     text(child.stderr),
   ]);
@@ -23,7 +23,7 @@ export async function attend(
 }
 
 /** Waits for a process and returns its exit code, shell-style. @throws {ClientError} if it cannot be started */
-export function endOf(child: ChildProcess): Promise<number> {
+export function waitForExit(child: ChildProcess): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   const forward = (signal: NodeJS.Signals) => void child.kill(signal);
   // The terminal sends SIGINT to the child itself. Ignore it here, so that cleanup runs after the child exits.

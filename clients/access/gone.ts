@@ -11,7 +11,7 @@ import { findMachine, machinesOf } from '../zones/machines.ts';
  *
  * @throws {ClientError} if the zone never had this machine, or does not store the logs of removed machines
  */
-export async function instanceGone(
+export async function findRemovedInstance(
   context: ZonewrightContext,
   manifest: ZoneManifest,
   name: string,

@@ -7,9 +7,9 @@ import type { V1Pod } from '@kubernetes/client-node';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
+import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { linesOf } from './lines.ts';
-import type { Entry } from './credentials.ts';
+import type { ZoneCredentials } from './credentials.ts';
 
 export interface InstanceLogOptions extends LogFilter {
   /** Read only the instance with this number. */
@@ -22,7 +22,7 @@ export interface InstanceLogOptions extends LogFilter {
 export interface ApiServer {
   /** Host and port, e.g. `127.0.0.1:16003`. */
   readonly address: string;
-  readonly entry: Entry;
+  readonly entry: ZoneCredentials;
 }
 
 /** How often to poll for new instances while following. */
@@ -35,7 +35,7 @@ const PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
  * @param sink receives log lines and read errors
  * @param signal stops following; without `follow`, the call ends at the end of the logs
  */
-export async function instanceLogs(
+export async function streamInstanceLogs(
   server: ApiServer,
   service: string,
   options: InstanceLogOptions,
@@ -127,7 +127,7 @@ function pathOf(
   options: InstanceLogOptions,
   { isFirst, since }: LogPosition,
 ): string {
-  const last = options.grep === undefined ? lastLines(options) : undefined;
+  const last = options.grep === undefined ? tailLength(options) : undefined;
   const wanted = {
     ...(options.since === undefined ? {} : { sinceSeconds: String(Math.ceil(options.since / 1_000)) }),
     ...(isFirst && last !== undefined ? { tailLines: String(last) } : {}),

@@ -8,7 +8,7 @@ import { configHome } from '../../connections/contexts.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import type { Entry } from './credentials.ts';
+import type { ZoneCredentials } from './credentials.ts';
 
 const named = z.array(z.looseObject({ name: z.string() })).nullish();
 const schema = z.looseObject({ clusters: named, users: named, contexts: named });
@@ -19,18 +19,19 @@ export const apiPort = ({ spec }: Pick<ZoneManifest, 'spec'>): number =>
   16_000 + spec.environment.index * 16 + spec.zone;
 
 /** The kubeconfig that kubectl uses: https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/ */
-export const kubectlFile = (): string =>
+export const defaultKubeconfigPath = (): string =>
   process.env['KUBECONFIG']?.split(':').find((path) => path !== '') ?? join(homedir(), '.kube/config');
 
 /** Path of a separate kubeconfig that holds only this zone. */
-export const ownFile = (domain: string): string => join(configHome(), 'kubeconfigs', `${domain}.yaml`);
+export const zoneKubeconfigPath = (domain: string): string =>
+  join(configHome(), 'kubeconfigs', `${domain}.yaml`);
 
 /** Adds the zone, with its CA and the user's key and certificate embedded, and makes it the current context. */
-export function withZone(
+export function addZoneToKubeconfig(
   config: Kubeconfig,
   domain: string,
   server: string,
-  { person, authority, certificate, privateKey }: Entry,
+  { person, authority, certificate, privateKey }: ZoneCredentials,
 ): object {
   const user = `${person}@${domain}`;
   const base64 = (text: string): string => Buffer.from(text).toString('base64');

@@ -1,11 +1,11 @@
 /** Reads a machine's systemd journal over SSH. */
 import { spawn } from 'node:child_process';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { untilTold } from '../until-told.ts';
-import { endOf } from './foreground.ts';
+import { waitForShutdownSignal } from '../until-told.ts';
+import { waitForExit } from './foreground.ts';
 import { linesOf } from './lines.ts';
-import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
-import { shellLine, type Way } from './ssh.ts';
+import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
+import { shellLine, type SshAccess } from './ssh.ts';
 
 export interface MachineLogOptions extends LogFilter {
   /** Read only this systemd unit, e.g. `kubelet`. */
@@ -19,7 +19,7 @@ const commandOf = (options: MachineLogOptions): string[] => [
   '--quiet',
   '--output=json',
   '--output-fields=MESSAGE,SYSLOG_IDENTIFIER',
-  `--lines=${lastLines(options) ?? 'all'}`,
+  `--lines=${tailLength(options) ?? 'all'}`,
   ...(options.unit === undefined ? [] : [`--unit=${options.unit}`]),
   ...(options.since === undefined ? [] : [`--since=-${Math.ceil(options.since / 1_000)}s`]),
   ...(options.grep === undefined ? [] : [`--grep=${options.grep}`, '--case-sensitive=yes']),
@@ -27,19 +27,19 @@ const commandOf = (options: MachineLogOptions): string[] => [
 ];
 
 /** @throws {ClientError} if the journal cannot be read; ssh or journalctl has printed the reason to stderr */
-export async function machineLogs(
-  { machine, sshArgs }: Way,
+export async function streamMachineLogs(
+  { machine, sshArgs }: SshAccess,
   options: MachineLogOptions,
   onLine: (line: LogLine) => void,
 ): Promise<void> {
   const command = [...sshArgs, machine.machine, '--', shellLine(commandOf(options))];
   let isInterrupted = false;
-  void untilTold().then(() => (isInterrupted = true));
+  void waitForShutdownSignal().then(() => (isInterrupted = true));
   const child = spawn('ssh', command, { stdio: ['ignore', 'pipe', 'inherit'] });
   const read = async () => {
     for await (const line of linesOf(child.stdout)) onLine(entryOf(line));
   };
-  const [code] = await Promise.all([endOf(child), read()]);
+  const [code] = await Promise.all([waitForExit(child), read()]);
   // journalctl exits with 1 if nothing matches, which is not an error.
   if (code > 1 && !isInterrupted)
     throw new ClientError(EXIT.failed, `Cannot read the journal of "${machine.machine}"`);

@@ -33,9 +33,9 @@ export async function programFor(
   report: (line: string) => void,
 ): Promise<string> {
   if (name !== 'kubectl' || isOnPath(name)) return name;
-  const { obtain, outlook } = await import('../../toolchain/index.ts');
+  const { obtain, createProgressEstimator } = await import('../../toolchain/index.ts');
   return obtain('kubectl', {
     kubernetes: kubernetesVersion,
-    onProgress: outlook((line) => report(`tools: ${line}`)),
+    onProgress: createProgressEstimator((line) => report(`tools: ${line}`)),
   });
 }

@@ -9,12 +9,12 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
-import { enter, type Entry } from './credentials.ts';
+import { requestZoneCredentials, type ZoneCredentials } from './credentials.ts';
 import { requireSsh } from './programs.ts';
 
-export interface Way {
+export interface SshAccess {
   readonly manifest: ZoneManifest;
-  readonly entry: Entry;
+  readonly entry: ZoneCredentials;
   /** The requested machine. Default: a running border. */
   readonly machine: MachineState;
   /** Temporary folder with the key and SSH config. It is deleted afterwards. */
@@ -33,14 +33,14 @@ export interface Way {
 export async function withSsh<T>(
   zone: string,
   node: string | undefined,
-  body: (access: Way) => Promise<T>,
+  body: (access: SshAccess) => Promise<T>,
 ): Promise<T> {
   const context = loadContext();
   const manifest = await findZone(zone, context);
   assertSshOpen(manifest);
   requireSsh();
   const name = node === undefined || node === 'border' ? undefined : findMachine(manifest, node).machine;
-  const entry = await enter(manifest.zone);
+  const entry = await requestZoneCredentials(manifest.zone);
   if (node !== undefined && entry.may !== 'cluster-admin')
     throw new ClientError(
       EXIT.refused,

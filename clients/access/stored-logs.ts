@@ -2,14 +2,14 @@
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
+import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { neededText } from '../../domain/logs/required-text.ts';
 import { POD_LOGS } from '../../domain/machines/kept-logs.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { linesOf } from './lines.ts';
 
 /** Selects the logs of a machine's units, of a service's instances, or of the whole zone. */
-export type Whose =
+export type LogSource =
   | { readonly machine: string; readonly unit?: string | undefined }
   | { readonly service: string; readonly instance?: number | undefined }
   | 'all';
@@ -19,13 +19,13 @@ export type Whose =
  * @param machines machine names by instance id; if given, each line names its machine
  * @throws {ClientError} if VictoriaLogs rejects the query
  */
-export async function keptLogs(
+export async function streamStoredLogs(
   address: string,
   {
     whose: source,
     wish: filter,
     machines,
-  }: { whose: Whose; wish: LogFilter; machines?: ReadonlyMap<string, string> },
+  }: { whose: LogSource; wish: LogFilter; machines?: ReadonlyMap<string, string> },
   onLine: (line: LogLine) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -46,11 +46,11 @@ async function httpGet(url: string, signal: AbortSignal): Promise<IncomingMessag
 }
 
 /** https://docs.victoriametrics.com/victorialogs/querying/#http-api */
-function pathOf(source: Whose, filter: LogFilter): string {
+function pathOf(source: LogSource, filter: LogFilter): string {
   const query = queryOf(source, filter);
   const since = filter.since === undefined ? undefined : `${Math.ceil(filter.since / 1_000)}s`;
   if (filter.follow) return `tail?${new URLSearchParams({ query, start_offset: since ?? '1m' }).toString()}`;
-  const last = lastLines(filter);
+  const last = tailLength(filter);
   const newest = last === undefined ? '' : ` | sort by (_time desc) limit ${last}`;
   const start = since === undefined ? {} : { start: `-${since}` };
   return `query?${new URLSearchParams({ ...start, query: query + newest }).toString()}`;
@@ -60,7 +60,7 @@ function pathOf(source: Whose, filter: LogFilter): string {
 const STRIP_CRI_PREFIX = 'extract if (file:*) "<at> <_> <_> <_msg>"';
 
 /** https://docs.victoriametrics.com/victorialogs/logsql/ */
-function queryOf(source: Whose, { grep }: LogFilter): string {
+function queryOf(source: LogSource, { grep }: LogFilter): string {
   const fields = 'fields _time, _stream_id, at, file, _HOSTNAME, SYSLOG_IDENTIFIER, _msg';
   if (grep === undefined) return [streamsOf(source), STRIP_CRI_PREFIX, fields].join(' | ');
   const matches = `_msg:~${JSON.stringify(grep)}`;
@@ -89,7 +89,7 @@ const inLowerCase = (text: string): string =>
     .split(/s|[^ -~]+/)
     .reduce((longest, part) => (part.length > longest.length ? part : longest));
 
-function streamsOf(source: Whose): string {
+function streamsOf(source: LogSource): string {
   if (source === 'all') return '*';
   if ('service' in source) {
     const pod = `${NAMESPACE}_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;

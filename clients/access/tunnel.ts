@@ -3,9 +3,9 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { endOf } from './foreground.ts';
-import { apiPort, withZone, writeKubeconfig } from './kubeconfig.ts';
-import type { Way } from './ssh.ts';
+import { waitForExit } from './foreground.ts';
+import { apiPort, addZoneToKubeconfig, writeKubeconfig } from './kubeconfig.ts';
+import type { SshAccess } from './ssh.ts';
 
 const POLL_MS = 100;
 
@@ -17,7 +17,7 @@ const POLL_MS = 100;
  * @throws {ClientError} if the local port is in use or ssh fails; ssh prints the reason to stderr
  */
 export async function openTunnel(
-  access: Way,
+  access: SshAccess,
   remotePort: number | undefined,
   localPort = apiPort(access.manifest),
 ) {
@@ -32,11 +32,11 @@ export async function openTunnel(
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const state = { isOver: false };
-  const ended = endOf(child).finally(() => (state.isOver = true));
+  const ended = waitForExit(child).finally(() => (state.isOver = true));
   while (!state.isOver && !(await isOpen(localPort))) await Promise.race([ended, sleep(POLL_MS)]);
   if (state.isOver) throw new ClientError(EXIT.failed, `Cannot open a tunnel to "${machine.machine}"`);
   const file = join(folder, 'kubeconfig');
-  writeKubeconfig(file, withZone({}, manifest.domain, `https://127.0.0.1:${localPort}`, entry));
+  writeKubeconfig(file, addZoneToKubeconfig({}, manifest.domain, `https://127.0.0.1:${localPort}`, entry));
   const env = { ...process.env, KUBECONFIG: file };
   return { address: `127.0.0.1:${localPort}`, env, ended, close: () => child.kill() };
 }

@@ -1,17 +1,19 @@
 /** Entry point of the CLI: runs the command line and sets the exit code. */
-import { isTraced } from '../../connections/traced.ts';
-import { mindReaders } from '../terminal/readers.ts';
-import { outputOf } from '../terminal/output.ts';
+import { isTracingEnabled } from '../../connections/traced.ts';
+import { handleClosedPipes } from '../terminal/readers.ts';
+import { createOutput } from '../terminal/output.ts';
 import { buildProgram } from './program.ts';
 import { runCommand } from './run.ts';
 import { SERVER_COMMANDS } from './servers/servers.ts';
 
 const args = process.argv.slice(2);
 const isServer = SERVER_COMMANDS.includes(args.find((arg) => !arg.startsWith('-')) ?? '');
-mindReaders();
+handleClosedPipes();
 const program = buildProgram();
-const run = () => runCommand(program, args, outputOf({ json: args.includes('--json') }));
+const run = () => runCommand(program, args, createOutput({ json: args.includes('--json') }));
 process.exitCode =
-  isTraced() && !isServer ? await (await import('./traced.ts')).runTraced(program, args, run) : await run();
+  isTracingEnabled() && !isServer
+    ? await (await import('./traced.ts')).runTraced(program, args, run)
+    : await run();
 // Open connections and pollers would keep a failed server alive, and its supervisor would not restart it.
 if (process.exitCode !== 0 && isServer) process.exit();

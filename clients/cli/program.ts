@@ -18,7 +18,7 @@ import { addNodeCommands } from './node/commands.ts';
 import { addNotifyCommands } from './servers/notify.ts';
 import { addOpCommands } from './op/commands.ts';
 import { addPkiCommands } from './service/pki.ts';
-import { commandsOf } from './run.ts';
+import { flattenCommands } from './run.ts';
 import { addSandboxCommands } from './sandbox/commands.ts';
 import { addSecretCommands } from './service/secret.ts';
 import { addServerCommands } from './servers/servers.ts';
@@ -73,7 +73,7 @@ export function buildProgram(): CliCommand {
     for (const add of group) add(program, buildProgram);
   }
   addDeprecatedSpellings(program);
-  for (const command of commandsOf(program)) applyCommonSettings(command);
+  for (const command of flattenCommands(program)) applyCommonSettings(command);
   return program;
 }
 

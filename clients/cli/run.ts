@@ -5,7 +5,10 @@ import { reportError } from '../terminal/failures.ts';
 import { withOutput, type Output } from '../terminal/output.ts';
 
 /** The command and all its subcommands, recursively. */
-export const commandsOf = (command: Command): Command[] => [command, ...command.commands.flatMap(commandsOf)];
+export const flattenCommands = (command: Command): Command[] => [
+  command,
+  ...command.commands.flatMap(flattenCommands),
+];
 
 export async function runCommand(
   program: Command,
@@ -13,7 +16,7 @@ export async function runCommand(
   output: Output,
 ): Promise<ExitCode> {
   const before = process.exitCode;
-  for (const command of commandsOf(program)) {
+  for (const command of flattenCommands(program)) {
     command.configureOutput({
       writeOut: (text) => output.result({ format: 'text/1', text }, text),
       writeErr: (text) => output.progress(text),

@@ -1,7 +1,7 @@
 /** Runs a command inside an OpenTelemetry span. Loaded only if tracing is enabled. */
 import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
-import { failed, inSpan, startTracing } from '../../connections/tracing.ts';
+import { markSpanFailed, inSpan, startTracing } from '../../connections/tracing.ts';
 
 /** Export timeout in milliseconds, so that an unreachable collector delays the exit only briefly. */
 const EXPORT_TIMEOUT_MS = '2000';
@@ -22,7 +22,7 @@ export async function runTraced(
       program.hook('preAction', (_program, verb) => void span.updateName(pathOf(verb)));
       const code = await run();
       span.setAttribute('process.exit.code', code);
-      if (code !== 0) failed(span, `The command exited with ${code}`);
+      if (code !== 0) markSpanFailed(span, `The command exited with ${code}`);
       return code;
     });
   } finally {

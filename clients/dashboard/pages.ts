@@ -1,21 +1,21 @@
 /** The pages of the read-only dashboard. Each shows the output of CLI commands. */
-import { moment } from '../../domain/text/time.ts';
-import { pageOf } from '../pictures/page.ts';
-import { escaped } from '../pictures/svg.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import { htmlPage } from '../pictures/page.ts';
+import { escapeXml } from '../pictures/svg.ts';
 import { drawZone } from '../pictures/zone.ts';
 import type { Document, Documents } from '../terminal/documents.ts';
 
 /** The output of a CLI command. */
-export interface Answer {
+export interface CommandOutput {
   readonly document: Document | undefined;
   readonly text: string;
   /** The command's progress and error output. */
   readonly said: string;
 }
-export type Ask = (...args: readonly string[]) => Promise<Answer>;
+export type RunCommand = (...args: readonly string[]) => Promise<CommandOutput>;
 
 /** Renders the page for a URL path. Returns `undefined` for an unknown path. */
-export async function pageAt(path: string, run: Ask): Promise<string | undefined> {
+export async function renderDashboardPage(path: string, run: RunCommand): Promise<string | undefined> {
   const [, noun = '', name = ''] = /^\/(?:(zones|operations)\/([^/]+))?$/.exec(path) ?? [undefined, 'none'];
   if (noun === 'none') return undefined;
   if (noun === '') return home(run);
@@ -23,7 +23,7 @@ export async function pageAt(path: string, run: Ask): Promise<string | undefined
   return noun === 'zones' ? zonePage(wanted, run) : operationPage(wanted, run);
 }
 
-async function home(run: Ask): Promise<string> {
+async function home(run: RunCommand): Promise<string> {
   const [zones, open, past] = await Promise.all([
     run('zone', 'list'),
     run('op', 'list'),
@@ -36,7 +36,7 @@ async function home(run: Ask): Promise<string> {
         ['zone', 'state', 'domain', 'changed (UTC)'],
         found.zones.map((one) => [
           link('zones', one.zone),
-          ...[one.state, one.domain, moment(one.updatedAt)].map(escaped),
+          ...[one.state, one.domain, formatTime(one.updatedAt)].map(escapeXml),
         ]),
       ),
     ),
@@ -49,7 +49,7 @@ async function home(run: Ask): Promise<string> {
   ]);
 }
 
-async function zonePage(zone: string, run: Ask): Promise<string> {
+async function zonePage(zone: string, run: RunCommand): Promise<string> {
   const [shown, backups] = await Promise.all([
     run('zone', 'show', '--', zone),
     run('etcd', 'backups', '--', zone),
@@ -62,7 +62,7 @@ async function zonePage(zone: string, run: Ask): Promise<string> {
   );
 }
 
-async function operationPage(operation: string, run: Ask): Promise<string> {
+async function operationPage(operation: string, run: RunCommand): Promise<string> {
   const [picture, text] = await Promise.all([
     run('op', 'show', '--timeline=svg', '--', operation),
     run('op', 'explain', '--', operation),
@@ -71,19 +71,19 @@ async function operationPage(operation: string, run: Ask): Promise<string> {
 }
 
 const page = (title: string, parts: readonly string[], seconds = REFRESH_SECONDS): string =>
-  pageOf(title, ['<p><a href="/">zonewright</a></p>', ...parts].join('\n'), seconds);
+  htmlPage(title, ['<p><a href="/">zonewright</a></p>', ...parts].join('\n'), seconds);
 const REFRESH_SECONDS = 15;
 /** Longer, because each refresh queries the zone's Temporal worker. */
 const ZONE_REFRESH_SECONDS = 60;
 
-const heading = (title: string): string => `<h2>${escaped(title)}</h2>`;
-const preformatted = ({ text, said }: Answer): string => `<pre>${escaped(text || said)}</pre>`;
+const heading = (title: string): string => `<h2>${escapeXml(title)}</h2>`;
+const preformatted = ({ text, said }: CommandOutput): string => `<pre>${escapeXml(text || said)}</pre>`;
 const link = (noun: 'zones' | 'operations', name: string): string =>
-  `<a href="/${noun}/${encodeURIComponent(name)}">${escaped(name)}</a>`;
+  `<a href="/${noun}/${encodeURIComponent(name)}">${escapeXml(name)}</a>`;
 
 /** Renders the command's document with `show` if it has the expected format, and the command's text otherwise. */
 function renderDocument<F extends keyof Documents>(
-  output: Answer,
+  output: CommandOutput,
   format: F,
   show: (document: Documents[F]) => string,
 ): string {
@@ -96,8 +96,8 @@ const operationsTable = ({ operations }: Pick<Documents['operations/1'], 'operat
     ['operation', 'type', 'zone', 'state', 'started (UTC)', 'by', 'status'],
     operations.map((one) => [
       link('operations', one.operation),
-      ...[one.type, one.zone ?? '', one.state, moment(one.startedAt), one.actor ?? ''].map(escaped),
-      escaped(one.headline ?? ''),
+      ...[one.type, one.zone ?? '', one.state, formatTime(one.startedAt), one.actor ?? ''].map(escapeXml),
+      escapeXml(one.headline ?? ''),
     ]),
   );
 

@@ -4,8 +4,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { escaped } from '../pictures/svg.ts';
-import { pageAt, type Ask } from './pages.ts';
+import { escapeXml } from '../pictures/svg.ts';
+import { renderDashboardPage, type RunCommand } from './pages.ts';
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
@@ -16,7 +16,10 @@ const HEADERS = {
 };
 
 /** @param port 0 for any free port @throws {ClientError} if the port is in use */
-export async function serveDashboard(run: Ask, port: number): Promise<{ server: Server; url: string }> {
+export async function serveDashboard(
+  run: RunCommand,
+  port: number,
+): Promise<{ server: Server; url: string }> {
   const server = createServer((request, response) => void handleRequest(request, response, run));
   server.listen(port, '127.0.0.1');
   await once(server, 'listening').catch((cause: unknown) => {
@@ -26,7 +29,11 @@ export async function serveDashboard(run: Ask, port: number): Promise<{ server: 
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` };
 }
 
-async function handleRequest(request: IncomingMessage, response: ServerResponse, run: Ask): Promise<void> {
+async function handleRequest(
+  request: IncomingMessage,
+  response: ServerResponse,
+  run: RunCommand,
+): Promise<void> {
   const end = (status: number, body: string) => response.writeHead(status, HEADERS).end(body);
   const { method = '', url = '/', headers } = request;
   // Prevent DNS rebinding: another site could point its own host name at 127.0.0.1 and read these pages.
@@ -34,9 +41,9 @@ async function handleRequest(request: IncomingMessage, response: ServerResponse,
     return void end(403, 'Forbidden: use 127.0.0.1 or localhost as the host name');
   if (method !== 'GET') return void end(405, 'The dashboard is read-only');
   try {
-    const page = await pageAt(url, run);
+    const page = await renderDashboardPage(url, run);
     end(page === undefined ? 404 : 200, page ?? 'There is no such page');
   } catch (error) {
-    end(error instanceof URIError ? 400 : 500, escaped(`Cannot render this page: ${reasonOf(error)}`));
+    end(error instanceof URIError ? 400 : 500, escapeXml(`Cannot render this page: ${reasonOf(error)}`));
   }
 }

@@ -1,25 +1,25 @@
 /** Read-only preflight checks of everything that an environment needs before zones are created in it. */
 import { asClientError, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { unservedAdvice, unservedVersions } from '../../connections/pollers.ts';
+import { missingWorkerAdvice, versionsWithoutWorkers } from '../../connections/pollers.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { remedyOf } from '../../domain/failures/remedies.ts';
-import { accountIssues, callerOf, type Caller } from '../account.ts';
+import { accountIssues, getCallerIdentity, type Caller } from '../account.ts';
 import { availabilityZones } from '../offers.ts';
-import { examineZone } from '../zones/prepare.ts';
+import { validateZoneFile } from '../zones/prepare.ts';
 import { storeIssues } from '../zone-store.ts';
 import { delegationIssues } from '../delegation.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
-import { permissionIssues, principalsOf, type Examiner } from './permissions.ts';
-import { isDenied, type Skip } from './skipping.ts';
+import { permissionIssues, principalsOf, type DoctorContext } from './permissions.ts';
+import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 import { volumeKeyIssues } from './volume-keys.ts';
-import { LEAST, quotaIssues } from '../quotas.ts';
+import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
 import { temporalIssues } from '../temporal-identity.ts';
 
-export interface Shortfall extends InputIssue {
+export interface DoctorIssue extends InputIssue {
   /** Name of the check that failed, e.g. `store`. */
   readonly check: string;
 }
@@ -28,12 +28,12 @@ export interface Diagnosis {
   /** The AWS identity that ran the checks. Absent if it could not be determined. */
   readonly caller?: Caller;
   readonly checks: readonly { readonly check: string; readonly passed: boolean }[];
-  readonly shortfalls: readonly Shortfall[];
+  readonly shortfalls: readonly DoctorIssue[];
   /** What these credentials could not check. A check that was skipped as a whole is not in `checks`. */
   readonly skipped: readonly { readonly check: string; readonly reason: string }[];
 }
 
-export interface Visit {
+export interface DoctorOptions {
   /** The Temporal worker roles whose permissions are checked. */
   readonly roles: readonly WorkerRole[];
   /** A zone file to check against the account's quotas and offerings. */
@@ -45,12 +45,12 @@ export interface Visit {
 /** The result of a check that reports its issues by throwing. */
 const noIssues = (): readonly InputIssue[] => [];
 
-type Check = readonly [check: string, run: (skip: Skip) => Promise<readonly InputIssue[]>];
+type Check = readonly [check: string, run: (skip: ReportSkipped) => Promise<readonly InputIssue[]>];
 
 /** Runs all checks concurrently and returns every problem found. */
-export async function examine(
+export async function runDoctorChecks(
   context: ZonewrightContext,
-  { roles, file, onWorker = false }: Visit,
+  { roles, file, onWorker = false }: DoctorOptions,
 ): Promise<Diagnosis> {
   return withAws(context, async (aws) => {
     const temporal = runCheck(context, ['temporal', () => temporalIssues(context)]);
@@ -58,7 +58,7 @@ export async function examine(
     let caller: Caller | undefined;
     const credentials = await runCheck(context, [
       'credentials',
-      async () => accountIssues(context, (caller = await callerOf(aws))),
+      async () => accountIssues(context, (caller = await getCallerIdentity(aws))),
     ]);
     const others = caller === undefined ? [] : checksOf({ aws, context, caller, onWorker }, roles, file);
     const outcomes = [
@@ -80,17 +80,17 @@ export async function examine(
   });
 }
 
-function checksOf(examiner: Examiner, roles: readonly WorkerRole[], file: string | undefined): Check[] {
+function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: string | undefined): Check[] {
   const { aws, context, caller } = examiner;
   const zone: Check[] =
-    file === undefined ? [] : [[file, () => examineZone(context, aws, file).then(noIssues)]];
+    file === undefined ? [] : [[file, () => validateZoneFile(context, aws, file).then(noIssues)]];
   return [
     ...roles.map((role): Check => [
       `permissions of ${role}`,
       (skip) => permissionIssues(examiner, role, skip),
     ]),
     ['store', () => checkStore(examiner, roles)],
-    ['quotas', () => quotaIssues(aws, context, LEAST)],
+    ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
     ['availability zones', () => availabilityZones(aws).then(noIssues)],
     ['delegation', () => delegationIssues(aws, context)],
     [
@@ -108,7 +108,7 @@ function checksOf(examiner: Examiner, roles: readonly WorkerRole[], file: string
 
 /** A worker's machine may only be allowed to assume its role. S3 then responds as if another account owned the bucket. */
 async function checkStore(
-  { aws, context, caller, onWorker }: Examiner,
+  { aws, context, caller, onWorker }: DoctorContext,
   [role]: readonly WorkerRole[],
 ): Promise<InputIssue[]> {
   const issues = await storeIssues(aws, context, caller.accountId);
@@ -121,10 +121,10 @@ async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[
   const client = await connectTemporal(context).catch(() => undefined);
   if (client === undefined) return [];
   const issues = async (): Promise<InputIssue[]> =>
-    (await unservedVersions(client, QUEUES.workflows)).map((one) => ({
+    (await versionsWithoutWorkers(client, QUEUES.workflows)).map((one) => ({
       path: 'worker version',
       value: one.version,
-      expected: `a running worker: ${unservedAdvice(one)}`,
+      expected: `a running worker: ${missingWorkerAdvice(one)}`,
     }));
   try {
     return [await runCheck(context, ['worker versions', issues])];
@@ -149,7 +149,7 @@ async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip
     return outcome(await run((reason) => void skipped.push(reason)));
   } catch (error) {
     if (error instanceof InvalidInput) return outcome(error.issues);
-    if (maySkip && isDenied(error))
+    if (maySkip && isAccessDenied(error))
       return { check, ran: false, issues: [], skipped: ['these credentials may not read it'] };
     const { name, message } = error as Error;
     const translated = asClientError(context, error) as Error;

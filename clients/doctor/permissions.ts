@@ -7,11 +7,11 @@ import type { InputIssue } from '../../domain/errors.ts';
 import { partitionOf } from '../../domain/aws/partitions.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
-import { workerPolicy, type PolicyPlace, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
-import { callerOf, type Caller } from '../account.ts';
-import { isDenied, type Skip } from './skipping.ts';
+import { workerPolicy, type PolicyTarget, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
+import { getCallerIdentity, type Caller } from '../account.ts';
+import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 
-export interface Examiner {
+export interface DoctorContext {
   readonly aws: AwsClients;
   readonly context: ZonewrightContext;
   readonly caller: Caller;
@@ -24,9 +24,9 @@ export interface Examiner {
  * none is named, a worker runs as the caller or with the instance profile from `aws setup`, and both are checked.
  */
 export async function permissionIssues(
-  doctor: Examiner,
+  doctor: DoctorContext,
   host: WorkerRole,
-  skip: Skip,
+  skip: ReportSkipped,
 ): Promise<InputIssue[]> {
   const { aws, context, caller, onWorker } = doctor;
   const place = { region: context.aws.region, accountId: caller.accountId, bucket: context.store.bucket };
@@ -57,7 +57,7 @@ export async function permissionIssues(
         : lacking(stackRole, await simulateAll(aws, place, stackRole, statements))),
     ];
   } catch (error) {
-    if (!isDenied(error) || (!onWorker && issues.length === 0)) throw error;
+    if (!isAccessDenied(error) || (!onWorker && issues.length === 0)) throw error;
     const { size } = new Set(untested.flatMap(({ Action }) => Action));
     skip(`${size} actions have no dry run, and these credentials may not simulate policies`);
     return [...issues, ...lacking(named ?? caller.arn, refused)];
@@ -66,20 +66,20 @@ export async function permissionIssues(
 
 async function mayAssume(context: ZonewrightContext, host: WorkerRole): Promise<boolean> {
   try {
-    await withAws(context, callerOf, host);
+    await withAws(context, getCallerIdentity, host);
     return true;
   } catch (error) {
-    if (isDenied(error)) return false;
+    if (isAccessDenied(error)) return false;
     throw error;
   }
 }
 
 /** A user who shares the workers' context need not be able to assume their roles, as long as some principal can. */
 async function refusedRole(
-  { aws, caller, onWorker }: Examiner,
+  { aws, caller, onWorker }: DoctorContext,
   host: WorkerRole,
   arn: string,
-  skip: Skip,
+  skip: ReportSkipped,
 ): Promise<InputIssue[]> {
   const role = onWorker ? undefined : await readableRole(aws, arn.split('/').at(-1) ?? '');
   if (/"(AWS|Federated)"\s*:/.test(decodeURIComponent(role?.AssumeRolePolicyDocument ?? ''))) {
@@ -98,13 +98,16 @@ async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role
   try {
     return (await iam.send(new GetRoleCommand({ RoleName }))).Role;
   } catch (error) {
-    if (isDenied(error) || error instanceof NoSuchEntityException) return undefined;
+    if (isAccessDenied(error) || error instanceof NoSuchEntityException) return undefined;
     throw error;
   }
 }
 
 /** ARNs that a worker may run as: the role that the context names; else the caller, and the stack's role if there is one. */
-export async function principalsOf({ aws, context, caller }: Examiner, host: WorkerRole): Promise<string[]> {
+export async function principalsOf(
+  { aws, context, caller }: DoctorContext,
+  host: WorkerRole,
+): Promise<string[]> {
   const named = context.aws.roles?.[host];
   if (named !== undefined) return [named];
   const own = await principalOf(aws, caller.arn);
@@ -138,7 +141,7 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
 /** Sends one request per resource of each statement, sequentially, because IAM has low rate limits. */
 async function simulateAll(
   aws: AwsClients,
-  place: PolicyPlace,
+  place: PolicyTarget,
   principal: string,
   statements: readonly PolicyStatement[],
 ): Promise<string[]> {
@@ -305,7 +308,7 @@ const TYPES: readonly (readonly [actions: RegExp, type: string])[] = [
 export function simulatedResources(
   action: string,
   patterns: readonly string[],
-  { region, accountId }: PolicyPlace,
+  { region, accountId }: PolicyTarget,
 ): string[] {
   if (patterns.includes('*')) return ['*'];
   const [, example] = EXAMPLES.find(([actions]) => actions.test(action)) ?? [];

@@ -1,8 +1,9 @@
 /** A check that `doctor` cannot run with its credentials is reported as skipped, never as passed. */
 
-export type Skip = (reason: string) => void;
+export type ReportSkipped = (reason: string) => void;
 
 /** Whether AWS refused a request for lack of permission. `withAws` wraps such errors. */
-export const isDenied = (error: unknown): boolean =>
+export const isAccessDenied = (error: unknown): boolean =>
   error instanceof Error &&
-  (/^(AccessDenied(Exception)?|UnauthorizedOperation|Forbidden)$/.test(error.name) || isDenied(error.cause));
+  (/^(AccessDenied(Exception)?|UnauthorizedOperation|Forbidden)$/.test(error.name) ||
+    isAccessDenied(error.cause));

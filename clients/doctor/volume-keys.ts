@@ -4,7 +4,7 @@ import { loadEc2, loadKms, type AwsClients } from '../../connections/aws.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { VOLUME_KEY_ACTIONS } from '../../domain/aws/volume-keys.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { isDenied, type Skip } from './skipping.ts';
+import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 
 export interface KeyUse {
   readonly accountId: string;
@@ -14,11 +14,15 @@ export interface KeyUse {
 }
 
 /** Checks the account's default key for EBS and every `kmsKey` of the zone file. */
-export async function volumeKeyIssues(aws: AwsClients, use: KeyUse, skip: Skip): Promise<InputIssue[]> {
+export async function volumeKeyIssues(
+  aws: AwsClients,
+  use: KeyUse,
+  skip: ReportSkipped,
+): Promise<InputIssue[]> {
   const ofAccount = await aws.ec2
     .send(new (loadEc2().GetEbsDefaultKmsKeyIdCommand)({}))
     .catch((error: unknown) => {
-      if (!isDenied(error)) throw error;
+      if (!isAccessDenied(error)) throw error;
       skip('these credentials may not read the default KMS key for EBS');
     });
   const keys = [
@@ -33,7 +37,7 @@ export async function volumeKeyIssues(aws: AwsClients, use: KeyUse, skip: Skip):
       const expected = await whyUnusable(aws, value, use, skip);
       if (expected !== undefined) issues.push({ path, value, expected });
     } catch (error) {
-      if (!isDenied(error)) throw error;
+      if (!isAccessDenied(error)) throw error;
       skip(`these credentials may not read key "${value}" or its policy`);
     }
   }
@@ -62,7 +66,7 @@ async function whyUnusable(
   { kms }: AwsClients,
   KeyId: string,
   use: KeyUse,
-  skip: Skip,
+  skip: ReportSkipped,
 ): Promise<string | undefined> {
   const { DescribeKeyCommand, GetKeyPolicyCommand, NotFoundException } = loadKms();
   const described = await kms.send(new DescribeKeyCommand({ KeyId })).catch((error: unknown) => {

@@ -5,22 +5,22 @@ import { changeRetention, readRetention, type RetentionRecord } from '../../doma
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { listObjects, readSeen, writeOver } from '../../connections/zone-store.ts';
+import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 
 /** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
   readBackups(storeOf(aws, bucket), zone, Date.now());
 
 /** Like `listBackups`, using the context's zone store. */
-export const backupsOf = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
+export const listZoneBackups = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
 
 /** Reads a zone's retention rules and pinned backups. */
-export const retentionOf = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>
+export const readZoneRetention = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>
   withAws(context, (aws) => readRetention(storeOf(aws, context.store.bucket), zone));
 
 /** Applies `change` to the zone's retention record and stores the result. */
-export const changeRetentionOf = (
+export const updateZoneRetention = (
   context: ZonewrightContext,
   zone: string,
   change: (record: RetentionRecord) => RetentionRecord,
@@ -29,8 +29,8 @@ export const changeRetentionOf = (
 
 const storeOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
   list: (prefix) => listObjects(aws, bucket, prefix),
-  read: (key) => readSeen(aws, bucket, key),
-  write: (key, text, etag) => writeOver(aws, { bucket, key }, text, etag),
+  read: (key) => readTextWithEtag(aws, bucket, key),
+  write: (key, text, etag) => writeTextIfUnchanged(aws, { bucket, key }, text, etag),
 });
 
 /** Alias for the newest suitable backup. */

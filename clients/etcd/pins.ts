@@ -4,7 +4,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { withoutPin, withPin, type Pin } from '../../domain/etcd/retention-record.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { backupsOf, changeRetentionOf, chooseBackup, retentionOf } from './backups.ts';
+import { listZoneBackups, updateZoneRetention, chooseBackup, readZoneRetention } from './backups.ts';
 
 export interface PinnedBackup {
   readonly zone: string;
@@ -16,14 +16,14 @@ export async function pinBackup(name: string, wanted: string, pin: Pin): Promise
   const context = loadContext();
   const { zone } = await findZone(name, context);
   const fit = { isFit: isProven, what: 'proven backup' };
-  const found = chooseBackup(await backupsOf(context, zone), wanted, zone, fit);
+  const found = chooseBackup(await listZoneBackups(context, zone), wanted, zone, fit);
   const { backup, state } = found;
   if (!isProven(found)) {
     throw new ClientError(EXIT.refused, `Cannot pin backup "${backup}": it is ${state}`, {
       expectation: `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup}"`,
     });
   }
-  await changeRetentionOf(context, zone, (record) => withPin(record, backup, pin));
+  await updateZoneRetention(context, zone, (record) => withPin(record, backup, pin));
   return { zone, backup };
 }
 
@@ -31,10 +31,10 @@ export async function pinBackup(name: string, wanted: string, pin: Pin): Promise
 export async function unpinBackup(name: string, wanted: string): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);
-  const { pins } = await retentionOf(context, zone);
+  const { pins } = await readZoneRetention(context, zone);
   const isFit = (one: Backup): boolean => pins[one.backup] !== undefined;
-  const backups = await backupsOf(context, zone);
+  const backups = await listZoneBackups(context, zone);
   const { backup } = chooseBackup(backups, wanted, zone, { isFit, what: 'pinned backup' });
-  await changeRetentionOf(context, zone, (record) => withoutPin(record, backup));
+  await updateZoneRetention(context, zone, (record) => withoutPin(record, backup));
   return { zone, backup };
 }

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GetObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { bakePrefix } from '../../domain/image/archive.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 
-export interface LogLines {
+export interface BakeLogLines {
   /** The folder of the machine that wrote the lines: the builder or the tester. */
   readonly source: string;
   readonly lines: readonly string[];
@@ -22,14 +22,14 @@ export async function* followBakeLog(
   bucket: string,
   bakeId: string,
   signal: AbortSignal,
-): AsyncGenerator<LogLines> {
+): AsyncGenerator<BakeLogLines> {
   const progress = new Map<string, { etag: string; length: number; rest: boolean }>();
   for (let last = false; !last;) {
     // Poll once more after the abort, to get the final lines.
     last = signal.aborted;
     const prefix = bakePrefix(bakeId);
     const pages = paginateListObjectsV2({ client: s3 }, { Bucket: bucket, Prefix: prefix });
-    const objects = await everything(pages, ({ Contents }) => Contents);
+    const objects = await collectPages(pages, ({ Contents }) => Contents);
     for (const { Key = '', ETag = '' } of objects.filter(({ Key: key }) => key?.endsWith('/log'))) {
       const before = progress.get(Key);
       if (before?.etag === ETag && !(last && before.rest)) continue;

@@ -1,11 +1,11 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { loadEc2, type AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { instancesWith } from '../instances.ts';
+import { describeInstances } from '../instances.ts';
 
 const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2();
 
@@ -50,7 +50,7 @@ function bakedImage(image: Image): BakedImage {
 export async function listImages({ ec2 }: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> {
   const Filters = [{ Name: 'tag-key', Values: ['zonewright:bake'] }];
   const pages = paginateDescribeImages({ client: ec2 }, { Owners: ['self'], Filters });
-  const images = await everything(pages, (page) => page.Images);
+  const images = await collectPages(pages, (page) => page.Images);
   return images.map(bakedImage).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
 }
 
@@ -65,7 +65,7 @@ export async function findImage(aws: Pick<AwsClients, 'ec2'>, idOrName: string):
 }
 
 /** Finds a verified image by bake id or recipe digest. */
-export async function findVerified(
+export async function findVerifiedImage(
   aws: Pick<AwsClients, 'ec2'>,
   wanted: { readonly bake: string } | { readonly recipeDigest: string },
 ): Promise<BakedImage | undefined> {
@@ -79,7 +79,7 @@ export async function findVerified(
 }
 
 /** Lists the zones and instances that use the image. */
-export async function usersOf(
+export async function findImageUsers(
   { ec2 }: Pick<AwsClients, 'ec2'>,
   image: BakedImage,
   manifests: readonly ZoneManifest[],
@@ -89,7 +89,7 @@ export async function usersOf(
     { Name: 'image-id', Values: [image.id] },
     { Name: 'instance-state-name', Values: ['pending', 'running', 'stopping', 'stopped'] },
   ];
-  const machines = (await instancesWith(ec2, Filters)).map(({ InstanceId = '' }) => InstanceId);
+  const machines = (await describeInstances(ec2, Filters)).map(({ InstanceId = '' }) => InstanceId);
   return [...zones.map(({ domain }) => `zone ${domain}`), ...machines.map((id) => `machine ${id}`)];
 }
 
@@ -110,7 +110,7 @@ async function unlessGone(removal: Promise<unknown>): Promise<void> {
 }
 
 /** What `image gc` removes: unverified images, and of each recipe all but the newest `keep` verified ones. */
-export function garbage(images: readonly BakedImage[], keep: number): BakedImage[] {
+export function imagesToCollect(images: readonly BakedImage[], keep: number): BakedImage[] {
   const kept = new Map<string, number>();
   const newestFirst = images.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
   return newestFirst.filter((image) => {

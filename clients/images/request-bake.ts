@@ -2,16 +2,16 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { kubernetesOf, type Extra, type Recipe } from '../../domain/recipe.ts';
+import { testedKubernetesVersion, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { mustBeAccount } from '../account.ts';
+import { verifyAccount } from '../account.ts';
 import { mustHaveQuota } from '../quotas.ts';
 import { placeMachines } from '../offers.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
-import { findVerified, type BakedImage } from './catalog.ts';
+import { findVerifiedImage, type BakedImage } from './catalog.ts';
 import { debianImage, findSourceImage, type SourceImage } from './source-image.ts';
 
 export interface BakeRequest {
@@ -30,17 +30,17 @@ export interface BakeRequest {
 }
 
 /** Overrides for the builder instance. */
-export interface Builder {
+export interface BuilderOptions {
   /** Default: any availability zone that offers the instance type. */
   readonly availabilityZone?: string;
   /** Default: the recipe's instance type. */
   readonly instanceType?: string;
 }
 
-export interface BakeRequestOptions extends Builder {
+export interface BakeRequestOptions extends BuilderOptions {
   readonly folder: string;
   readonly resolveTool: ToolResolver;
-  readonly extras?: readonly Extra[];
+  readonly extras?: readonly ImageFeature[];
   /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
   readonly kubernetes?: string | undefined;
   /** The source AMI for recipes that specify none, in `findSourceImage` syntax. Default: Debian's official image. */
@@ -64,7 +64,7 @@ export async function requestBake(
   const { accountId, sourceImage, availabilityZone } = await withAws(context, (aws) =>
     resolveInAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
   );
-  const kubernetes = kubernetesOf(recipe);
+  const kubernetes = testedKubernetesVersion(recipe);
   const content: BakeContent = {
     accountId,
     region: context.aws.region,
@@ -83,7 +83,7 @@ export async function requestBake(
     },
   };
   const baked = await withAws(context, async (aws) => {
-    const existing = await findVerified(aws, { bake: bakeId(content) });
+    const existing = await findVerifiedImage(aws, { bake: bakeId(content) });
     const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
     if (existing === undefined) await mustHaveQuota(aws, context, `${folder}/recipe.yaml`, needs);
     return existing;
@@ -109,10 +109,10 @@ async function resolveInAws(
   aws: AwsClients,
   file: string,
   source: string,
-  { architecture, ...builder }: Pick<Recipe, 'architecture' | 'instanceType'> & Builder,
+  { architecture, ...builder }: Pick<Recipe, 'architecture' | 'instanceType'> & BuilderOptions,
 ) {
   const [accountId, sourceImage, [availabilityZone = '']] = await Promise.all([
-    mustBeAccount(aws, context),
+    verifyAccount(aws, context),
     findSourceImage(aws, source, architecture),
     placeMachines(aws, file, architecture, [{ path: 'instanceType', ...builder }]),
   ]);

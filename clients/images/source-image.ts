@@ -3,10 +3,10 @@ import { loadEc2, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 import { outdatedImage, type Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { otherKubernetes } from '../../domain/zone/spec/versions.ts';
+import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';
 
 const { paginateDescribeImages } = loadEc2();
 
@@ -75,7 +75,7 @@ function requestFor(wanted: string): DescribeImagesCommandInput {
 }
 
 const imagesOf = ({ ec2 }: Ec2, request: DescribeImagesCommandInput): Promise<Image[]> =>
-  everything(paginateDescribeImages({ client: ec2 }, request), ({ Images }) => Images);
+  collectPages(paginateDescribeImages({ client: ec2 }, request), ({ Images }) => Images);
 
 const isBootable = ({ State, RootDeviceType }: Image): boolean =>
   State === 'available' && RootDeviceType === 'ebs';
@@ -89,7 +89,7 @@ export async function findZoneImage(
   const image = await findSourceImage(aws, id);
   if ('expected' in image) return image;
   const { agents, kubernetes } = image;
-  const expected = outdatedImage(id, image.tags) ?? otherKubernetes(kubernetes, spec.kubernetes.version);
+  const expected = outdatedImage(id, image.tags) ?? kubernetesMismatch(kubernetes, spec.kubernetes.version);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>
@@ -104,7 +104,7 @@ export async function findZoneImage(
 }
 
 /** Maps image ids to their Kubernetes versions. Deleted and untagged images have none. */
-export async function kubernetesIn(
+export async function imageKubernetesVersions(
   aws: Ec2,
   ids: readonly string[],
 ): Promise<Map<string, string | undefined>> {

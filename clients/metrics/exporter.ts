@@ -5,17 +5,17 @@ import type { Client } from '@temporalio/client';
 import { Gauge, Registry } from 'prom-client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
-import { lookAtQueues } from '../operations/queues.ts';
+import { checkTaskQueues } from '../operations/queues.ts';
 import { BackupMetrics } from './backups.ts';
 import { CertificateMetrics } from './certificates.ts';
 import { OperationMetrics } from './operations.ts';
-import { readTargets } from './targets.ts';
+import { readScrapeTargets } from './targets.ts';
 
 interface Collector {
   readonly registry: Registry;
 }
 
-export class Exporter {
+export class MetricsExporter {
   readonly #registry = new Registry();
   readonly #success = new Gauge({
     name: 'zonewright_collector_success',
@@ -54,11 +54,11 @@ export class Exporter {
   }
 
   /** Returns the content type and body for a URL path, or `undefined` for an unknown path. */
-  async answer(path: string): Promise<readonly [type: string, text: string] | undefined> {
+  async respond(path: string): Promise<readonly [type: string, text: string] | undefined> {
     if (path === '/metrics') return [Registry.PROMETHEUS_CONTENT_TYPE, await this.metrics()];
     const [, zone] = /^\/targets\/([\w.-]+)$/.exec(path) ?? [];
     if (zone === undefined) return undefined;
-    return ['application/json', JSON.stringify(await readTargets(this.#session, zone))];
+    return ['application/json', JSON.stringify(await readScrapeTargets(this.#session, zone))];
   }
 
   /** Omits the metrics of a failed collector instead of serving stale values. */
@@ -81,10 +81,10 @@ export class Exporter {
  * @param address host and port, e.g. `127.0.0.1:9465`
  * @throws {ClientError} if the server cannot listen on the address
  */
-export async function serveMetrics(exporter: Exporter, address: string): Promise<Server> {
+export async function serveMetrics(exporter: MetricsExporter, address: string): Promise<Server> {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? [];
   const server = createServer((request, response) => {
-    exporter.answer(request.url ?? '').then(
+    exporter.respond(request.url ?? '').then(
       (result) => {
         if (result === undefined) response.writeHead(404).end('expected /metrics or /targets/<zone>\n');
         else response.writeHead(200, { 'content-type': result[0] }).end(result[1]);
@@ -121,7 +121,7 @@ export class QueueMetrics {
 
   /** @param zones the active zones */
   async update(zones: readonly string[]): Promise<void> {
-    const queues = await lookAtQueues(this.#client, zones);
+    const queues = await checkTaskQueues(this.#client, zones);
     this.#polled.reset();
     for (const { queue, version = '', polled } of queues)
       this.#polled.set({ queue, version }, polled ? 1 : 0);

@@ -4,8 +4,8 @@ import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
 import type { NeededQueue } from '../operations/queues.ts';
 
-export const EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as const;
-export type Event = (typeof EVENTS)[number];
+export const NOTIFICATION_EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as const;
+export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];
 
 export interface Notification {
   /** Stays the same when the notification is redelivered. */
@@ -14,7 +14,7 @@ export interface Notification {
    * `blocked`: an operation has waited too long; `question`: it needs a decision; `failed`, `done`: it has ended;
    * `no-worker`: no Temporal worker polls a task queue; `test`: a test notification.
    */
-  readonly event: Event | 'test';
+  readonly event: NotificationEvent | 'test';
   /** When the event was detected. */
   readonly at: string;
   readonly environment: string;

@@ -4,29 +4,29 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { AwsClients } from '../../connections/aws.ts';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
-import { readSeen, writeOver } from '../../connections/zone-store.ts';
-import { cut } from '../../domain/text/truncate.ts';
+import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
-import { endOf } from '../operations/outcome.ts';
-import { lookAtQueues, type QueueSeen } from '../operations/queues.ts';
+import { waitForOperationEnd } from '../operations/outcome.ts';
+import { checkTaskQueues, type QueueStatus } from '../operations/queues.ts';
 import { listManifests } from '../zones/manifests.ts';
-import type { Event, Notification } from './notification.ts';
+import type { NotificationEvent, Notification } from './notification.ts';
 import {
-  forget,
-  LATE_MS,
-  MOST_ATTEMPTS,
-  note,
-  OUTBOX,
+  pruneOutbox,
+  EVENT_GRACE_MS,
+  MAX_DELIVERY_ATTEMPTS,
+  addToOutbox,
+  OUTBOX_KEY,
   outboxSchema,
-  take,
-  type Letter,
+  claimDueDeliveries,
+  type PendingDelivery,
   type Outbox,
 } from './outbox.ts';
-import { send } from './send.ts';
-import type { Receiver } from './settings.ts';
+import { sendNotification } from './send.ts';
+import type { NotificationReceiver } from './settings.ts';
 
 const POLL_MS = 5_000;
 /** More operations than any environment has at once. */
@@ -37,13 +37,13 @@ const MAX_TEXT_LENGTH = 500;
 export interface NotifierOptions {
   readonly session: Session;
   readonly aws: Pick<AwsClients, 's3'>;
-  readonly receivers: readonly Receiver[];
+  readonly receivers: readonly NotificationReceiver[];
   readonly log: (line: string) => void;
 }
 
 export class Notifier {
   readonly #options: NotifierOptions;
-  #queues: readonly Happening[] = [];
+  #queues: readonly DetectedEvent[] = [];
   #queuesAt = -Infinity;
 
   constructor(options: NotifierOptions) {
@@ -53,7 +53,7 @@ export class Notifier {
   /** Polls until `signal` is aborted, and returns after the current poll has finished. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.look().catch((error: unknown) =>
+      await this.poll().catch((error: unknown) =>
         this.#options.log(`cannot poll for events: ${reasonOf(error)}`),
       );
       await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
@@ -61,29 +61,29 @@ export class Notifier {
   }
 
   /** Polls once: records new events in the outbox and sends the deliveries that are due. */
-  async look(now = Date.now()): Promise<void> {
+  async poll(now = Date.now()): Promise<void> {
     const { aws, receivers } = this.#options;
     const stored = await this.#read();
     const at = new Date(now).toISOString();
     const outbox = stored?.outbox ?? { began: at, lookedAt: at, events: {} };
     const before = JSON.stringify(outbox.events);
     const currentEvents = await this.#detectEvents(outbox, now);
-    forget(outbox, new Set(currentEvents.map(({ key }) => key)), receivers, now);
+    pruneOutbox(outbox, new Set(currentEvents.map(({ key }) => key)), receivers, now);
     const fresh = currentEvents.filter(({ key }) => outbox.events[key] === undefined);
-    for (const one of fresh) note(outbox, one.key, await this.#notificationOf(one, at), receivers);
-    const deliveries = take(outbox, receivers, now);
+    for (const one of fresh) addToOutbox(outbox, one.key, await this.#notificationOf(one, at), receivers);
+    const deliveries = claimDueDeliveries(outbox, receivers, now);
     if (stored !== undefined && JSON.stringify(outbox.events) === before) return;
     const text = JSON.stringify({ format: 1, ...outbox, lookedAt: at });
     // If another notifier wrote the outbox first, that process sends the notifications.
-    if (!(await writeOver(aws, this.#outboxLocation, text, stored?.etag))) return;
+    if (!(await writeTextIfUnchanged(aws, this.#outboxLocation, text, stored?.etag))) return;
     const settled = await Promise.all(
       deliveries.map(async (one) => ((await this.#deliver(one)) ? [one] : [])),
     );
     await this.#markDelivered(settled.flat());
   }
 
-  async #detectEvents({ began, lookedAt }: Outbox, now: number): Promise<Happening[]> {
-    const since = new Date(Date.parse(lookedAt) - LATE_MS);
+  async #detectEvents({ began, lookedAt }: Outbox, now: number): Promise<DetectedEvent[]> {
+    const since = new Date(Date.parse(lookedAt) - EVENT_GRACE_MS);
     const operations = await listOperations(this.#options.session.client, { since, limit: MAX_OPERATIONS });
     if (now - this.#queuesAt >= MINUTE) {
       this.#queuesAt = now;
@@ -95,56 +95,61 @@ export class Notifier {
     return [...operations.flatMap((one) => operationEvent(one, began) ?? []), ...this.#queues];
   }
 
-  async #unserved(): Promise<Happening[]> {
+  async #unserved(): Promise<DetectedEvent[]> {
     const { session, aws } = this.#options;
     const manifests = await listManifests(aws, session.context.store.bucket, ({ message }) =>
       this.#options.log(message),
     );
     const zones = manifests.filter(({ state }) => state === 'active').map(({ zone }) => zone);
-    return (await lookAtQueues(session.client, zones)).flatMap((one) => queueEvent(one) ?? []);
+    return (await checkTaskQueues(session.client, zones)).flatMap((one) => queueEvent(one) ?? []);
   }
 
-  async #notificationOf({ key: _key, ...detected }: Happening, at: string): Promise<Notification> {
+  async #notificationOf({ key: _key, ...detected }: DetectedEvent, at: string): Promise<Notification> {
     const { client, context } = this.#options.session;
     const { event, operation, text } = detected;
     const link = operation && uiLink(context, operation);
     const error =
       event === 'failed' && operation
-        ? (await endOf(client, operation.id, operation.runId)).failure
+        ? (await waitForOperationEnd(client, operation.id, operation.runId)).failure
         : undefined;
     return {
       id: randomUUID(),
       at,
       environment: context.environment.name,
       ...detected,
-      text: cut(error === undefined ? text : `${text}: ${error.message}`, MAX_TEXT_LENGTH),
+      text: truncate(error === undefined ? text : `${text}: ${error.message}`, MAX_TEXT_LENGTH),
       ...(link === undefined ? {} : { link }),
       ...(error === undefined ? {} : { error }),
     };
   }
 
   /** @returns true if no retry is needed: the delivery succeeded or was the last attempt */
-  async #deliver({ receiver, notification, attempts }: Letter): Promise<boolean> {
+  async #deliver({ receiver, notification, attempts }: PendingDelivery): Promise<boolean> {
     const { log } = this.#options;
     try {
-      await send(receiver, notification);
+      await sendNotification(receiver, notification);
       log(`notified "${receiver.name}": ${notification.text}`);
       return true;
     } catch (error) {
-      const isLast = attempts >= MOST_ATTEMPTS;
+      const isLast = attempts >= MAX_DELIVERY_ATTEMPTS;
       const then = isLast ? 'giving up' : 'will retry';
       log(`cannot notify "${receiver.name}": ${reasonOf(error)}; ${then}: ${notification.text}`);
       return isLast;
     }
   }
 
-  async #markDelivered(deliveries: readonly Letter[]): Promise<void> {
+  async #markDelivered(deliveries: readonly PendingDelivery[]): Promise<void> {
     while (deliveries.length > 0) {
       const stored = await this.#read();
       if (stored === undefined) return;
       for (const { key, receiver } of deliveries) delete stored.outbox.events[key]?.to[receiver.name];
       if (
-        await writeOver(this.#options.aws, this.#outboxLocation, JSON.stringify(stored.outbox), stored.etag)
+        await writeTextIfUnchanged(
+          this.#options.aws,
+          this.#outboxLocation,
+          JSON.stringify(stored.outbox),
+          stored.etag,
+        )
       )
         return;
     }
@@ -152,22 +157,25 @@ export class Notifier {
 
   async #read(): Promise<{ readonly outbox: Outbox; readonly etag: string } | undefined> {
     const { bucket, key } = this.#outboxLocation;
-    const stored = await readSeen(this.#options.aws, bucket, key);
+    const stored = await readTextWithEtag(this.#options.aws, bucket, key);
     return (
       stored && { outbox: readStored(outboxSchema, stored.text, `"${bucket}/${key}"`), etag: stored.etag }
     );
   }
 
   get #outboxLocation() {
-    return { bucket: this.#options.session.context.store.bucket, key: OUTBOX };
+    return { bucket: this.#options.session.context.store.bucket, key: OUTBOX_KEY };
   }
 }
 
 /** An event derived from Temporal's current state. The outbox tracks whether it has been reported. */
-export interface Happening extends Pick<Notification, 'text' | 'zone' | 'question' | 'operation' | 'queue'> {
+export interface DetectedEvent extends Pick<
+  Notification,
+  'text' | 'zone' | 'question' | 'operation' | 'queue'
+> {
   /** Identifies the event for as long as it lasts. */
   readonly key: string;
-  readonly event: Event;
+  readonly event: NotificationEvent;
 }
 
 /** Excludes aborted and cancelled operations, because a user ended those deliberately. */
@@ -181,10 +189,10 @@ const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
 function operationEvent(
   { said: reported, ...operation }: OperationSummary,
   began: string,
-): Happening | undefined {
+): DetectedEvent | undefined {
   const { operation: id, zone, state, endedAt } = operation;
   const name = zone === undefined ? operation.type : `${operation.type} of ${zone}`;
-  const detected = (key: string, event: Event, what: string): Happening => ({
+  const detected = (key: string, event: NotificationEvent, what: string): DetectedEvent => ({
     key: `${id} ${key}`,
     event,
     text: `${name} ${what}`,
@@ -205,7 +213,7 @@ function operationEvent(
   return detected('blocked', 'blocked', `is stuck: ${reported.headline}`);
 }
 
-function queueEvent({ polled, zone, ...queue }: QueueSeen): Happening | undefined {
+function queueEvent({ polled, zone, ...queue }: QueueStatus): DetectedEvent | undefined {
   if (polled) return undefined;
   const name = [
     `"${queue.queue}"`,

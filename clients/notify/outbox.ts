@@ -5,17 +5,17 @@
 import { z } from 'zod';
 import { MINUTE } from '../../domain/durations.ts';
 import type { Notification } from './notification.ts';
-import { PATIENCE_MS } from './send.ts';
-import type { Receiver } from './settings.ts';
-import { ownValue } from '../../domain/own-value.ts';
+import { DELIVERY_TIMEOUT_MS } from './send.ts';
+import type { NotificationReceiver } from './settings.ts';
+import { ownProperty } from '../../domain/own-value.ts';
 
-export const OUTBOX = 'notifications/outbox.json';
+export const OUTBOX_KEY = 'notifications/outbox.json';
 
 /** How late Temporal may list an ended operation. An event that recurs within this time is also not reported again. */
-export const LATE_MS = 5 * MINUTE;
+export const EVENT_GRACE_MS = 5 * MINUTE;
 const MAX_BACKOFF_MS = 10 * MINUTE;
 /** About a day of retries. */
-export const MOST_ATTEMPTS = 150;
+export const MAX_DELIVERY_ATTEMPTS = 150;
 
 const outboxEntrySchema = z.object({
   notification: z.custom<Notification>((one) => typeof one === 'object' && one !== null),
@@ -32,34 +32,34 @@ export const outboxSchema = z.object({
 export type Outbox = z.output<typeof outboxSchema>;
 
 /** One notification for one receiver. */
-export interface Letter {
+export interface PendingDelivery {
   readonly key: string;
-  readonly receiver: Receiver;
+  readonly receiver: NotificationReceiver;
   readonly notification: Notification;
   readonly attempts: number;
 }
 
 /** Removes events that are over, except `done` and `failed` events that still have pending deliveries. */
-export function forget(
+export function pruneOutbox(
   { events }: Outbox,
   activeKeys: ReadonlySet<string>,
-  receivers: readonly Receiver[],
+  receivers: readonly NotificationReceiver[],
   now: number,
 ): void {
   for (const [key, { notification, to }] of Object.entries(events)) {
     for (const name of Object.keys(to)) if (!receivers.some((one) => one.name === name)) delete to[name];
     const { event, at } = notification;
     const isUndelivered = (event === 'done' || event === 'failed') && Object.keys(to).length > 0;
-    if (!activeKeys.has(key) && !isUndelivered && Date.parse(at) < now - LATE_MS) delete events[key];
+    if (!activeKeys.has(key) && !isUndelivered && Date.parse(at) < now - EVENT_GRACE_MS) delete events[key];
   }
 }
 
 /** Adds an event, with a pending delivery for each receiver that subscribes to it. */
-export function note(
+export function addToOutbox(
   { events }: Outbox,
   key: string,
   notification: Notification,
-  receivers: readonly Receiver[],
+  receivers: readonly NotificationReceiver[],
 ) {
   const wanted = receivers.filter((one) => subscribesTo(one, notification));
   events[key] = {
@@ -72,14 +72,18 @@ export function note(
  * Returns the deliveries that are due and counts them as attempted, so that other notifiers skip them until their next
  * retry time.
  */
-export function take({ events }: Outbox, receivers: readonly Receiver[], now: number): Letter[] {
+export function claimDueDeliveries(
+  { events }: Outbox,
+  receivers: readonly NotificationReceiver[],
+  now: number,
+): PendingDelivery[] {
   const awake = receivers.filter((one) => !isQuiet(one, now));
   return Object.entries(events).flatMap(([key, { notification, to }]) =>
-    awake.flatMap((receiver): Letter[] => {
-      const tried = ownValue(to, receiver.name);
+    awake.flatMap((receiver): PendingDelivery[] => {
+      const tried = ownProperty(to, receiver.name);
       if (tried === undefined || tried.next > now) return [];
       const attempts = tried.attempts + 1;
-      const backoffMs = Math.min(1.5 * PATIENCE_MS * 2 ** tried.attempts, MAX_BACKOFF_MS);
+      const backoffMs = Math.min(1.5 * DELIVERY_TIMEOUT_MS * 2 ** tried.attempts, MAX_BACKOFF_MS);
       to[receiver.name] = { attempts, next: now + backoffMs };
       return [{ key, receiver, notification, attempts }];
     }),
@@ -88,7 +92,7 @@ export function take({ events }: Outbox, receivers: readonly Receiver[], now: nu
 
 /** Applies a receiver's filters. Successful scheduled operations are never reported, because they are routine. */
 function subscribesTo(
-  { events, zones, types }: Receiver,
+  { events, zones, types }: NotificationReceiver,
   { event, zone = '', operation }: Notification,
 ): boolean {
   if (event === 'test' || !events.includes(event)) return false;
@@ -96,7 +100,7 @@ function subscribesTo(
   return (zones?.includes(zone) ?? true) && (types?.includes(operation?.type ?? '') ?? true);
 }
 
-function isQuiet({ quietHours }: Receiver, now: number): boolean {
+function isQuiet({ quietHours }: NotificationReceiver, now: number): boolean {
   if (quietHours === undefined) return false;
   const { from, to, timeZone } = quietHours;
   const clock = new Intl.DateTimeFormat('en-GB', {

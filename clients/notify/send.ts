@@ -3,33 +3,36 @@ import { execFile, type ExecFileException } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
 import { outboundFetch } from '../../connections/proxy.ts';
-import { escaped, escapedLine, inline, link, UNPARSED } from '../mrkdwn.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, NO_AUTO_LINKS } from '../mrkdwn.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import type { Notification } from './notification.ts';
-import type { Receiver } from './settings.ts';
+import type { NotificationReceiver } from './settings.ts';
 
 /** A delivery that takes longer counts as failed. */
-export const PATIENCE_MS = 10_000;
+export const DELIVERY_TIMEOUT_MS = 10_000;
 
 const run = promisify(execFile);
 
 /** Resolves once the receiver has acknowledged the notification, and rejects otherwise. */
-export async function send(receiver: Receiver, notification: Notification): Promise<void> {
+export async function sendNotification(
+  receiver: NotificationReceiver,
+  notification: Notification,
+): Promise<void> {
   const { webhook, key, slackUrl, command } = receiver;
   if (slackUrl !== undefined)
-    return post(slackUrl, JSON.stringify({ text: slackText(notification), ...UNPARSED }));
+    return post(slackUrl, JSON.stringify({ text: slackText(notification), ...NO_AUTO_LINKS }));
   const body = JSON.stringify({ format: 'notification/1', ...notification });
   if (webhook !== undefined && key !== undefined)
     return post(webhook.url, body, signedHeaders(key, notification.id, body));
   const [program = '', ...args] = command ?? [];
-  const running = run(program, args, { timeout: PATIENCE_MS, killSignal: 'SIGKILL' });
+  const running = run(program, args, { timeout: DELIVERY_TIMEOUT_MS, killSignal: 'SIGKILL' });
   // Ignore EPIPE: the command need not read its stdin.
   running.child.stdin?.on('error', () => undefined).end(body);
   await running.catch((error: ExecFileException) => {
     // A string code means that the program could not be started.
     if (typeof error.code === 'string') throw error;
     const ended = error.killed
-      ? `the command took longer than ${PATIENCE_MS / 1_000} s`
+      ? `the command took longer than ${DELIVERY_TIMEOUT_MS / 1_000} s`
       : `the command exited with ${error.code ?? error.signal}`;
     // Do not reuse the error's message: it includes the arguments, which may contain a token.
     throw new Error([ended, error.stderr?.trim()].filter(Boolean).join(': '));
@@ -38,9 +41,9 @@ export async function send(receiver: Receiver, notification: Notification): Prom
 
 /** Formats a notification for Slack: the environment and summary, then the operation id and its link. */
 function slackText({ environment, text, operation, link: url }: Notification): string {
-  const summary = `*${escapedLine(environment)}*: ${escaped(printableMessage(text))}`;
+  const summary = `*${escapeMrkdwnLine(environment)}*: ${escapeMrkdwn(printableMessage(text))}`;
   if (operation === undefined) return summary;
-  return `${summary}\n${inline(operation.id)}${url === undefined ? '' : ` · ${link(url, 'Temporal UI')}`}`;
+  return `${summary}\n${inlineCode(operation.id)}${url === undefined ? '' : ` · ${slackLink(url, 'Temporal UI')}`}`;
 }
 
 async function post(
@@ -53,7 +56,7 @@ async function post(
     headers: { 'content-type': 'application/json', ...headers },
     body,
     redirect: 'manual',
-    signal: AbortSignal.timeout(PATIENCE_MS),
+    signal: AbortSignal.timeout(DELIVERY_TIMEOUT_MS),
   });
   await response.body?.cancel();
   if (!response.ok) throw new Error(`the server responded with HTTP ${response.status}`);
@@ -64,10 +67,10 @@ function signedHeaders(key: Buffer, id: string, body: string): Record<string, st
   return {
     'webhook-id': id,
     'webhook-timestamp': String(seconds),
-    'webhook-signature': signature(key, id, seconds, body),
+    'webhook-signature': webhookSignature(key, id, seconds, body),
   };
 }
 
 /** @param seconds Unix timestamp */
-export const signature = (key: Buffer, id: string, seconds: number, body: string): string =>
+export const webhookSignature = (key: Buffer, id: string, seconds: number, body: string): string =>
   `v1,${createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64')}`;

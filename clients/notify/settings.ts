@@ -4,9 +4,9 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
-import { secret, type Environment } from '../secret.ts';
+import { readSecretFromEnv, type ProcessEnvironment } from '../secret.ts';
 import { readYamlFile } from '../yaml-file.ts';
-import { EVENTS } from './notification.ts';
+import { NOTIFICATION_EVENTS } from './notification.ts';
 
 const time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time of day, e.g. "22:00"');
 
@@ -50,9 +50,9 @@ const receiver = z
       .exactOptional()
       .meta({ description: 'A program and its arguments; it reads the notification from stdin.' }),
     events: z
-      .array(z.enum(EVENTS))
+      .array(z.enum(NOTIFICATION_EVENTS))
       .min(1)
-      .default(EVENTS.filter((event) => event !== 'done'))
+      .default(NOTIFICATION_EVENTS.filter((event) => event !== 'done'))
       .meta({ description: 'Events to send. Default: all except "done".' }),
     zones: z
       .array(zoneNameSchema)
@@ -80,7 +80,7 @@ export const notifySchema = z.strictObject({
 });
 
 /** A configured receiver with its secret: `key` signs webhook requests; `slackUrl` is the Slack webhook URL. */
-export type Receiver = z.output<typeof receiver> & {
+export type NotificationReceiver = z.output<typeof receiver> & {
   readonly name: string;
   readonly key?: Buffer;
   readonly slackUrl?: string;
@@ -90,7 +90,10 @@ export type Receiver = z.output<typeof receiver> & {
  * @throws {InvalidInput} if the file or a secret is invalid; the error names a secret's variable, never its value
  * @throws {ClientError} if a `_FILE` variable names a file that does not exist
  */
-export async function readReceivers(path: string, env: Environment = process.env): Promise<Receiver[]> {
+export async function readReceivers(
+  path: string,
+  env: ProcessEnvironment = process.env,
+): Promise<NotificationReceiver[]> {
   const file = parse(
     notifySchema,
     await readYamlFile(path, 'the receivers of notifications', notifySchema),
@@ -102,13 +105,13 @@ export async function readReceivers(path: string, env: Environment = process.env
       return new InvalidInput(path, [{ path: `receivers.${name}.${transport}.secret`, value, expected }]);
     };
     if (one.webhook) {
-      const key = keyOf(secret(env, one.webhook.secret));
+      const key = keyOf(readSecretFromEnv(env, one.webhook.secret));
       if (key) return { ...one, name, key };
       const what = '"whsec_" and 24 to 64 bytes in base64: echo "whsec_$(openssl rand -base64 32)"';
       throw refusal('webhook', one.webhook.secret, what);
     }
     if (one.slack) {
-      const { data: slackUrl } = url.safeParse(secret(env, one.slack.secret));
+      const { data: slackUrl } = url.safeParse(readSecretFromEnv(env, one.slack.secret));
       if (slackUrl) return { ...one, name, slackUrl };
       throw refusal('slack', one.slack.secret, 'the URL of a Slack incoming webhook');
     }

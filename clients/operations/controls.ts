@@ -7,12 +7,12 @@ import {
   type WorkflowExecutionDescription,
 } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { TAKEN_UP_MS } from '../../connections/pollers.ts';
+import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { firstRunOf } from '../../domain/operations/operation-id.ts';
 import { withRedactedReason } from '../../domain/text/people.ts';
-import { actor } from './actor.ts';
+import { currentActor } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
 
 export type Control = 'pause' | 'resume' | 'abort' | 'decide';
@@ -51,13 +51,13 @@ export async function controlOperation(
   // Address the whole chain of runs, because the operation may continue as new at any moment.
   const firstExecutionRunId = firstRunOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
-  const args: [object] = [{ actor: actor(), ...withRedactedReason(request) }];
+  const args: [object] = [{ actor: currentActor(), ...withRedactedReason(request) }];
   const send = (timeoutMs: number): Promise<string> =>
     client.withDeadline(Date.now() + timeoutMs, () =>
       handle.executeUpdate<string, [object]>(control, { args, updateId }),
     );
   try {
-    return await send(TAKEN_UP_MS).catch(async (error: unknown) => {
+    return await send(TASK_PICKUP_MS).catch(async (error: unknown) => {
       const isProcessing =
         isUpdateTimeout(error) &&
         Number((await handle.describe()).raw.pendingWorkflowTask?.state) === STARTED;

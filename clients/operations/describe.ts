@@ -9,7 +9,7 @@ import { queryMatch } from '../../domain/text/visibility-query.ts';
 const NAME_WITH_RUN = /^(.+)\.([0-9a-f]{8})$/;
 
 /** Splits an operation name into its workflow id and optional run suffix. */
-export function partsOf(name: string): { readonly workflowId: string; readonly run?: string } {
+export function parseOperationName(name: string): { readonly workflowId: string; readonly run?: string } {
   const [, workflowId, run] = NAME_WITH_RUN.exec(name) ?? [];
   return workflowId === undefined || run === undefined ? { workflowId: name } : { workflowId, run };
 }
@@ -25,7 +25,8 @@ export async function describeWorkflow(
   name: string,
   runId?: string,
 ): Promise<WorkflowExecutionDescription> {
-  const { workflowId, run } = runId === undefined ? partsOf(name) : { workflowId: name, run: undefined };
+  const { workflowId, run } =
+    runId === undefined ? parseOperationName(name) : { workflowId: name, run: undefined };
   try {
     const found = await client.workflow.getHandle(workflowId, runId).describe();
     if (run === undefined || operationOf(found) === name) return found;
@@ -49,10 +50,10 @@ export class UnknownOperation extends ClientError {
 }
 
 /** Visibility query term that excludes runs that continued as new, so that each operation appears once. */
-export const LAST_RUN = "ExecutionStatus != 'ContinuedAsNew'";
+export const LAST_RUN_QUERY_TERM = "ExecutionStatus != 'ContinuedAsNew'";
 
 async function earlierRun(client: Client, workflowId: string, name: string): Promise<string | undefined> {
-  const query = `${queryMatch('WorkflowId', workflowId)} AND ${LAST_RUN}`;
+  const query = `${queryMatch('WorkflowId', workflowId)} AND ${LAST_RUN_QUERY_TERM}`;
   for await (const info of client.workflow.list({ query })) if (operationOf(info) === name) return info.runId;
   return undefined;
 }

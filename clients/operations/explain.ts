@@ -6,15 +6,15 @@ import { canBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, Progress, Retry, StepView } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { describeWorkflow } from './describe.ts';
-import { endOf, type OperationFailure } from './outcome.ts';
-import { isFailing } from './retries.ts';
+import { waitForOperationEnd, type OperationFailure } from './outcome.ts';
+import { isErrorRetry } from './retries.ts';
 
 /** If a query takes longer than this, assume that no worker is available. */
 const QUERY_TIMEOUT_MS = 3_000;
 /** To answer a query on a closed workflow, a worker must replay the whole history. */
 const REPLAY_TIMEOUT_MS = 12_000;
 
-export interface Explained {
+export interface ExplainResult {
   readonly explanation: Explanation;
   /** The source: `operation` is a live query, `memo` the last status if no worker responded, `record` the zone store. */
   readonly from: 'operation' | 'memo' | 'record';
@@ -29,7 +29,7 @@ export interface Explained {
 }
 
 /** Explains why an operation is waiting, or how it ended. Works even if no worker is running. */
-export async function explainOperation(client: Client, name: string, run?: string): Promise<Explained> {
+export async function explainOperation(client: Client, name: string, run?: string): Promise<ExplainResult> {
   const description = await describeWorkflow(client, name, run);
   const { workflowId: id, runId, taskQueue: queue } = description;
   const open = description.status.name === 'RUNNING';
@@ -38,10 +38,10 @@ export async function explainOperation(client: Client, name: string, run?: strin
     isServed
       ? queryWorkflow<Explanation>(client, 'explain', id, runId, open ? QUERY_TIMEOUT_MS : REPLAY_TIMEOUT_MS)
       : undefined,
-    open && isServed ? progressOf(client, id, runId) : undefined,
+    open && isServed ? queryProgress(client, id, runId) : undefined,
     open ? unpolledQueues(client, description) : [],
   ]);
-  const explanation = answer ?? lastSaid(description);
+  const explanation = answer ?? explanationFromMemo(description);
   if (explanation === undefined) {
     throw new ClientError(
       EXIT.failed,
@@ -54,7 +54,7 @@ export async function explainOperation(client: Client, name: string, run?: strin
     const all = await withChildren(client, withActivities(explanation, description), description);
     return { explanation: all, from, queue, steps, unpolled };
   }
-  const { failure, result } = await endOf(client, id, runId);
+  const { failure, result } = await waitForOperationEnd(client, id, runId);
   return { explanation: asEnded(explanation, failure), from, queue, result, unpolled };
 }
 
@@ -64,12 +64,14 @@ export async function explainEnded(
   id: string,
   runId: string,
 ): Promise<Explanation | undefined> {
-  const reported = lastSaid(await describeWorkflow(client, id, runId));
-  return reported && asEnded(reported, (await endOf(client, id, runId)).failure);
+  const reported = explanationFromMemo(await describeWorkflow(client, id, runId));
+  return reported && asEnded(reported, (await waitForOperationEnd(client, id, runId)).failure);
 }
 
 /** The explanation in an operation's memo. */
-export const lastSaid = ({ memo }: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
+export const explanationFromMemo = ({
+  memo,
+}: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
   memo?.['explain'] as Explanation | undefined;
 
 /** Derives the final state from the workflow's outcome, because a terminated operation cannot update its memo. */
@@ -81,7 +83,7 @@ function asEnded(reported: Explanation, failure: OperationFailure | undefined): 
 }
 
 /** The result of one poll of an open operation. */
-export interface Look {
+export interface OperationSnapshot {
   /** The status from the memo; undefined until the operation has written one. */
   readonly explanation: Explanation | undefined;
   /** The steps; undefined while no worker responds. */
@@ -101,15 +103,20 @@ const POLLER_CHECK_INTERVAL_MS = 30_000;
  * Polls an operation cheaply. The status comes from the server, and a worker is queried for the steps only if the history
  * has grown since the previous poll.
  */
-export async function lookAgain(client: Client, name: string, last?: Look, run?: string): Promise<Look> {
+export async function pollOperation(
+  client: Client,
+  name: string,
+  last?: OperationSnapshot,
+  run?: string,
+): Promise<OperationSnapshot> {
   const description = await describeWorkflow(client, name, run);
   const { historyLength: events, workflowId: id, runId } = description;
   const isUnchanged = last?.progress !== undefined && last.events === events;
   // If the last query was answered, the next one is sent without checking for a worker first.
   const isServed = last?.progress !== undefined || (await canBeQueried(client, description));
-  const progress = isUnchanged || !isServed ? last?.progress : await progressOf(client, id, runId);
+  const progress = isUnchanged || !isServed ? last?.progress : await queryProgress(client, id, runId);
   const isFresh = last !== undefined && Date.now() - last.polledAt < POLLER_CHECK_INTERVAL_MS;
-  const reported = lastSaid(description);
+  const reported = explanationFromMemo(description);
   return {
     explanation: reported && (await withChildren(client, withActivities(reported, description), description)),
     progress,
@@ -120,11 +127,11 @@ export async function lookAgain(client: Client, name: string, last?: Look, run?:
 }
 
 /** Queries an operation's steps; undefined if no worker responds. */
-export const progressOf = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
+export const queryProgress = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
   queryWorkflow<Progress>(client, 'progress', id, runId);
 
 /** Queries the steps of a finished operation; undefined if no worker of its version is left. */
-export async function lastProgressOf(
+export async function queryFinalProgress(
   client: Client,
   id: string,
   runId?: string,
@@ -186,7 +193,7 @@ function withActivities(reported: Explanation, { raw }: Description): Explanatio
   const pending = raw.pendingActivities ?? [];
   const progress = pending.flatMap(heartbeatProgress);
   const retries = pending.flatMap(retryOf);
-  const first = retries.find(isFailing);
+  const first = retries.find(isErrorRetry);
   const isRetrying = reported.state === 'running' && first !== undefined;
   return {
     ...reported,

@@ -4,10 +4,10 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
 import { UnknownOperation } from './describe.ts';
 import { listOperations, type OperationFilter, type OperationSummary } from './operations.ts';
-import { findRecord, records, summaryOfRecord, type OperationRecord } from './records.ts';
+import { findRecord, readOperationRecords, summaryOfRecord, type OperationRecord } from './records.ts';
 
 /** Lists the matching operations that have a record but are not in `known`. @throws {Error} if the store cannot be read */
-export async function listForgotten(
+export async function listArchivedOperations(
   { context }: Session,
   filter: OperationFilter,
   known: readonly OperationSummary[],
@@ -15,7 +15,10 @@ export async function listForgotten(
   const except = new Set(known.map(({ operation }) => operation));
   return withAws(context, async (aws) => {
     const found: OperationSummary[] = [];
-    for await (const record of records(aws, context.store.bucket, { since: filter.since, except })) {
+    for await (const record of readOperationRecords(aws, context.store.bucket, {
+      since: filter.since,
+      except,
+    })) {
       if (found.length === filter.limit) break;
       const one = summaryOfRecord(record);
       if (matches(one, filter)) found.push(one);
@@ -37,18 +40,18 @@ const matches = (
   (until === undefined || new Date(one.startedAt) <= until);
 
 /** An exported operation. `record` is absent if the operation is still open or was terminated. */
-export type Exported = OperationSummary & { readonly record?: OperationRecord };
+export type ExportedOperation = OperationSummary & { readonly record?: OperationRecord };
 
 /** Calls `take` for every matching operation: first those with a record, newest first, then the rest. */
 export async function exportOperations(
   { client, context }: Session,
   filter: OperationFilter,
-  take: (operation: Exported) => void,
+  take: (operation: ExportedOperation) => void,
 ): Promise<void> {
   const known = await listOperations(client, filter);
   const remaining = new Map(known.map(({ said: _explanation, ...one }) => [one.operation, one]));
   await withAws(context, async (aws) => {
-    for await (const record of records(aws, context.store.bucket, { since: filter.since })) {
+    for await (const record of readOperationRecords(aws, context.store.bucket, { since: filter.since })) {
       const one = remaining.get(record.operation) ?? summaryOfRecord(record);
       if (matches(one, filter)) take({ ...one, record });
       remaining.delete(record.operation);
@@ -58,7 +61,7 @@ export async function exportOperations(
 }
 
 /** Reads an operation's record. Returns the error, instead of throwing it, if the zone store cannot be read. */
-export async function recordOf(
+export async function tryReadRecord(
   { context }: Session,
   name: string,
 ): Promise<OperationRecord | Error | undefined> {
@@ -70,7 +73,7 @@ export async function recordOf(
 }
 
 /** Returns the lookup's result, or the record if Temporal has no such operation. @throws {ClientError} if neither exists */
-export async function orRecord<T>(
+export async function withRecordFallback<T>(
   session: Session,
   name: string,
   lookup: Promise<T>,
@@ -79,7 +82,7 @@ export async function orRecord<T>(
     return await lookup;
   } catch (error) {
     if (!(error instanceof UnknownOperation)) throw error;
-    const record = await recordOf(session, name);
+    const record = await tryReadRecord(session, name);
     if (record === undefined) throw error;
     if (!(record instanceof Error)) return record;
     const message = `Cannot find operation "${name}" in Temporal, and cannot read its record from the zone store`;

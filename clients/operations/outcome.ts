@@ -9,7 +9,7 @@ export interface OperationFailure {
 }
 
 /** Extracts the operation's own error type, message and details from Temporal's wrapper. */
-export function failureOf(error: WorkflowFailedError): OperationFailure {
+export function toOperationFailure(error: WorkflowFailedError): OperationFailure {
   const { cause } = error;
   const message = reasonOf(error);
   if (!(cause instanceof ApplicationFailure)) return { type: cause?.name ?? error.name, message };
@@ -23,11 +23,11 @@ export interface OperationEnd {
 }
 
 /** Waits for an operation to end, and returns its result or failure. */
-export async function endOf(client: Client, id: string, runId?: string): Promise<OperationEnd> {
+export async function waitForOperationEnd(client: Client, id: string, runId?: string): Promise<OperationEnd> {
   try {
     return { result: await client.workflow.getHandle(id, runId).result() };
   } catch (error) {
-    if (error instanceof WorkflowFailedError) return { failure: failureOf(error) };
+    if (error instanceof WorkflowFailedError) return { failure: toOperationFailure(error) };
     throw error;
   }
 }

@@ -12,13 +12,13 @@ export interface NeededQueue {
   readonly zone?: string;
 }
 
-export interface QueueSeen extends NeededQueue {
+export interface QueueStatus extends NeededQueue {
   /** Whether a worker has polled the queue within the last minute. */
   readonly polled: boolean;
 }
 
 /** @param zones the existing zones; each has its own task queue, which its border polls */
-export async function lookAtQueues(client: Client, zones: readonly string[]): Promise<QueueSeen[]> {
+export async function checkTaskQueues(client: Client, zones: readonly string[]): Promise<QueueStatus[]> {
   const { workflows, ...others } = QUEUES;
   const { versions } = await workerVersions(client);
   const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');

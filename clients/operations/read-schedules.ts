@@ -2,14 +2,14 @@ import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@t
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import {
   storedSchedule,
-  type KeptSchedule,
+  type StoredSchedule,
   type ScheduleDetails,
   type ScheduleSummary,
 } from '../../domain/schedules.ts';
 
 /** The memo that marks a Temporal schedule as zonewright's. */
 interface ScheduleMemo {
-  readonly zonewright: Pick<KeptSchedule, 'type' | 'zone' | 'everyMs'>;
+  readonly zonewright: Pick<StoredSchedule, 'type' | 'zone' | 'everyMs'>;
 }
 
 /** Lists zonewright's schedules, sorted by id. */
@@ -37,7 +37,7 @@ async function describe(client: Client, id: string): Promise<ScheduleDescription
 }
 
 /** @throws {ClientError} if the schedule does not exist or zonewright did not create it */
-export async function mustDescribe(client: Client, id: string): Promise<ScheduleDescription> {
+export async function describeSchedule(client: Client, id: string): Promise<ScheduleDescription> {
   const found = await describe(client, id);
   if (found && isOurs(found.memo)) return found;
   const known = (await listSchedules(client)).map((one) => one.id);
@@ -70,7 +70,7 @@ function summaryOf(described: ScheduleDescription): ScheduleSummary {
 }
 
 export async function showSchedule(client: Client, id: string): Promise<ScheduleDetails> {
-  const found = await mustDescribe(client, id);
+  const found = await describeSchedule(client, id);
   const { info, action } = found;
   return {
     ...summaryOf(found),

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { Decision, Explanation, StepView } from '../../domain/explain.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
-import { partsOf } from './describe.ts';
+import { parseOperationName } from './describe.ts';
 import type { OperationSummary } from './operations.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
 import { warnUnreadable } from '../unreadable.ts';
@@ -45,12 +45,12 @@ export interface RecordsFilter {
 }
 
 /** Lazily yields the latest record of each operation, newest operation first. */
-export async function* records(
+export async function* readOperationRecords(
   aws: Store,
   bucket: string,
   { since, except, name }: RecordsFilter,
 ): AsyncGenerator<OperationRecord> {
-  const { workflowId, run } = partsOf(name ?? '');
+  const { workflowId, run } = parseOperationName(name ?? '');
   const prefix = name === undefined ? PREFIX : `${PREFIX}${workflowId}.${run === undefined ? '' : `${run}/`}`;
   const latest = new Map<string, { readonly key: string; readonly at: number }>();
   for (const { key, modifiedAt } of await listObjects(aws, bucket, prefix)) {
@@ -81,7 +81,7 @@ export async function findRecord(
   bucket: string,
   name: string,
 ): Promise<OperationRecord | undefined> {
-  for await (const record of records(aws, bucket, { name })) return record;
+  for await (const record of readOperationRecords(aws, bucket, { name })) return record;
   return undefined;
 }
 

@@ -6,19 +6,19 @@ import type { ZoneService } from './services.ts';
 
 export type ZoneHealth = 'healthy' | 'unhealthy' | 'unknown';
 
-export interface Diagnosed {
+export interface ZoneDiagnosis {
   /** `unknown` if no problem was found but EC2 or the cluster did not respond. */
   readonly health: ZoneHealth;
   /** One sentence per problem. */
   readonly problems: readonly string[];
 }
 
-export function diagnose(
+export function diagnoseZone(
   machines: readonly MachineView[],
   cluster: ClusterState | undefined,
   services: readonly ZoneService[],
   certificates?: ZoneCertificates,
-): Diagnosed {
+): ZoneDiagnosis {
   // Do not also report the unresponsive router of a machine that is not running.
   const off = machines.filter(isOff).map(({ instanceId }) => `"${instanceId}"`);
   const problems = [

@@ -1,6 +1,6 @@
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import { urlsOf } from '../../domain/services/state/urls.ts';
+import { serviceUrls } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
 
 /** A service in a zone's overview. */
@@ -17,7 +17,7 @@ export interface ZoneService {
   readonly urls: readonly string[];
 }
 
-export function servicesOf(
+export function summarizeServices(
   zoneState: Pick<ZoneState, 'recorded' | 'domain' | 'publicDomain'>,
   nodes: readonly NodeState[] | undefined,
 ): ZoneService[] {
@@ -29,6 +29,6 @@ export function servicesOf(
     // Two generations run during a roll; the newer one has the desired count.
     count: generations.at(-1)?.count ?? 0,
     ready: running?.filter((one) => one.service === service && one.ready).length ?? null,
-    urls: urlsOf(service, definition, zoneState),
+    urls: serviceUrls(service, definition, zoneState),
   }));
 }

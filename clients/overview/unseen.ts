@@ -1,29 +1,29 @@
 /** Queries several sources and records those that do not respond, so that partial results can still be shown. */
 import { ClientError } from '../../connections/errors.ts';
-import { isSilence } from '../../connections/silence.ts';
+import { isTemporalUnavailable } from '../../connections/silence.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 
-export interface Unseen {
+export interface UnavailableSource {
   /** The source that did not respond, e.g. `EC2` or `Kubernetes`. */
   readonly what: string;
   readonly because: string;
 }
 
-export class Looking {
-  readonly unseen: Unseen[] = [];
+export class PartialReader {
+  readonly unseen: UnavailableSource[] = [];
 
   /** Runs a query. If the source does not respond, records that and returns `undefined`. */
-  async at<T>(what: string, query: () => Promise<T>): Promise<T | undefined> {
+  async query<T>(what: string, query: () => Promise<T>): Promise<T | undefined> {
     try {
       return await query();
     } catch (error) {
-      if (!(error instanceof ClientError) && !isSilence(error)) throw error;
-      this.note(what, reasonOf(error));
+      if (!(error instanceof ClientError) && !isTemporalUnavailable(error)) throw error;
+      this.markUnavailable(what, reasonOf(error));
       return undefined;
     }
   }
 
-  note(what: string, because: string): void {
+  markUnavailable(what: string, because: string): void {
     this.unseen.push({ what, because });
   }
 }

@@ -1,7 +1,7 @@
 /** SVG cards that are stacked vertically. Each has a title, a status, a subtitle and wrapping chips. */
-import { fitting, INK, PAPER, QUIET, text, widthOf } from './svg.ts';
+import { truncateToWidth, TEXT_COLOR, BACKGROUND_COLOR, MUTED_COLOR, svgText, textWidth } from './svg.ts';
 
-export const TONES = { good: '#0f7b3f', doubtful: '#9a5b00', bad: '#b42318', quiet: QUIET } as const;
+export const TONES = { good: '#0f7b3f', doubtful: '#9a5b00', bad: '#b42318', quiet: MUTED_COLOR } as const;
 export type Tone = keyof typeof TONES;
 
 export interface Chip {
@@ -16,7 +16,7 @@ export interface Card {
   readonly chips: readonly Chip[];
 }
 
-export interface Placed {
+export interface PlacedCard {
   readonly card: Card;
   readonly x: number;
   readonly y: number;
@@ -44,8 +44,8 @@ function flow(chips: readonly Chip[], available: number): PlacedChip[] {
   const shown = left > 0 ? [...chips.slice(0, MAX_CHIPS), { words: `${left} more` }] : chips;
   let [x, y] = [0, 0];
   return shown.map((chip) => {
-    const words = fitting(chip.words, 11, available - 14);
-    const width = widthOf(words, 11) + 14;
+    const words = truncateToWidth(chip.words, 11, available - 14);
+    const width = textWidth(words, 11) + 14;
     if (x > 0 && x + width > available) [x, y] = [0, y + LINE];
     const placed = { ...chip, words, x, y, width };
     x += width + 5;
@@ -54,7 +54,7 @@ function flow(chips: readonly Chip[], available: number): PlacedChip[] {
 }
 
 /** Stacks cards vertically. */
-export function stack(cards: readonly Card[], x: number, top: number, width: number): Placed[] {
+export function stackCards(cards: readonly Card[], x: number, top: number, width: number): PlacedCard[] {
   let y = top;
   return cards.map((card) => {
     const last = flow(card.chips, width - 2 * PADDING).at(-1);
@@ -65,20 +65,27 @@ export function stack(cards: readonly Card[], x: number, top: number, width: num
   });
 }
 
-export function drawCard({ card, x, y, width, height }: Placed): string {
+export function drawCard({ card, x, y, width, height }: PlacedCard): string {
   const { title, about, is, chips } = card;
   const available = width - 2 * PADDING;
-  const state = is === undefined ? '' : fitting(is.words, 11, available / 2);
-  const name = fitting(title, 13, available - widthOf(state, 11) - PADDING);
+  const state = is === undefined ? '' : truncateToWidth(is.words, 11, available / 2);
+  const name = truncateToWidth(title, 13, available - textWidth(state, 11) - PADDING);
   return [
-    `<rect x="${x}" y="${y}" width="${width}" height="${height}" rx="8" fill="${PAPER}" stroke="${INK}" stroke-opacity=".25"/>`,
-    text(x + PADDING, y + 18, 13, INK, name, ' font-weight="bold"'),
-    text(x + width - PADDING, y + 18, 11, TONES[is?.tone ?? 'quiet'], state, ' text-anchor="end"'),
-    text(x + PADDING, y + 34, 11, QUIET, fitting(about, 11, available)),
+    `<rect x="${x}" y="${y}" width="${width}" height="${height}" rx="8" fill="${BACKGROUND_COLOR}" stroke="${TEXT_COLOR}" stroke-opacity=".25"/>`,
+    svgText(x + PADDING, y + 18, 13, TEXT_COLOR, name, ' font-weight="bold"'),
+    svgText(x + width - PADDING, y + 18, 11, TONES[is?.tone ?? 'quiet'], state, ' text-anchor="end"'),
+    svgText(x + PADDING, y + 34, 11, MUTED_COLOR, truncateToWidth(about, 11, available)),
     ...flow(chips, available).map((chip) => drawChip(chip, x + PADDING, y + HEAD + 2)),
   ].join('\n');
 }
 
 const drawChip = ({ words, tone, x, y, width }: PlacedChip, left: number, top: number): string =>
   `<rect x="${left + x}" y="${top + y}" width="${width}" height="19" rx="9.5" fill="#eef2f6"/>` +
-  text(left + x + width / 2, top + y + 13.5, 11, tone ? TONES[tone] : INK, words, ' text-anchor="middle"');
+  svgText(
+    left + x + width / 2,
+    top + y + 13.5,
+    11,
+    tone ? TONES[tone] : TEXT_COLOR,
+    words,
+    ' text-anchor="middle"',
+  );

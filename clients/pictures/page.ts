@@ -1,16 +1,16 @@
-import { escaped } from './svg.ts';
+import { escapeXml } from './svg.ts';
 
 /**
  * Renders a self-contained HTML page.
  *
  * @param refreshSeconds interval at which the browser reloads the page
  */
-export const pageOf = (title: string, body: string, refreshSeconds?: number): string => `<!doctype html>
+export const htmlPage = (title: string, body: string, refreshSeconds?: number): string => `<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width">${refreshSeconds === undefined ? '' : `\n<meta http-equiv="refresh" content="${refreshSeconds}">`}
-<title>${escaped(title)}</title>
+<title>${escapeXml(title)}</title>
 <style>
 :root { color-scheme: light dark; font-family: Helvetica, Arial, 'Liberation Sans', sans-serif; }
 body { margin: 2rem; }

@@ -13,12 +13,12 @@ const CHANGE_CHIPS = {
   stays: { words: 'unchanged', tone: 'quiet' },
 } as const satisfies Record<string, Chip>;
 
-export type Fate = readonly [
+export type MachineChange = readonly [
   Pick<MachinePlan, 'name' | 'subnet' | 'privateIp' | 'instanceType'>,
   keyof typeof CHANGE_CHIPS,
 ];
 
-export function drawPlan(spec: ZoneSpec, changes: readonly Fate[]): string {
+export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): string {
   const [domain, nats] = [zoneDomain(spec), natLetters({ spec })];
   const cards = new Map<string, Card[]>();
   const add = (subnet: string, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);

@@ -1,11 +1,20 @@
 /** Draws an operation's timeline: its steps, decisions, waits, retries and open question. */
-import { duration } from '../../domain/durations.ts';
+import { formatDuration } from '../../domain/durations.ts';
 import { pausedBy, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
-import { moment } from '../../domain/text/time.ts';
-import { personName } from '../../domain/text/people.ts';
-import { isFailing } from '../operations/retries.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import { formatActor } from '../../domain/text/people.ts';
+import { isErrorRetry } from '../operations/retries.ts';
 import type { Documents } from '../terminal/documents.ts';
-import { escaped, fitting, INK, PAPER, QUIET, sheet, text, widthOf } from './svg.ts';
+import {
+  escapeXml,
+  truncateToWidth,
+  TEXT_COLOR,
+  BACKGROUND_COLOR,
+  MUTED_COLOR,
+  svgDocument,
+  svgText,
+  textWidth,
+} from './svg.ts';
 
 const MARGIN = 20;
 /** Column widths: labels, bars and durations. */
@@ -21,7 +30,7 @@ const COLORS: Readonly<Record<RowKind, string>> = {
   waits: '#e0a100',
   failed: '#c9372c',
   undone: '#94a3b8',
-  decided: INK,
+  decided: TEXT_COLOR,
 };
 
 interface Line extends Row {
@@ -41,7 +50,7 @@ export function drawTimeline(shown: ShownOperation, now: number): string {
   const to = Math.max(from + 1_000, Date.parse(operation.endedAt ?? new Date(now).toISOString()));
   const at = (ms: number): number =>
     LEFT + Math.round((BAR_WIDTH * (Math.min(to, Math.max(from, ms)) - from)) / (to - from));
-  return sheet({ width: WIDTH, height: bottom + MARGIN }, `Timeline of ${operation.operation}`, [
+  return svgDocument({ width: WIDTH, height: bottom + MARGIN }, `Timeline of ${operation.operation}`, [
     ...drawHead(shown),
     ...ticks(from, to).map((ms) => drawTick(at(ms), ms, to - from, bottom)),
     ...lines.flatMap(({ kind, from = 0 }) => (kind === 'decided' ? drawDecisionLine(at(from), bottom) : [])),
@@ -53,33 +62,42 @@ function drawHead({ operation }: ShownOperation): string[] {
   const { operation: name, type, state, actor = 'an unknown user', zone, startedAt } = operation;
   const started = `started ${startedAt.slice(0, 16).replace('T', ' ')} UTC by ${actor}`;
   const about = [type, zone, state, started].filter((one) => one !== undefined);
-  const title = fitting(name, 16, WIDTH / 2);
-  const room = WIDTH - 3 * MARGIN - widthOf(title, 16);
+  const title = truncateToWidth(name, 16, WIDTH / 2);
+  const room = WIDTH - 3 * MARGIN - textWidth(title, 16);
   return [
-    text(MARGIN, 32, 16, INK, title, ' font-weight="bold"'),
-    text(WIDTH - MARGIN, 32, 12, QUIET, fitting(about.join(', '), 12, room), ' text-anchor="end"'),
+    svgText(MARGIN, 32, 16, TEXT_COLOR, title, ' font-weight="bold"'),
+    svgText(
+      WIDTH - MARGIN,
+      32,
+      12,
+      MUTED_COLOR,
+      truncateToWidth(about.join(', '), 12, room),
+      ' text-anchor="end"',
+    ),
   ];
 }
 
 function drawLine({ kind, words, from, to, status, note, y }: Line, at: (ms: number) => number): string {
   const x = at(from ?? 0);
-  const bar = `<rect x="${x}" y="${y + 4}" width="${Math.max(3, at(to ?? 0) - x)}" height="13" rx="3" fill="${COLORS[kind]}"><title>${escaped(`${words}: ${status}`)}</title></rect>`;
-  const color = kind === 'failed' ? COLORS.failed : QUIET;
+  const bar = `<rect x="${x}" y="${y + 4}" width="${Math.max(3, at(to ?? 0) - x)}" height="13" rx="3" fill="${COLORS[kind]}"><title>${escapeXml(`${words}: ${status}`)}</title></rect>`;
+  const color = kind === 'failed' ? COLORS.failed : MUTED_COLOR;
   const room = WIDTH - 2 * MARGIN - INDENT;
   return [
-    text(MARGIN, y + 15, 12, INK, fitting(words, 12, LABEL_WIDTH - 12)),
+    svgText(MARGIN, y + 15, 12, TEXT_COLOR, truncateToWidth(words, 12, LABEL_WIDTH - 12)),
     ...(from === undefined ? [] : [bar]),
-    text(LEFT + BAR_WIDTH + 10, y + 15, 11, QUIET, fitting(status, 11, STATUS_WIDTH - 10)),
-    ...(note === undefined ? [] : [text(MARGIN + INDENT, y + 31, 11, color, fitting(note, 11, room), HALO)]),
+    svgText(LEFT + BAR_WIDTH + 10, y + 15, 11, MUTED_COLOR, truncateToWidth(status, 11, STATUS_WIDTH - 10)),
+    ...(note === undefined
+      ? []
+      : [svgText(MARGIN + INDENT, y + 31, 11, color, truncateToWidth(note, 11, room), HALO)]),
   ].join('\n');
 }
 
 /** A background-coloured outline that keeps text readable where it crosses vertical lines. */
-const HALO = ` stroke="${PAPER}" stroke-width="4" paint-order="stroke"`;
+const HALO = ` stroke="${BACKGROUND_COLOR}" stroke-width="4" paint-order="stroke"`;
 
 /** Marks a decision with a line through all rows, because it affects the steps that follow. */
 const drawDecisionLine = (x: number, bottom: number): string =>
-  `<path d="M${x} ${TOP - 6}V${bottom}" stroke="${INK}" stroke-dasharray="4 3"/>`;
+  `<path d="M${x} ${TOP - 6}V${bottom}" stroke="${TEXT_COLOR}" stroke-dasharray="4 3"/>`;
 
 const SECOND = 1_000;
 const STEPS = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 21_600, 43_200, 86_400];
@@ -97,8 +115,8 @@ function drawTick(x: number, ms: number, span: number, bottom: number): string {
   const iso = new Date(ms).toISOString();
   const words = span > 86_400 * SECOND ? iso.slice(5, 16).replace('T', ' ') : iso.slice(11, 19);
   return (
-    `<path d="M${x} ${TOP - 6}V${bottom}" stroke="${INK}" stroke-opacity=".12"/>` +
-    text(x, TOP - 12, 10, QUIET, words, ' text-anchor="middle"')
+    `<path d="M${x} ${TOP - 6}V${bottom}" stroke="${TEXT_COLOR}" stroke-opacity=".12"/>` +
+    svgText(x, TOP - 12, 10, MUTED_COLOR, words, ' text-anchor="middle"')
   );
 }
 
@@ -143,9 +161,9 @@ function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: 
 
 function decisionRow({ question, choice, reason, at, ...by }: Decision): Row {
   const [from, to] = [Date.parse(at), Date.parse(at)];
-  const row = { kind: 'decided', from, to, status: `${moment(at)} UTC` } as const;
+  const row = { kind: 'decided', from, to, status: `${formatTime(at)} UTC` } as const;
   const because = reason === '' ? {} : { note: `${reason} (${question})` };
-  return { ...row, words: `${personName(by)} decided: ${choice}`, ...because };
+  return { ...row, words: `${formatActor(by)} decided: ${choice}`, ...because };
 }
 
 function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: number): Row {
@@ -153,7 +171,7 @@ function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: n
   const about = { kind: KINDS[state], words: summary, ...because };
   if (startedAt === undefined) return { ...about, status: state };
   const [from, to] = [Date.parse(startedAt), endedAt === undefined ? now : Date.parse(endedAt)];
-  const took = duration(Math.max(0, to - from));
+  const took = formatDuration(Math.max(0, to - from));
   return { ...about, from, to, status: state === 'done' || state === 'running' ? took : `${state}, ${took}` };
 }
 
@@ -164,13 +182,13 @@ function openRows({ waits, retries = [], question, paused }: Explanation, now: n
     words,
     from: Date.parse(at),
     to: now,
-    status: duration(Math.max(0, now - Date.parse(at))),
+    status: formatDuration(Math.max(0, now - Date.parse(at))),
     ...(error === undefined ? {} : { note: error.split('\n')[0] ?? '' }),
   });
   return [
     ...waits.map(({ what, since: at }) => since('waits', `waiting for ${what}`, at)),
     ...retries
-      .filter(isFailing)
+      .filter(isErrorRetry)
       .flatMap(({ activity, attempt, error, since: at }) =>
         at === undefined ? [] : since('failed', `${activity}, attempt ${attempt}`, at, error),
       ),

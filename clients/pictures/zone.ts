@@ -1,24 +1,24 @@
 /** Draws a zone: availability zones, subnets, machines with their services, and inbound and outbound traffic. */
 import {
-  LETTERS,
+  AZ_LETTERS,
   slotAddress,
   type SubnetName,
   type SubnetPlan,
   type ZoneAddresses,
 } from '../../domain/zone/layout/addresses.ts';
 import { addressesOf } from '../../domain/zone/layout/layout.ts';
-import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { gatewayFor, type Letter } from '../../domain/zone/steps/network-steps.ts';
+import { natGatewayFor, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../zones/machines.ts';
-import { drawCard, stack, TONES, type Card, type Chip, type Placed } from './cards.ts';
-import { arrow, fitting, INK, QUIET, sheet, text } from './svg.ts';
+import { drawCard, stackCards, TONES, type Card, type Chip, type PlacedCard } from './cards.ts';
+import { svgArrow, truncateToWidth, TEXT_COLOR, MUTED_COLOR, svgDocument, svgText } from './svg.ts';
 
 const MARGIN = 20;
 const COLUMN = 410;
 const GAP = 16;
-const WIDTH = 2 * MARGIN + LETTERS.length * (COLUMN + GAP) - GAP;
+const WIDTH = 2 * MARGIN + AZ_LETTERS.length * (COLUMN + GAP) - GAP;
 /** Y coordinates: bottom of the internet banner, top of the availability zones, top of the public subnets. */
 const [INTERNET_BOTTOM, TOP, PUBLIC] = [98, 128, 158];
 /** Gap above the private subnets, for the outbound arrows. */
@@ -30,13 +30,13 @@ interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
   readonly x: number;
   readonly y: number;
   readonly height: number;
-  readonly cards: readonly Placed[];
+  readonly cards: readonly PlacedCard[];
 }
 
 interface ZoneDrawing extends Pick<ZoneManifest, 'domain' | 'spec'> {
   /** Cards by subnet. A NAT gateway is the last card of its subnet. */
   readonly cards: ReadonlyMap<string, readonly Card[]>;
-  readonly nats: readonly Letter[];
+  readonly nats: readonly AzLetter[];
   readonly is: Chip;
   /** The zone's public address. */
   readonly reached: string;
@@ -55,7 +55,7 @@ export function drawZone(
     spec,
     cards: cardsIn(addressesOf(spec), overview),
     is: { words, tone },
-    nats: LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined),
+    nats: AZ_LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined),
     reached: `${addresses.name}: ${addresses.publicIps.join(', ')}`,
   });
 }
@@ -67,7 +67,7 @@ export function drawLayout(drawing: ZoneDrawing): string {
   const publicRow = placeRow(tier('public'), cards, PUBLIC);
   const privateRow = placeRow(tier('private'), cards, bottomOf(publicRow) + BETWEEN);
   const bottom = bottomOf(privateRow) + 10;
-  return sheet({ width: WIDTH, height: bottom + MARGIN }, `Zone ${domain}`, [
+  return svgDocument({ width: WIDTH, height: bottom + MARGIN }, `Zone ${domain}`, [
     ...drawHead(drawing),
     ...spec.availabilityZones.map((name, at) => drawColumn(name, columnAt(at), bottom)),
     ...[...publicRow, ...privateRow].map(drawSubnet),
@@ -86,7 +86,7 @@ function placeRow(
 ): Subnet[] {
   const placed = subnets.map(({ name, cidr }, at) => {
     const x = columnAt(at) + 10;
-    const inside = stack(cards.get(name) ?? [], x + 10, y + LABEL, COLUMN - 30 - BESIDE);
+    const inside = stackCards(cards.get(name) ?? [], x + 10, y + LABEL, COLUMN - 30 - BESIDE);
     return { name, cidr, x, y, cards: inside };
   });
   const ends = placed.flatMap((one) => one.cards.map((card) => card.y + card.height));
@@ -96,21 +96,27 @@ function placeRow(
 
 function drawHead({ domain, is: { words: is, tone = 'quiet' }, reached }: ZoneDrawing): string[] {
   return [
-    text(MARGIN, 36, 18, INK, domain, ' font-weight="bold"'),
-    text(WIDTH - MARGIN, 36, 14, TONES[tone], is, ' text-anchor="end"'),
+    svgText(MARGIN, 36, 18, TEXT_COLOR, domain, ' font-weight="bold"'),
+    svgText(WIDTH - MARGIN, 36, 14, TONES[tone], is, ' text-anchor="end"'),
     `<rect x="${MARGIN}" y="52" width="${WIDTH - 2 * MARGIN}" height="${INTERNET_BOTTOM - 52}" rx="10" fill="#fef3c7"/>`,
-    text(MARGIN + 20, 80, 13, INK, fitting(`Public address ${reached}`, 13, WIDTH - 4 * MARGIN)),
+    svgText(
+      MARGIN + 20,
+      80,
+      13,
+      TEXT_COLOR,
+      truncateToWidth(`Public address ${reached}`, 13, WIDTH - 4 * MARGIN),
+    ),
   ];
 }
 
 const drawColumn = (availabilityZone: string, x: number, bottom: number): string =>
   `<rect x="${x}" y="${TOP}" width="${COLUMN}" height="${bottom - TOP}" rx="10" fill="#f1f5f9"/>` +
-  text(x + 20, TOP + 20, 13, INK, availabilityZone, ' font-weight="bold"');
+  svgText(x + 20, TOP + 20, 13, TEXT_COLOR, availabilityZone, ' font-weight="bold"');
 
 const drawSubnet = ({ name, cidr, x, y, height, cards }: Subnet): string =>
   [
     `<rect x="${x}" y="${y}" width="${COLUMN - 20}" height="${height}" rx="8" fill="${name.startsWith('public') ? '#dbeafe' : '#dcfce7'}"/>`,
-    text(x + 10, y + 18, 11, QUIET, `${name}  ${cidr}`),
+    svgText(x + 10, y + 18, 11, MUTED_COLOR, `${name}  ${cidr}`),
     ...cards.map(drawCard),
   ].join('\n');
 
@@ -118,17 +124,21 @@ function trafficOf(
   { spec, nats }: ZoneDrawing,
   publicRow: readonly Subnet[],
   privateRow: readonly Subnet[],
-): Ways {
+): TrafficPaths {
   const cards = publicRow.flatMap((subnet) => subnet.cards);
-  const gateways = LETTERS.flatMap((letter, at) => {
+  const gateways = AZ_LETTERS.flatMap((letter, at) => {
     const last = nats.includes(letter) ? publicRow[at]?.cards.at(-1) : undefined;
     return last === undefined ? [] : [[letter, last] as const];
   });
   return {
     borders: cards.filter(({ card }) => card.title.startsWith('border-')),
     ports: `TCP ${spec.border.publicPorts.join(', ')}`,
-    gateways: Object.fromEntries(gateways) as Partial<Record<Letter, Placed>>,
-    leaving: privateRow.map(({ x, y }, at) => ({ x: x + 70, y, by: gatewayFor(LETTERS[at] ?? 'a', nats) })),
+    gateways: Object.fromEntries(gateways) as Partial<Record<AzLetter, PlacedCard>>,
+    leaving: privateRow.map(({ x, y }, at) => ({
+      x: x + 70,
+      y,
+      by: natGatewayFor(AZ_LETTERS[at] ?? 'a', nats),
+    })),
   };
 }
 
@@ -137,7 +147,7 @@ function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetNa
   const cards = new Map<SubnetName, Card[]>();
   const add = (subnet: SubnetName, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
   for (const machine of overview.machines) {
-    const named = machineNamed(machine.machine);
+    const named = parseMachineName(machine.machine);
     if (named === undefined) continue;
     const { subnet, privateIp } = slotAddress(addresses, named.role, named.slot);
     const about = [machine.address ?? privateIp, machine.instanceId, machine.instanceType]
@@ -147,7 +157,7 @@ function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetNa
     add(subnet, { title: machine.machine, about, is: stateOf(machine), chips });
   }
   // NAT gateways go below the machines, where the arrows from the private subnets end.
-  for (const letter of LETTERS) {
+  for (const letter of AZ_LETTERS) {
     const address = overview.addresses.leavesBy[letter];
     if (address !== undefined)
       add(`public-${letter}`, { title: `NAT gateway ${letter}`, about: address, chips: [] });
@@ -178,37 +188,37 @@ const routesIn = ({ services, addresses }: ZoneOverview): Chip[] =>
   );
 
 /** Traffic between the internet and a zone: inbound through its borders, outbound through its NAT gateways. */
-export interface Ways {
-  readonly borders: readonly Placed[];
+export interface TrafficPaths {
+  readonly borders: readonly PlacedCard[];
   /** Label of the inbound ports, e.g. `TCP 80, 443`. */
   readonly ports: string;
-  readonly gateways: Readonly<Partial<Record<Letter, Placed>>>;
+  readonly gateways: Readonly<Partial<Record<AzLetter, PlacedCard>>>;
   /** Each private subnet's position and NAT gateway. */
-  readonly leaving: readonly { readonly x: number; readonly y: number; readonly by: Letter }[];
+  readonly leaving: readonly { readonly x: number; readonly y: number; readonly by: AzLetter }[];
 }
 
 /** Gap between an arrow and its label. */
 const APART = 8;
 
 /** @param world y coordinate of the bottom of the internet banner */
-const drawTraffic = ({ borders, ports, gateways, leaving }: Ways, world: number): string[] => [
+const drawTraffic = ({ borders, ports, gateways, leaving }: TrafficPaths, world: number): string[] => [
   ...borders.map(({ x, y, width }) => {
     const at = x + width - 60;
-    return arrow(`M${at} ${world}V${y - 2}`, ' fill="none"') + label(at, world, ports);
+    return svgArrow(`M${at} ${world}V${y - 2}`, ' fill="none"') + label(at, world, ports);
   }),
   ...Object.values(gateways).map(({ x, y, width, height }) => {
     const at = x + width + 16;
     return (
-      arrow(`M${x + width} ${y + height / 2}H${at}V${world + 2}`, ' fill="none"') + label(at, world, 'out')
+      svgArrow(`M${x + width} ${y + height / 2}H${at}V${world + 2}`, ' fill="none"') + label(at, world, 'out')
     );
   }),
   ...leaving.flatMap(({ x, y, by }) => {
     const gateway = gateways[by];
     if (gateway === undefined) return [];
     const [to, bottom] = [gateway.x + 60, gateway.y + gateway.height + 2];
-    return arrow(`M${x} ${y}V${y - 20}H${to}V${bottom}`, ' fill="none"');
+    return svgArrow(`M${x} ${y}V${y - 20}H${to}V${bottom}`, ' fill="none"');
   }),
 ];
 
 const label = (x: number, world: number, words: string): string =>
-  text(x - APART, world + 20, 11, QUIET, fitting(words, 11, 250), ' text-anchor="end"');
+  svgText(x - APART, world + 20, 11, MUTED_COLOR, truncateToWidth(words, 11, 250), ' text-anchor="end"');

@@ -15,7 +15,7 @@ import { AGENTS } from '../../domain/agents.ts';
 import type { Agents } from '../../domain/machines/agent.ts';
 import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
-import { bundlePrograms, PROTOCOL } from './bundle-programs.ts';
+import { bundlePrograms, ETCD_PROTO_FOLDER } from './bundle-programs.ts';
 
 const BUNDLERS = ['clients/recipes/bundle-agents.ts', 'clients/recipes/bundle-programs.ts'];
 
@@ -91,7 +91,8 @@ function copiedFiles(architecture: keyof typeof TARGETS): readonly (readonly [to
   return [
     [native, join(dirname(bridge), native)],
     ...['rpc', 'kv', 'auth'].map(
-      (name) => [`${PROTOCOL}/${name}.proto`, join(dirname(etcd), `../proto/${name}.proto`)] as const,
+      (name) =>
+        [`${ETCD_PROTO_FOLDER}/${name}.proto`, join(dirname(etcd), `../proto/${name}.proto`)] as const,
     ),
   ];
 }

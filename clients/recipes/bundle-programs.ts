@@ -4,7 +4,7 @@ import { build, type Plugin } from 'esbuild';
 import { CODE_ROOT, modulePath } from '../../bin/installation.ts';
 
 /** The folder next to the programs that holds etcd's .proto files. */
-export const PROTOCOL = 'etcd-protocol';
+export const ETCD_PROTO_FOLDER = 'etcd-protocol';
 
 /** @param programs maps program names to entry modules, which are absolute or relative to the checkout */
 export async function bundlePrograms(
@@ -56,7 +56,7 @@ const etcdProtocol: Plugin = {
   setup(bundler) {
     bundler.onLoad({ filter: /etcd3\/lib\/connection-pool\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
-      const contents = text.replace('/../proto/rpc.proto', `/${PROTOCOL}/rpc.proto`);
+      const contents = text.replace('/../proto/rpc.proto', `/${ETCD_PROTO_FOLDER}/rpc.proto`);
       if (contents === text) throw new Error(`Cannot bundle "${path}": expected it to load rpc.proto`);
       return { contents };
     });

@@ -11,7 +11,7 @@ import { byPath, canonicalListing, type ArchiveEntry } from '../../domain/image/
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { unitName } from '../../domain/machines/agent.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
-import { EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
+import { IMAGE_FEATURES, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { recipeForBuilder } from '../credentials-in-files.ts';
 import { FileHashes } from './hashes.ts';
@@ -22,7 +22,7 @@ import { collectSources, type ToolResolver } from './sources.ts';
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
   /** Optional features to include in the image. */
-  readonly extras?: readonly Extra[];
+  readonly extras?: readonly ImageFeature[];
   /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
   readonly kubernetes?: string | undefined;
   /** Cache folder for packed archives. Default: zonewright's cache root. */
@@ -32,7 +32,7 @@ export interface PackOptions {
 export interface PackedRecipe {
   readonly recipe: Recipe;
   /** Optional features that the recipe offers but this image omits. */
-  readonly lacks: readonly Extra[];
+  readonly lacks: readonly ImageFeature[];
   /** SHA-256 over the listing of paths, modes and contents: the identity of the recipe. */
   readonly digest: string;
   readonly archivePath: string;
@@ -55,7 +55,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   writableCacheFolder(join(cache, 'recipes'));
   const hashes = await FileHashes.open(cache);
   const recipe = recipeForBuilder(withExtras(whole, extras), join(folder, 'recipe.yaml'));
-  const lacks = EXTRAS.filter(
+  const lacks = IMAGE_FEATURES.filter(
     (extra) => !extras.includes(extra) && whole.files.some((file) => file.for === extra),
   );
   const sources = await collectSources(
@@ -72,7 +72,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
 }
 
 /** Keeps only the files of the selected extras, so that unselected extras do not affect the digest. */
-const withExtras = <T extends Pick<Recipe, 'files'>>(recipe: T, extras: readonly Extra[]): T => ({
+const withExtras = <T extends Pick<Recipe, 'files'>>(recipe: T, extras: readonly ImageFeature[]): T => ({
   ...recipe,
   files: recipe.files.flatMap(({ for: extra, ...file }) =>
     extra === undefined || extras.includes(extra) ? [file] : [],

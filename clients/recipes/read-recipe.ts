@@ -4,13 +4,13 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   BUILTIN_RECIPE,
-  kubernetesOf,
+  testedKubernetesVersion,
   recipeFileSchema,
   recipeSchema,
   recipeSources,
   type Recipe,
 } from '../../domain/recipe.ts';
-import { together } from '../../domain/together.ts';
+import { validateAll } from '../../domain/together.ts';
 import { DEFAULT_KUBERNETES, minorOf } from '../../domain/zone/spec/versions.ts';
 import { readYamlFile } from '../yaml-file.ts';
 import { checkSources, type RecipeLayer, type ToolResolver } from './sources.ts';
@@ -20,7 +20,7 @@ const BUILTIN_FOLDER = join(import.meta.dirname, '../../examples/images/zone');
 /** Resolves a recipe's path, or `builtin:zone`, to its folder. */
 export const recipeFolderOf = (name: string): string => (name === BUILTIN_RECIPE ? BUILTIN_FOLDER : name);
 
-export interface ReadRecipe {
+export interface LoadedRecipe {
   /** All layers merged, as the builder reads it. */
   readonly recipe: Recipe;
   /** The recipe's layers, each with its folder. The built-in recipe is first. */
@@ -36,7 +36,7 @@ export interface ReadOptions {
 }
 
 /** @throws {InvalidInput} listing every problem in the recipe file and the files that it references */
-export async function readRecipe(name: string, options: ReadOptions): Promise<ReadRecipe> {
+export async function readRecipe(name: string, options: ReadOptions): Promise<LoadedRecipe> {
   const folder = recipeFolderOf(name);
   const { recipe, layers, kubernetes: own } = await readLayers(folder, options.toolNames);
   const requested = options.kubernetes ?? own;
@@ -51,7 +51,7 @@ export async function readRecipe(name: string, options: ReadOptions): Promise<Re
 
 /** Checks the boot test's expected Kubernetes version early. Otherwise a mismatch would fail only after the bake. */
 function mustExpectVersion(recipe: Recipe, version: string, folder: string): void {
-  const expected = kubernetesOf(recipe);
+  const expected = testedKubernetesVersion(recipe);
   const takesKubelet = recipe.files.some(({ tool }) => tool === 'kubelet');
   if (!takesKubelet || expected === undefined || minorOf(expected) === minorOf(version)) return;
   throw new InvalidInput(join(folder, 'recipe.yaml'), [
@@ -63,7 +63,7 @@ function mustExpectVersion(recipe: Recipe, version: string, folder: string): voi
   ]);
 }
 
-type Layers = Pick<ReadRecipe, 'recipe' | 'layers'> & { readonly kubernetes: string | undefined };
+type Layers = Pick<LoadedRecipe, 'recipe' | 'layers'> & { readonly kubernetes: string | undefined };
 
 async function readLayers(folder: string, toolNames: ToolResolver['names']): Promise<Layers> {
   const path = join(folder, 'recipe.yaml');
@@ -71,7 +71,7 @@ async function readLayers(folder: string, toolNames: ToolResolver['names']): Pro
   const isExtension = typeof document === 'object' && document !== null && 'extends' in document;
   const base = isExtension ? (await readLayers(BUILTIN_FOLDER, toolNames)).recipe : undefined;
   const whole = base === undefined ? document : { ...inheritedSettings(base), ...(document as object) };
-  const [{ extends: _, kubernetes, ...own }] = await together(path, [
+  const [{ extends: _, kubernetes, ...own }] = await validateAll(path, [
     () => parse(recipeFileSchema, whole, path),
     () => checkSources(recipeSources.parse(document), folder, toolNames),
   ]);

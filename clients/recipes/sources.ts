@@ -8,10 +8,10 @@ import { pipeline } from 'node:stream/promises';
 import { outboundFetch } from '../../connections/proxy.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import type { Recipe, RecipeFile, RecipeSources } from '../../domain/recipe.ts';
-import { together } from '../../domain/together.ts';
+import { validateAll } from '../../domain/together.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
-import { impossible, mustBeRunnable, type ArchiveSource } from './validate.ts';
+import { archiveIssues, mustBeRunnable, type ArchiveSource } from './validate.ts';
 
 /** The image that a tool goes into. */
 export interface ImageTarget {
@@ -51,7 +51,7 @@ export async function checkSources(
   const inside = (path: string, where: string, only?: 'file') => async (): Promise<void> => {
     await inFolder(folder, path, where, only);
   };
-  await together(folder, [
+  await validateAll(folder, [
     ...files.flatMap((file, at) => {
       if (file?.path !== undefined) return [inside(file.path, `files[${at}].path`)];
       return file?.tool === undefined
@@ -81,7 +81,7 @@ export async function collectSources(
     // An extension can also replace one file of a built-in folder.
     const paths = new Set(own.map(({ path }) => path));
     sources = [...sources.filter(({ path }) => !paths.has(path)), ...own];
-    const issues = await impossible(sources);
+    const issues = await archiveIssues(sources);
     if (issues.length > 0) throw new InvalidInput(join(layer.folder, 'recipe.yaml'), issues);
   }
   return sources;
@@ -92,7 +92,7 @@ async function sourcesOf(
   installPath: string,
   options: SourceOptions,
 ): Promise<readonly ArchiveSource[]> {
-  const sources = await together(join(folder, 'recipe.yaml'), [
+  const sources = await validateAll(join(folder, 'recipe.yaml'), [
     ...files.map((file, at) => async () => {
       const from = await locate(file, `files[${at}]`, folder, options);
       const entries = await entriesOf(from, file, `files[${at}]`);

@@ -1,12 +1,12 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { duration } from '../../domain/durations.ts';
-import type { AdoptionPlan, Odd } from '../../domain/zone/operations/adopt.ts';
-import { table } from '../terminal/output.ts';
+import { formatDuration } from '../../domain/durations.ts';
+import type { AdoptionPlan, AdoptionProblem } from '../../domain/zone/operations/adopt.ts';
+import { formatTable } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { lookAtFoundZone } from '../zones/inspect.ts';
-import { rulesText } from '../zones/watch.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { queryAdoptionPlan } from '../zones/inspect.ts';
+import { watchRulesText } from '../zones/watch.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /**
  * Plans the adoption of an existing zone by a Temporal namespace that has no state for it.
@@ -14,14 +14,14 @@ import type { Sources } from './sources.ts';
  * @throws {ClientError} if the zone does not exist or is destroyed
  */
 export async function prepareAdoptZone(
-  { context, temporal }: Sources,
+  { context, temporal }: RequestDependencies,
   name: string,
   { remove = false }: { readonly remove?: boolean },
 ): Promise<OperationRequest<'AdoptZone'>> {
   const { zone, domain, environment, state } = await findZone(name, context);
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot adopt zone "${domain}": it is destroyed`);
-  const found = await lookAtFoundZone(await temporal(), { zone, environment, remove });
+  const found = await queryAdoptionPlan(await temporal(), { zone, environment, remove });
   return operationRequest({
     type: 'AdoptZone',
     id: `adopt-${zone}`,
@@ -42,20 +42,20 @@ function planText(found: AdoptionPlan): string {
     ...findingsTable('partly created', halfMade),
     ...findingsTable('in the manifest but missing in AWS', missing),
     ...straysText(strays, removes),
-    watch === null ? 'the zone was not watched' : `watch to restore: ${rulesText(watch)}`,
+    watch === null ? 'the zone was not watched' : `watch to restore: ${watchRulesText(watch)}`,
     ...schedules.map(
       ({ id, type, everyMs, paused }) =>
-        `schedule to restore: ${id} (${type} every ${duration(everyMs)}${paused ? ', paused' : ''})`,
+        `schedule to restore: ${id} (${type} every ${formatDuration(everyMs)}${paused ? ', paused' : ''})`,
     ),
     ...(found.unreadable ?? []).map((error) => `schedule that cannot be restored: ${error}`),
   ].join('\n');
 }
 
-const findingsTable = (head: string, all: readonly Odd[]): string[] =>
+const findingsTable = (head: string, all: readonly AdoptionProblem[]): string[] =>
   all.length === 0
     ? []
     : [
-        table(
+        formatTable(
           [head, 'what to do'],
           all.map(({ what, remedy }) => [what, remedy]),
         ),
@@ -66,12 +66,12 @@ const straysText = (strays: AdoptionPlan['strays'], removes: boolean): string[] 
   const head = ['not in the manifest', 'id', 'created by'];
   const rows = strays.map(({ kind, id, operation = 'unknown' }) => [kind, id, operation]);
   return [
-    table(head, rows),
+    formatTable(head, rows),
     removes ? 'these resources will be deleted' : 'these resources will be kept; use --remove to delete them',
   ];
 };
 
-const doneText = ({ zone, epoch, watched, schedules, removed, left }: ResultOf<'AdoptZone'>): string =>
+const doneText = ({ zone, epoch, watched, schedules, removed, left }: OperationResult<'AdoptZone'>): string =>
   [
     `${zone} is adopted (epoch ${epoch})`,
     ...(watched ? ['watch restored'] : []),

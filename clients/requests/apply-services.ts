@@ -1,22 +1,22 @@
 import {
-  applyText,
-  changedBy,
+  applyPlanText,
+  changedServices,
   changesAnything,
-  outlineOf,
+  applyOutlineOf,
   planApply,
 } from '../../domain/services/plan/apply.ts';
 import { withAws } from '../../connections/aws.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import { mustKnow, readZoneState } from '../services/zone-state.ts';
+import { requireService, readZoneState } from '../services/zone-state.ts';
 import { sendServices } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { refuseServiceCredentials } from '../credentials-in-files.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import { rollOptionsOf, type RollFlags } from './roll-options.ts';
-import type { Sources } from './sources.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import { parseRollFlags, type RollFlags } from './roll-options.ts';
+import type { RequestDependencies } from './sources.ts';
 import { withOldApplyFields } from '../terminal/deprecated-fields.ts';
 
 export interface ApplyOptions extends RollFlags {
@@ -30,7 +30,7 @@ export interface ApplyOptions extends RollFlags {
 
 /** @throws {InvalidInput} if the file is invalid; it is validated before AWS or Temporal is contacted */
 export async function prepareApplyServices(
-  sources: Sources,
+  sources: RequestDependencies,
   file: string,
   flags: ApplyOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
@@ -38,7 +38,7 @@ export async function prepareApplyServices(
   const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
   refuseServiceCredentials(services, zoneState.recorded, file, sources.progress);
   const known = { ...zoneState.recorded, ...services };
-  for (const service of flags.only ?? []) mustKnow(known, service, `${zoneState.zone} or "${file}"`);
+  for (const service of flags.only ?? []) requireService(known, service, `${zoneState.zone} or "${file}"`);
   const versioned = await withSecretVersions(sources.context, withRegistrations(zoneState, services), file);
   const { zone, domain } = zoneState;
   const naming = { id: `services-${zone}`, question: `Change services of ${domain}?` };
@@ -47,32 +47,32 @@ export async function prepareApplyServices(
 
 /** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
 export async function prepareServiceRemoval(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   service: string,
   flags: RollFlags,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const zoneState = await readZoneState(sources.context, name, 'ApplyServices');
-  mustKnow(zoneState.recorded, service, zoneState.zone);
+  requireService(zoneState.recorded, service, zoneState.zone);
   const { zone, domain } = zoneState;
   const naming = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
   return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [service] }, naming);
 }
 
 function requestApply(
-  { context }: Sources,
+  { context }: RequestDependencies,
   zoneState: ZoneState,
   services: ServicesSpec,
   { prune = false, only, ...flags }: ApplyOptions,
   naming: { readonly id: string; readonly question: string },
 ): OperationRequest<'ApplyServices'> {
-  const options = rollOptionsOf(flags);
+  const options = parseRollFlags(flags);
   const { zone, environment } = zoneState;
   const { bucket } = context.store;
   const plan = planApply({ ground: zoneState, services, running: zoneState.recorded, options, prune, only });
   const gone = plan.gone.map(({ service }) => service);
   const left = prune ? [] : gone;
-  const changes = changedBy(outlineOf(plan), prune);
+  const changes = changedServices(applyOutlineOf(plan), prune);
   const noChangeResult = {
     zone,
     unchanged: plan.unchanged,
@@ -85,7 +85,7 @@ function requestApply(
   return operationRequest({
     type: 'ApplyServices',
     ...naming,
-    plan: applyText(plan, zoneState),
+    plan: applyPlanText(plan, zoneState),
     document: { plan: withOldApplyFields(plan), hash: plan.hash },
     hash: plan.hash,
     already: changesAnything(plan) ? undefined : noChangeResult,
@@ -111,7 +111,7 @@ const appliedText = ({
   unchanged,
   removed,
   left,
-}: ResultOf<'ApplyServices'>): string =>
+}: OperationResult<'ApplyServices'>): string =>
   [
     ...rolled.map((instances) => `${instances} serving`),
     ...stopped.map((instances) => `${instances} stopped`),

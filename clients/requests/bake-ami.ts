@@ -3,12 +3,12 @@ import { bakeId } from '../../domain/image/bake.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { supportedKubernetesVersion } from '../../domain/zone/spec/fields.ts';
 import { followBakeLog } from '../images/bake-log.ts';
-import { requestBake, sendRecipe, type BakeRequest, type Builder } from '../images/request-bake.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { requestBake, sendRecipe, type BakeRequest, type BuilderOptions } from '../images/request-bake.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 import { withOldBakeFields } from '../terminal/deprecated-fields.ts';
 
-export interface BakeOptions extends Builder {
+export interface BakeOptions extends BuilderOptions {
   /** Id or name of the source AMI, for recipes that specify none. Default: the context's `sourceImage`. */
   readonly source?: string;
   /** Overrides the recipe's Kubernetes version. */
@@ -21,7 +21,7 @@ export interface BakeOptions extends Builder {
  * @throws {InvalidInput} if the recipe is invalid
  */
 export async function prepareBakeAmi(
-  sources: Sources,
+  sources: RequestDependencies,
   folder: string,
   { source = sources.context.sourceImage, instanceType, availabilityZone, kubernetes }: BakeOptions = {},
 ): Promise<OperationRequest<'BakeAmi'>> {
@@ -45,7 +45,7 @@ export async function prepareBakeAmi(
 
 /** Builds the request to bake a packed recipe. The recipe is uploaded only when the request is started. */
 export function bakeRequest(
-  { context, progress }: Pick<Sources, 'context' | 'progress'>,
+  { context, progress }: Pick<RequestDependencies, 'context' | 'progress'>,
   bake: BakeRequest,
 ): OperationRequest<'BakeAmi'> {
   const { content } = bake.input;
@@ -90,5 +90,5 @@ function planText(id: string, { input, sourceImage, baked: existing }: BakeReque
   ].join('\n');
 }
 
-const bakedText = ({ imageId, adopted }: ResultOf<'BakeAmi'>): string =>
+const bakedText = ({ imageId, adopted }: OperationResult<'BakeAmi'>): string =>
   `${imageId}${adopted ? ' (already baked and verified)' : ''}`;

@@ -1,14 +1,14 @@
 import { driftText } from '../../domain/zone/operations/drift.ts';
-import { activeZone } from '../zones/find-zone.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /** @throws {ClientError} if the zone does not exist or is not active */
 export async function prepareCheckDrift(
-  { context }: Sources,
+  { context }: RequestDependencies,
   name: string,
 ): Promise<OperationRequest<'CheckDrift'>> {
-  const { zone, environment, domain } = await activeZone(name, context);
+  const { zone, environment, domain } = await findActiveZone(name, context);
   return operationRequest({
     type: 'CheckDrift',
     id: `drift-${zone}`,

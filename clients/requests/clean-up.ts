@@ -1,9 +1,12 @@
-import { table } from '../terminal/output.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { formatTable } from '../terminal/output.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /** @param remove true to delete the leftover resources, false to only list them */
-export function prepareCleanUp({ context }: Sources, remove: boolean): OperationRequest<'CleanUp'> {
+export function prepareCleanUp(
+  { context }: RequestDependencies,
+  remove: boolean,
+): OperationRequest<'CleanUp'> {
   const environment = context.environment.name;
   const what = 'resources left by operations that were terminated or timed out';
   return operationRequest({
@@ -23,14 +26,14 @@ const KEEP_REASONS: Readonly<Record<string, string>> = {
   unknown: 'it may still be running, so its resources are not removed',
 };
 
-function cleanedText({ cutOff, left, removed }: ResultOf<'CleanUp'>): string {
+function cleanedText({ cutOff, left, removed }: OperationResult<'CleanUp'>): string {
   if (cutOff.length === 0) return 'No operation was terminated or timed out';
   const rows = cutOff.map(({ operation, outcome, zone }) => [
     operation,
     outcome,
     zone === undefined ? (KEEP_REASONS[outcome] ?? '') : `its resources belong to ${zone}`,
   ]);
-  const lines = [table(['operation', 'ended', ''], rows), ''];
+  const lines = [formatTable(['operation', 'ended', ''], rows), ''];
   if (removed > 0) lines.push(`removed: ${removed}`);
   for (const { kind, id, operation = '', because } of left)
     lines.push(`left by ${operation}: ${kind} ${id}${because === undefined ? '' : ` (${because})`}`);

@@ -5,7 +5,7 @@ import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.
 import { controlOperation } from '../operations/controls.ts';
 import type { OperationRequest } from './request.ts';
 
-export interface RollAtWork {
+export interface RunningRoll {
   readonly id: string;
   /** Operation id, which distinguishes this run from later ones with the same workflow id. */
   readonly operation: string;
@@ -19,7 +19,7 @@ export interface RollAtWork {
  * @param id the workflow id that a roll of this service normally gets
  * @throws {ClientError} if a second roll is already queued
  */
-export async function rollAtWork(client: Client, id: string): Promise<RollAtWork | undefined> {
+export async function findRunningRoll(client: Client, id: string): Promise<RunningRoll | undefined> {
   // Service names cannot contain underscores, so this cannot be another service's id.
   const other = `${id}_next`;
   const [first, second] = await Promise.all([id, other].map((one) => runningOperationId(client, one)));
@@ -45,7 +45,7 @@ async function runningOperationId(client: Client, id: string): Promise<string | 
 type Roll = OperationRequest<'RollingServiceUpdate'>;
 
 /** Aborts the running roll only after the new one has started, so a crash in between does not lose the new roll. */
-export const superseding = (request: Roll, first: RollAtWork, report: (line: string) => void): Roll => ({
+export const supersedeRoll = (request: Roll, first: RunningRoll, report: (line: string) => void): Roll => ({
   ...request,
   start: async (client, starter, requestId) => {
     if ('approvedPlan' in starter)

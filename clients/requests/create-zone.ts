@@ -3,7 +3,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { printPlan, type Surroundings } from '../../domain/zone/operations/print-plan.ts';
+import { printPlan, type PlanContext } from '../../domain/zone/operations/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { refuseZoneCredentials } from '../credentials-in-files.ts';
 import { sendRecipeForHosts } from '../images/request-bake.ts';
@@ -11,44 +11,50 @@ import { drawPlan } from '../pictures/plan.ts';
 import { readPrices } from '../prices.ts';
 import { quotasText } from '../quotas.ts';
 import { sendResourceSecrets } from '../secrets/resource-secrets.ts';
-import { firstFree, mustBeHosted } from '../zones/index-of-zone.ts';
-import { sendResources } from '../zones/initial-resources.ts';
+import { firstFreeZoneIndex, assertZoneHostedHere } from '../zones/index-of-zone.ts';
+import { uploadInitialResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
-import { mustBeApart } from '../zones/place.ts';
-import { planOf, prepareZone, refuseOtherPlace, UNBAKED, type PreparedZone } from '../zones/prepare.ts';
-import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
+import { assertNoCidrOverlap } from '../zones/place.ts';
+import {
+  planPreparedZone,
+  prepareZone,
+  assertSpecMatchesContext,
+  UNBAKED_IMAGE_ID,
+  type PreparedZone,
+} from '../zones/prepare.ts';
+import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { bakeRequest } from './bake-ami.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /** @throws {InvalidInput} if the zone file is invalid */
 export const prepareCreateZone = async (
-  sources: Sources,
+  sources: RequestDependencies,
   file: string,
 ): Promise<OperationRequest<'CreateZone'>> => {
   const { context } = sources;
-  const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFree(context, aws)));
-  return requestCreation(sources, read, file);
+  const read = await readZoneSpec(file, () => withAws(context, (aws) => firstFreeZoneIndex(context, aws)));
+  return prepareCreateZoneFromSpec(sources, read, file);
 };
 
 /**
  * @param file the name of the spec's source, for error messages
  * @throws {InvalidInput} if the spec is invalid
  */
-export async function requestCreation(
-  sources: Sources,
-  read: ReadZoneSpec,
+export async function prepareCreateZoneFromSpec(
+  sources: RequestDependencies,
+  read: LoadedZoneSpec,
   file: string,
 ): Promise<OperationRequest<'CreateZone'>> {
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const prices = await readPrices(context.prices);
   refuseZoneCredentials(read.spec, file);
   // Check this first: another environment may have a zone with the same name.
-  refuseOtherPlace(read.spec, context, file);
-  mustBeHosted(read.spec, context, file);
+  assertSpecMatchesContext(read.spec, context, file);
+  assertZoneHostedHere(read.spec, context, file);
   return withAws(context, async (aws) => {
     mustBeNew(await readManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
-    mustBeApart(file, read.spec, await listManifests(aws, context.store.bucket));
+    assertNoCidrOverlap(file, read.spec, await listManifests(aws, context.store.bucket));
     const prepared = {
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
       prices,
@@ -77,14 +83,14 @@ function mustBeNew(existing: ZoneManifest | undefined): void {
   });
 }
 
-const surroundingsOf = ({ naming, quotas, spec }: PricedZone): Surroundings => ({
+const surroundingsOf = ({ naming, quotas, spec }: PricedZone): PlanContext => ({
   version: spec.kubernetes.version,
   naming,
   quotas: quotasText(quotas),
 });
 
 function pricedPlan(prepared: PricedZone, imageId: string) {
-  const plan = planOf(prepared, imageId);
+  const plan = planPreparedZone(prepared, imageId);
   return { plan, costs: monthlyCosts(plan.steps, plan.region, prepared.prices) };
 }
 
@@ -112,7 +118,7 @@ function requestOf(
     provide: async () => {
       await withAws(context, async (aws) => {
         await sendResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
-        await sendResources(aws, context.store.bucket, prepared.resources);
+        await uploadInitialResources(aws, context.store.bucket, prepared.resources);
       });
       await sendRecipeForHosts(context, spec, prepared.bake);
     },
@@ -121,15 +127,18 @@ function requestOf(
 }
 
 /** A provisional request for a zone whose image is not baked yet. The plan can be approved only after the bake. */
-function requestBeforeBake(sources: Sources, prepared: PricedZone): OperationRequest<'CreateZone'> {
+function requestBeforeBake(
+  sources: RequestDependencies,
+  prepared: PricedZone,
+): OperationRequest<'CreateZone'> {
   if (prepared.bake === undefined) throw new Error('Cannot bake: the zone has neither an image nor a recipe');
   const bake = bakeRequest(sources, prepared.bake);
-  const { plan, costs } = pricedPlan(prepared, UNBAKED);
+  const { plan, costs } = pricedPlan(prepared, UNBAKED_IMAGE_ID);
   const text = printPlan(plan, costs, surroundingsOf(prepared))
-    .replaceAll(UNBAKED, `to be baked first (${bake.id})`)
+    .replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`)
     .replace(`, plan ${plan.hash.slice(0, 12)}`, '; the plan can be approved once the image is baked');
   return {
-    ...requestOf(sources.context, prepared, UNBAKED),
+    ...requestOf(sources.context, prepared, UNBAKED_IMAGE_ID),
     question: `Bake the image of this zone first (${bake.id})?`,
     plan: `${text}${notesOn(prepared)}`,
     document: {
@@ -157,5 +166,5 @@ const notesOn = ({ spec: { zone }, facts, imageId, imageOwner, isFirstFree }: Pr
       : []),
   ].join('');
 
-const createdText = ({ domain, borders, answered }: ResultOf<'CreateZone'>): string =>
+const createdText = ({ domain, borders, answered }: OperationResult<'CreateZone'>): string =>
   `${domain} is up: pod ${answered.pod} on ${answered.node} responds at ${answered.address}; borders ${borders.join(', ')}`;

@@ -1,21 +1,25 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { leadsTo } from '../../domain/environment.ts';
+import { whyZoneGetsTraffic } from '../../domain/environment.ts';
 import { destroyHash, planDestroy } from '../../domain/zone/operations/destroy.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { stillLedText, unseenText, type StillLed } from '../../domain/zone/dns/live-records.ts';
-import { table } from '../terminal/output.ts';
-import { namesLedTo, readEnvironment } from '../zones/environment.ts';
+import {
+  liveRecordsText,
+  uncheckedRecordsText,
+  type LiveRecords,
+} from '../../domain/zone/dns/live-records.ts';
+import { formatTable } from '../terminal/output.ts';
+import { findNamesPointingAt, readEnvironment } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
-import { clusterMadeIn, endingLines } from './zone-ending.ts';
+import type { RequestDependencies } from './sources.ts';
+import { tryListClusterResources, destructionImpactLines } from './zone-ending.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
 
 /** @throws {ClientError} if the zone does not exist, is already destroyed, or DNS records still point at it */
 export async function prepareDestroyZone(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
 ): Promise<OperationRequest<'DestroyZone'>> {
   const { context } = sources;
@@ -23,12 +27,12 @@ export async function prepareDestroyZone(
   const { zone, domain, environment, state } = manifest;
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is already destroyed`);
-  const uncheckedNote = unseenText(zone, await assertNoDnsPointsAtZone(context, manifest));
+  const uncheckedNote = uncheckedRecordsText(zone, await assertNoDnsPointsAtZone(context, manifest));
   const [services, inCluster] = await Promise.all([
     servicesIn(context, manifest),
-    clusterMadeIn(sources, zone),
+    tryListClusterResources(sources, zone),
   ]);
-  const layers = goingIn(manifest);
+  const layers = deletionLayers(manifest);
   const parts = layers.flat();
   const hash = destroyHash(manifest);
   return operationRequest({
@@ -36,8 +40,8 @@ export async function prepareDestroyZone(
     id: `destroy-${zone}`,
     question: `Destroy zone ${domain} and its ${parts.length} resources?`,
     plan: [
-      goingText(layers),
-      ...endingLines(manifest, services, inCluster),
+      deletionTable(layers),
+      ...destructionImpactLines(manifest, services, inCluster),
       ...(uncheckedNote === undefined ? [] : [uncheckedNote]),
     ].join('\n'),
     document: { zone, hash, layers, services, inCluster: inCluster ?? null },
@@ -63,13 +67,13 @@ interface ResourceToDelete {
 }
 
 /** The resources to delete with a zone, in layers. Each layer is deleted before the next starts. */
-export const goingIn = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
+export const deletionLayers = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
   planDestroy(manifest).map((layer) =>
     layer.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
   );
 
-export const goingText = (layers: readonly (readonly ResourceToDelete[])[]): string =>
-  table(
+export const deletionTable = (layers: readonly (readonly ResourceToDelete[])[]): string =>
+  formatTable(
     ['step', 'kind', 'id'],
     layers.flat().map(({ step, kind, id }) => [step, kind, id]),
   );
@@ -78,17 +82,17 @@ export const goingText = (layers: readonly (readonly ResourceToDelete[])[]): str
 async function assertNoDnsPointsAtZone(
   context: ZonewrightContext,
   manifest: ZoneManifest,
-): Promise<StillLed> {
+): Promise<LiveRecords> {
   const { zone, domain } = manifest;
   const [record, dnsRecords] = await withAws(context, (aws) =>
-    Promise.all([readEnvironment(aws, context.store.bucket), namesLedTo(aws, context, manifest)]),
+    Promise.all([readEnvironment(aws, context.store.bucket), findNamesPointingAt(aws, context, manifest)]),
   );
   const refuse = (why: string, expectation: string) =>
     new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": ${why}`, { expectation });
-  const why = leadsTo(zone, record);
+  const why = whyZoneGetsTraffic(zone, record);
   if (why !== undefined)
     throw refuse(why, `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`);
-  const records = stillLedText(dnsRecords);
+  const records = liveRecordsText(dnsRecords);
   if (records !== undefined) throw refuse(records, 'these DNS records to be changed or deleted first');
   return dnsRecords;
 }

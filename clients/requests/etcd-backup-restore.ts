@@ -1,11 +1,11 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { planRetention, rulesText, type Retention } from '../../domain/etcd/retention.ts';
 import { withRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
-import { backupsOf, changeRetentionOf, retentionOf } from '../etcd/backups.ts';
-import { duration, megabytes, table } from '../terminal/output.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { listZoneBackups, updateZoneRetention, readZoneRetention } from '../etcd/backups.ts';
+import { formatDuration, formatMegabytes, formatTable } from '../terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 export interface BackupOptions {
   /** New retention rules for the zone. Omitted rules keep their current values. */
@@ -20,16 +20,19 @@ export interface BackupOptions {
  * @throws {ClientError} if the zone does not exist or is not active
  */
 export async function prepareEtcdBackup(
-  { context }: Sources,
+  { context }: RequestDependencies,
   name: string,
   { rules = {}, everyMs }: BackupOptions = {},
 ): Promise<OperationRequest<'EtcdBackupRestore'>> {
-  const { zone, environment, domain } = await activeZone(name, context);
-  const [backups, now] = await Promise.all([backupsOf(context, zone), retentionOf(context, zone)]);
+  const { zone, environment, domain } = await findActiveZone(name, context);
+  const [backups, now] = await Promise.all([
+    listZoneBackups(context, zone),
+    readZoneRetention(context, zone),
+  ]);
   const hasNewRules = Object.keys(rules).length > 0;
   const next = hasNewRules ? withRules(now, rules) : now;
   const { keep, remove } = retentionAfterNext(backups, next);
-  const frequency = everyMs === undefined ? 'once' : `every ${duration(everyMs)}`;
+  const frequency = everyMs === undefined ? 'once' : `every ${formatDuration(everyMs)}`;
   const change = hasNewRules ? `, as requested (currently ${rulesText(now.rules)})` : '';
   const rows = [
     ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
@@ -39,14 +42,17 @@ export async function prepareEtcdBackup(
     type: 'EtcdBackupRestore',
     id: `backup-${zone}`,
     question: `Back up etcd of ${domain}?`,
-    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${rulesText(next.rules)}${change}:\n\n${table(['backup', '', 'because'], rows)}`,
+    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${rulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
     document: { zone, everyMs: everyMs ?? null, rules: next.rules, keep, remove },
     ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
     // Which backups to delete is decided only after the new one is proven, so the approval covers the rules.
     hash: JSON.stringify(next.rules),
     input: { environment, bucket: context.store.bucket, zone },
     ...(hasNewRules
-      ? { provide: async () => void (await changeRetentionOf(context, zone, (all) => withRules(all, rules))) }
+      ? {
+          provide: async () =>
+            void (await updateZoneRetention(context, zone, (all) => withRules(all, rules))),
+        }
       : {}),
     done: backedUpText,
   });
@@ -67,10 +73,10 @@ export function retentionAfterNext(backups: readonly Backup[], record: Retention
   return planRetention([next, ...backups], record);
 }
 
-function backedUpText(result: ResultOf<'EtcdBackupRestore'>): string {
+function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
   const { backup, verdict, notCompared, snapshot, removed, notRemoved } = result;
   return [
-    `${backup}: ${verdict}, ${megabytes(snapshot.bytes)}, ${snapshot.keys} keys, revision ${snapshot.lastRevision}`,
+    `${backup}: ${verdict}, ${formatMegabytes(snapshot.bytes)}, ${snapshot.keys} keys, revision ${snapshot.lastRevision}`,
     ...(notCompared === '' ? [] : [`not compared: ${notCompared}`]),
     ...removed.map((one) => `removed ${one}`),
     ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),

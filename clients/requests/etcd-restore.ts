@@ -1,33 +1,33 @@
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
-import { uncomparedOf } from '../../domain/etcd/proof.ts';
+import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { backupsOf, chooseBackup } from '../etcd/backups.ts';
+import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
-import { duration } from '../terminal/output.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { mustHaveBordersFor, mustHaveUsableImage } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { formatDuration } from '../terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { assertBordersSupport, mustHaveUsableImage } from '../zones/releases.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 import { deprecatedRestoreFields } from '../terminal/deprecated-fields.ts';
 
 /** Plans a restore. Problems with the backup or the zone are reported before the operation starts. */
 export async function prepareEtcdRestore(
-  { context }: Sources,
+  { context }: RequestDependencies,
   name: string,
   wanted: string,
 ): Promise<OperationRequest<'EtcdRestore'>> {
-  const manifest = await activeZone(name, context);
-  await mustHaveBordersFor(context, manifest, { type: 'EtcdRestore' });
+  const manifest = await findActiveZone(name, context);
+  await assertBordersSupport(context, manifest, { type: 'EtcdRestore' });
   const { zone, environment } = manifest;
   // "latest" selects only fully proven backups. A partly proven one can be named, and the plan then warns about it.
   const isFit = ({ state }: Backup): boolean => state === 'proven';
   const what = 'proven backup';
-  const backup = chooseBackup(await backupsOf(context, zone), wanted, zone, { isFit, what });
+  const backup = chooseBackup(await listZoneBackups(context, zone), wanted, zone, { isFit, what });
   if (!isProven(backup)) {
     const message = `Cannot restore zone "${zone}" from backup "${backup.backup}": it is ${backup.state}`;
     const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
@@ -76,11 +76,13 @@ function planText(
   { startedAt, state, proofs: [proof] }: Backup,
   services: readonly string[],
 ): string {
-  const age = duration(Date.now() - Date.parse(startedAt));
+  const age = formatDuration(Date.now() - Date.parse(startedAt));
   return [
     `restore etcd of ${domain}, plan ${hash.slice(0, 12)}`,
     `from      ${backup}, ${age} old, revision ${snapshot.lastRevision}; later writes are lost`,
-    ...(state === 'partly proven' ? [`warning   not compared: ${uncomparedOf(proof?.checks ?? [])}`] : []),
+    ...(state === 'partly proven'
+      ? [`warning   not compared: ${skippedChecksText(proof?.checks ?? [])}`]
+      : []),
     ...services,
     `first     take and prove a safety backup of the current state`,
     `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
@@ -90,7 +92,7 @@ function planText(
   ].join('\n');
 }
 
-const restoredText = ({ zone, backup, director, safety, revision }: ResultOf<'EtcdRestore'>): string =>
+const restoredText = ({ zone, backup, director, safety, revision }: OperationResult<'EtcdRestore'>): string =>
   [
     `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} is ${director.instanceId}`,
     ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),

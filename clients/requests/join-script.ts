@@ -12,24 +12,24 @@ import { recipeKey } from '../../domain/image/archive.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { moment } from '../../domain/text/time.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { authoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { HOST_ID, hostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/operations/join.ts';
-import { aboutZone, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { ARCHIVE, joinScript, type JoinScript } from '../../machine/join-script.ts';
+import { zoneOverview, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { RECIPE_ARCHIVE_NAME, joinScript, type JoinScript } from '../../machine/join-script.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findImage } from '../images/catalog.ts';
 import { storedChecksum } from '../recipes/upload.ts';
-import { table } from '../terminal/output.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { mustKeepSkew } from '../zones/skew.ts';
-import { mustHaveBordersFor, mustHaveUsableImage } from '../zones/releases.ts';
-import { joinedText } from './node-join.ts';
+import { formatTable } from '../terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { assertVersionSkew } from '../zones/skew.ts';
+import { assertBordersSupport, mustHaveUsableImage } from '../zones/releases.ts';
+import { joinResultText } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
+import type { RequestDependencies } from './sources.ts';
 
 export interface ScriptOptions {
   readonly address?: string;
@@ -46,7 +46,7 @@ const MAX_EXPIRY_MS = 2 * HOUR;
 
 /** Plans the join of a non-EC2 host. Starting the request writes the script to run on it. @throws {InvalidInput} */
 export async function prepareJoinScript(
-  { context, progress }: Sources,
+  { context, progress }: RequestDependencies,
   zone: string,
   { address, via, out, machine, expires = HOUR / 2 }: ScriptOptions,
 ): Promise<OperationRequest<'NodeJoin'>> {
@@ -57,15 +57,15 @@ export async function prepareJoinScript(
     { id, address, via, expiresAt, tokenSha256: sha256Hex(token) },
     'the options',
   );
-  const manifest = await activeZone(zone, context);
-  await mustHaveBordersFor(context, manifest, { type: 'NodeJoin' });
+  const manifest = await findActiveZone(zone, context);
+  await assertBordersSupport(context, manifest, { type: 'NodeJoin' });
   const request = { role: 'worker', machine, host } as const;
   const plan = planJoin(manifest, request, nodeUserData);
   const { name, podCidr } = plan.machine;
   const folder = out ?? `join-${plan.zone}-${name}`;
   validateScriptOptions(folder, expires);
   await mustHaveUsableImage(context, manifest);
-  await withAws(context, (aws) => mustKeepSkew(aws, manifest, [plan]));
+  await withAws(context, (aws) => assertVersionSkew(aws, manifest, [plan]));
   const recipe = await withAws(context, (aws) => recipeOf(aws, context.store.bucket, manifest));
   return operationRequest({
     type: 'NodeJoin',
@@ -73,8 +73,8 @@ export async function prepareJoinScript(
     question: `Join the host at ${address} to ${plan.domain} as ${name}?`,
     plan: [
       `the host at ${address} joins ${plan.domain} as ${name}; its own network must route ${podCidr} to it`,
-      `other changes to ${plan.zone} wait for this join, until ${moment(expiresAt)} at the latest`,
-      table(
+      `other changes to ${plan.zone} wait for this join, until ${formatTime(expiresAt)} at the latest`,
+      formatTable(
         ['step', 'kind', 'does'],
         plan.steps.map(({ step, kind, summary }) => [step, kind, displayText(summary)]),
       ),
@@ -89,11 +89,11 @@ export async function prepareJoinScript(
       bucket: context.store.bucket,
     },
     provide: async () => {
-      const steps = joinSteps(aboutZone(manifest), request, nodeUserData);
+      const steps = joinSteps(zoneOverview(manifest), request, nodeUserData);
       await withAws(context, (aws) => writeFolder(aws, folder, steps, { ...recipe, token, expiresAt }));
       progress(`copy "${folder}" to the host, and run "./join" in it as root`);
     },
-    done: joinedText,
+    done: joinResultText,
   });
 }
 
@@ -137,10 +137,10 @@ async function writeFolder(
   });
   const script = joinScript({ ...given, config: machineConfig(layout, machine), hosts, authority });
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  await writeFile(join(folder, ARCHIVE), Body as Readable);
+  await writeFile(join(folder, RECIPE_ARCHIVE_NAME), Body as Readable);
   await writeFile(join(folder, 'join'), script, { mode: 0o700 });
   await writeFile(
     join(folder, 'SHA256SUMS'),
-    `${sha256Hex(script)}  join\n${given.archiveSha256}  ${ARCHIVE}\n`,
+    `${sha256Hex(script)}  join\n${given.archiveSha256}  ${RECIPE_ARCHIVE_NAME}\n`,
   );
 }

@@ -1,14 +1,19 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { labelsText, planLabels, wantedLabels, type LabelPlan } from '../../domain/zone/operations/label.ts';
+import {
+  labelsText,
+  planLabels,
+  labelChangesSchema,
+  type LabelPlan,
+} from '../../domain/zone/operations/label.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
-import { table } from '../terminal/output.ts';
-import { activeZone } from '../zones/find-zone.ts';
+import { formatTable } from '../terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
-import { mustHaveBordersFor } from '../zones/releases.ts';
+import { assertBordersSupport } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /**
  * Plans a change of node labels, given in kubectl syntax.
@@ -17,14 +22,14 @@ import type { Sources } from './sources.ts';
  * @throws {InvalidInput} for labels that Kubernetes rejects or that are reserved
  */
 export async function prepareLabelNode(
-  { context }: Sources,
+  { context }: RequestDependencies,
   zone: string,
   name: string,
   given: readonly string[],
 ): Promise<OperationRequest<'LabelNode'>> {
-  const labels = parse(wantedLabels, labelsOf(given), 'the labels');
-  const manifest = await activeZone(zone, context);
-  await mustHaveBordersFor(context, manifest, { type: 'LabelNode' });
+  const labels = parse(labelChangesSchema, labelsOf(given), 'the labels');
+  const manifest = await findActiveZone(zone, context);
+  await assertBordersSupport(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
   const zoneState = await withAws(context, (aws) => readZoneStateIn(aws, bucket, manifest));
@@ -62,7 +67,7 @@ function planText({ machine, domain, labels, before, services, hash }: LabelPlan
   const rows = Object.entries(labels).map(([key, value]) => [key, shown(before[key]), shown(value)]);
   return [
     `label ${machine} of ${domain}, plan ${hash.slice(0, 12)}`,
-    table(['label', 'current', 'new'], rows),
+    formatTable(['label', 'current', 'new'], rows),
     ...Object.entries(services).map(([service, what]) => `${service} ${what}`),
   ].join('\n');
 }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { temporalFromMachines } from '../../connections/contexts.ts';
+import { temporalForBorders } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readText } from '../../connections/zone-store.ts';
 import { keeperId } from '../../domain/lock/leases.ts';
@@ -22,17 +22,17 @@ import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { listOperations } from '../operations/operations.ts';
 import { listSchedules, showSchedule } from '../operations/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
-import { mustBeTrusted } from '../temporal-identity.ts';
-import { table } from '../terminal/output.ts';
-import { activeZone } from '../zones/find-zone.ts';
+import { assertTemporalTlsTrusted } from '../temporal-identity.ts';
+import { formatTable } from '../terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
 import { machinesOf, machineStates } from '../zones/machines.ts';
-import { imageOf, UNBAKED } from '../zones/prepare.ts';
+import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { imageTags } from '../zones/releases.ts';
 import { bakeRequest } from './bake-ami.ts';
-import { mustBeOffered } from './node-join.ts';
+import { assertMachinesAvailable } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
-import { takenOverText } from './update-plan.ts';
+import type { RequestDependencies } from './sources.ts';
+import { inSlotReplacementText } from './update-plan.ts';
 
 export interface MigrateOptions {
   readonly image?: string;
@@ -47,48 +47,48 @@ interface Findings {
 
 /** @throws {ClientError} if there is no such zone, or it is not clear which image its borders should get */
 export async function prepareMigrateZone(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   options: MigrateOptions,
 ): Promise<OperationRequest<'MigrateZone'>> {
   const { context } = sources;
-  const manifest = await activeZone(name, context);
+  const manifest = await findActiveZone(name, context);
   const { zone } = manifest;
   const client = await sources.temporal();
   const findings = {
     oldKeeper: await hasOldKeeper(client, zone),
     oldOperations: await oldOperations(client, zone),
   };
-  await mustBeTrusted(context);
+  await assertTemporalTlsTrusted(context);
   return withAws(context, async (aws) => {
     const image = await chooseImage(sources, aws, manifest, options.image);
     const wanted = {
-      temporal: temporalFromMachines(context),
+      temporal: temporalForBorders(context),
       schedules: await oldSchedules(client, aws, { bucket: context.store.bucket, zone }),
       directorsDown: options.directorsDown ?? (await areDirectorsDown(aws, manifest)),
     };
     const provide = () => sendRecipeForHosts(context, manifest.spec, image?.bake);
     const request = (imageId: string) =>
       requestOf(sources, manifest, { ...wanted, imageId }, findings, provide);
-    const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED);
+    const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
     const { borders } = planMigration(manifest, { ...wanted, imageId }, nodeUserData);
     const joins = borders.map(({ join }) => join);
-    if (joins.length > 0) await mustBeOffered(aws, { ...manifest, imageId }, joins, image);
+    if (joins.length > 0) await assertMachinesAvailable(aws, { ...manifest, imageId }, joins, image);
     const initial = request(imageId);
     if (image?.bake === undefined || image.imageId !== undefined) return initial;
     const bake = bakeRequest(sources, image.bake);
-    const plan = initial.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
+    const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
 }
 
 /** @returns `undefined` if the zone keeps its image */
 async function chooseImage(
-  { context, tool, progress }: Sources,
+  { context, tool, progress }: RequestDependencies,
   aws: AwsClients,
   { zone, spec, imageId }: ZoneManifest,
   given: string | undefined,
-): Promise<Awaited<ReturnType<typeof imageOf>> | undefined> {
+): Promise<Awaited<ReturnType<typeof resolveZoneImage>> | undefined> {
   if (given === undefined && (await releaseOfImage(aws, imageId)) === RELEASE) return undefined;
   // Using the built-in recipe instead of a custom one would silently drop the customizations.
   if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
@@ -109,7 +109,7 @@ async function chooseImage(
   const read = isAmi
     ? { spec: { ...spec, image: { id: image } } }
     : { spec: { ...spec, image: { recipe: image } }, recipeFolder: resolve(recipeFolderOf(image)) };
-  return imageOf(context, aws, read, '--image', { resolveTool: tool, onProgress: progress });
+  return resolveZoneImage(context, aws, read, '--image', { resolveTool: tool, onProgress: progress });
 }
 
 const releaseOfImage = async (aws: AwsClients, imageId: string): Promise<string | undefined> =>
@@ -123,7 +123,7 @@ async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promis
 }
 
 function requestOf(
-  { context }: Sources,
+  { context }: RequestDependencies,
   manifest: ZoneManifest,
   wanted: MigrateRequest,
   findings: Findings,
@@ -185,7 +185,7 @@ function changeLines(
     );
   for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
   for (const { remove, inSlot } of borders)
-    lines.push(`replace ${remove.machine} (cannot be undone), ${takenOverText(remove, inSlot)}`);
+    lines.push(`replace ${remove.machine} (cannot be undone), ${inSlotReplacementText(remove, inSlot)}`);
   if (bootstrap)
     lines.push('install cluster DNS, which serves the pods of new workers, and the roles of users');
   if (wanted.directorsDown && borders.length > 0)
@@ -198,7 +198,7 @@ function operationLines(operations: readonly OldOperation[]): string[] {
   return [
     '0.1.0 left these operations open. They cannot continue, and the migration revokes their zone lock.',
     'End each with "temporal workflow terminate --workflow-id ID" or in the Temporal UI.',
-    table(
+    formatTable(
       ['operation', 'type', 'then'],
       operations.map(({ id, type, remedy }) => [id, type, remedy]),
     ),

@@ -13,12 +13,12 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
 import { placeMachines } from '../offers.ts';
 import { readPrices } from '../prices.ts';
-import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
-import { table } from '../terminal/output.ts';
+import { mustHaveQuota, quotaNeedsOf, type QuotaUse } from '../quotas.ts';
+import { formatTable } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { mustHaveBordersFor } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { assertBordersSupport } from '../zones/releases.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 export interface JoinOptions {
   readonly role: string;
@@ -35,18 +35,18 @@ export interface JoinOptions {
  * @throws {ClientError} if the zone does not exist
  */
 export async function prepareNodeJoins(
-  sources: Sources,
+  sources: RequestDependencies,
   zone: string,
   options: JoinOptions,
 ): Promise<OperationRequest<'NodeJoin'>[]> {
   const request = joinOf(options);
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
-  await mustHaveBordersFor(sources.context, manifest, { type: 'NodeJoin' });
+  await assertBordersSupport(sources.context, manifest, { type: 'NodeJoin' });
   const plans = plansOf(manifest, request, options.count ?? 1);
   await withAws(sources.context, async (aws) => {
-    await mustBeOffered(aws, manifest, plans);
-    await mustHaveRoom(aws, sources, manifest, plans);
+    await assertMachinesAvailable(aws, manifest, plans);
+    await assertQuotaForJoins(aws, sources, manifest, plans);
   });
   return plans.map((plan) => {
     const costs = monthlyCosts(plan.steps, manifest.region, prices);
@@ -60,7 +60,7 @@ export async function prepareNodeJoins(
  *
  * @param known facts about the image, needed if it is not baked yet and so cannot be described
  */
-export async function mustBeOffered(
+export async function assertMachinesAvailable(
   aws: AwsClients,
   manifest: ZoneManifest,
   plans: readonly JoinPlan[],
@@ -71,26 +71,26 @@ export async function mustBeOffered(
   const image = known ?? (await findZoneImage(aws, imageId, spec));
   if ('expected' in image)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected: image.expected }]);
-  await (await import('../zones/skew.ts')).mustKeepSkew(aws, manifest, plans, image.kubernetes);
+  await (await import('../zones/skew.ts')).assertVersionSkew(aws, manifest, plans, image.kubernetes);
   const machines = plans.map(({ machine }) => ({ ...machine, path: `${machine.name}: instanceType` }));
   await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
 }
 
 /** @throws {InvalidInput} if the new machines would exceed the account's quotas */
-export async function mustHaveRoom(
+export async function assertQuotaForJoins(
   aws: AwsClients,
-  { context }: Sources,
+  { context }: RequestDependencies,
   { zone, made }: ZoneManifest,
   plans: readonly JoinPlan[],
 ): Promise<QuotaUse[]> {
   if (plans.length === 0) return [];
   const steps = plans.flatMap((plan) => plan.steps);
-  return mustHaveQuota(aws, context, `zone "${zone}"`, needsOf(steps, made));
+  return mustHaveQuota(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, made));
 }
 
 /** Plans the join of a single machine. */
 export async function prepareNodeJoin(
-  sources: Sources,
+  sources: RequestDependencies,
   zone: string,
   options: Omit<JoinOptions, 'count'>,
 ): Promise<OperationRequest<'NodeJoin'>> {
@@ -131,24 +131,29 @@ function requestOf(
     type: 'NodeJoin',
     id: `join-${zone}-${machine.name}`,
     question: `Join ${machine.name} to ${domain}?`,
-    plan: joinText(plan, costs),
+    plan: joinPlanText(plan, costs),
     document: { ...plan, costs },
     hash,
     input: { zone, environment, bucket, role, machine: machine.name, pool },
-    done: joinedText,
+    done: joinResultText,
   });
 }
 
-export function joinText({ machine, domain, imageId, steps, hash }: JoinPlan, costs: Costs): string {
+export function joinPlanText({ machine, domain, imageId, steps, hash }: JoinPlan, costs: Costs): string {
   const { name, instanceType, availabilityZone, privateIp, podCidr } = machine;
   const rows = steps.map(({ step, kind, summary }) => [step, kind, displayText(summary)]);
   const pods = podCidr === undefined ? '' : `, pods ${podCidr}`;
   return [
     `${name} joins ${domain}: ${instanceType} in ${availabilityZone} at ${privateIp}${pods}, image ${imageId}, plan ${hash.slice(0, 12)}`,
     `costs ${costsText(costs)}`,
-    table(['step', 'kind', 'does'], rows),
+    formatTable(['step', 'kind', 'does'], rows),
   ].join('\n');
 }
 
-export const joinedText = ({ machine, instanceId, privateIp, answered }: ResultOf<'NodeJoin'>): string =>
+export const joinResultText = ({
+  machine,
+  instanceId,
+  privateIp,
+  answered,
+}: OperationResult<'NodeJoin'>): string =>
   `${machine} has joined: ${instanceId} at ${privateIp}${answered === undefined ? '' : `; pod ${answered.pod} on it responds at ${answered.address}`}`;

@@ -1,15 +1,15 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
-import { ofMachine } from '../../domain/zone/layout/machine-names.ts';
-import { aboutZone, partsOf } from '../../domain/zone/state/manifest.ts';
+import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
+import { zoneOverview, selectEntries } from '../../domain/zone/state/manifest.ts';
 import { planRemove, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { lookAtNode } from '../zones/inspect.ts';
+import { queryNodeLoad } from '../zones/inspect.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
-import { mustHaveBordersFor } from '../zones/releases.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { assertBordersSupport } from '../zones/releases.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 import { isHost } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
@@ -24,20 +24,20 @@ export interface RemoveOptions {
 
 /** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
 export async function prepareNodeRemove(
-  sources: Sources,
+  sources: RequestDependencies,
   zone: string,
   name: string,
   options: RemoveOptions,
 ): Promise<OperationRequest<'NodeRemove'>> {
   const { plan, state } = await planRemoval(sources, zone, name, options);
   // Only the zone's Temporal worker can list the node's pods.
-  const load = plan.node === undefined ? undefined : await lookAtNode(await sources.temporal(), plan);
+  const load = plan.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), plan);
   const { environment, domain, machine, instanceId, force, last, hash } = plan;
   return operationRequest({
     type: 'NodeRemove',
     id: `remove-${plan.zone}-${machine}`,
     question: `Remove ${machine} from ${domain}?`,
-    plan: removalText(plan, state, load),
+    plan: removalPlanText(plan, state, load),
     document: { ...plan, state: state.state, load: load ? withBlockingBudgets(load) : null },
     hash,
     input: {
@@ -50,26 +50,26 @@ export async function prepareNodeRemove(
       instanceId: instanceId === '' ? undefined : instanceId,
       drainDeadlineMs: options.drainDeadline,
     },
-    done: removedText,
+    done: removalResultText,
   });
 }
 
 async function planRemoval(
-  { context }: Sources,
+  { context }: RequestDependencies,
   zone: string,
   name: string,
   { force = false, last = false }: RemoveOptions,
 ): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
   const manifest = await findZone(zone, context);
-  await mustHaveBordersFor(context, manifest, { type: 'NodeRemove' });
+  await assertBordersSupport(context, manifest, { type: 'NodeRemove' });
   const { machine, role, instanceId } = findMachine(manifest, name);
   const ofRole = machinesOf(manifest).filter((other) => other.role === role);
   if (ofRole.length === 1 && !last) {
     const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
     throw new ClientError(EXIT.refused, message, { expectation: '--last to confirm' });
   }
-  const parts = partsOf(manifest, ofMachine(machine));
-  const plan = planRemove(aboutZone(manifest), parts, { machine, instanceId, force, last });
+  const parts = selectEntries(manifest, machineSelector(machine));
+  const plan = planRemove(zoneOverview(manifest), parts, { machine, instanceId, force, last });
   const wanted = ofRole.filter((one) => one.machine === machine);
   const [state] = await withAws(context, (aws) => machineStates(aws, wanted));
   if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
@@ -77,7 +77,7 @@ async function planRemoval(
 }
 
 /** Renders a removal plan. Pods that will block the drain are listed first. */
-export function removalText(
+export function removalPlanText(
   plan: RemovePlan,
   { state }: Pick<MachineState, 'state'>,
   load: NodeLoad | undefined,
@@ -108,13 +108,13 @@ export function removalText(
   ].join('\n');
 }
 
-export const removedText = ({
+export const removalResultText = ({
   machine,
   instanceId,
   evicted,
   removed,
   notBack,
-}: ResultOf<'NodeRemove'>): string =>
+}: OperationResult<'NodeRemove'>): string =>
   [
     `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} pods evicted, ${removed} resources deleted`,
     ...(isHost(instanceId) ? ['the host still has its keys: run "./join leave" on it to delete them'] : []),

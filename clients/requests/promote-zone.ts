@@ -1,17 +1,17 @@
 import { withAws } from '../../connections/aws.ts';
-import { leadsAlready } from '../../domain/zone/dns/environment-records.ts';
+import { recordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
 import {
-  forgottenAfterSeconds,
+  oldRecordsTtlSeconds,
   hostedZoneOf,
-  leadingText,
+  promotionText,
   planPromotion,
   type PromotePlan,
 } from '../../domain/zone/operations/promote.ts';
-import { table } from '../terminal/output.ts';
-import { readEnvironment, recordSetsOf } from '../zones/environment.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { formatTable } from '../terminal/output.ts';
+import { readEnvironment, listRecordSets } from '../zones/environment.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /**
  * Plans pointing the environment's DNS records at a zone, and shows their current targets.
@@ -19,23 +19,23 @@ import type { Sources } from './sources.ts';
  * @throws {ClientError} if the zone does not exist or is not active
  */
 export async function preparePromoteZone(
-  { context }: Sources,
+  { context }: RequestDependencies,
   name: string,
   { withdraw = false, share }: { readonly withdraw?: boolean; readonly share?: number },
 ): Promise<OperationRequest<'PromoteZone'>> {
   const { bucket } = context.store;
   const { names = [] } = context.environment;
-  const manifest = await activeZone(name, context);
+  const manifest = await findActiveZone(name, context);
   const { plan, record } = await withAws(context, async (aws) => ({
     plan: planPromotion(
       manifest,
       { names, withdraw, share },
-      await recordSetsOf(aws, hostedZoneOf(manifest)),
+      await listRecordSets(aws, hostedZoneOf(manifest)),
     ),
     record: await readEnvironment(aws, bucket),
   }));
   const { zone, environment, from, to, hash } = plan;
-  const isDone = leadsAlready(plan) && record?.promoted === to && record?.promotion === undefined;
+  const isDone = recordsUnchanged(plan) && record?.promoted === to && record?.promotion === undefined;
   const already = { zone, ...(from === undefined ? {} : { from }), ...(to === undefined ? {} : { to }) };
   return operationRequest({
     type: 'PromoteZone',
@@ -55,11 +55,11 @@ export async function preparePromoteZone(
 function planText(plan: PromotePlan): string {
   const { records, before, hash } = plan;
   const names = [...new Set([...records, ...before].map((record) => record.name))];
-  const seconds = forgottenAfterSeconds(plan);
+  const seconds = oldRecordsTtlSeconds(plan);
   const checked = (plan.checks ?? []).map(({ domain, port }) => `${domain}:${port}`);
   return [
-    `${leadingText(plan)}, plan ${hash.slice(0, 12)}`,
-    table(
+    `${promotionText(plan)}, plan ${hash.slice(0, 12)}`,
+    formatTable(
       ['name', 'current target', 'new target'],
       names.map((name) => [name, targetOf(before, name), targetOf(records, name)]),
     ),
@@ -78,7 +78,7 @@ const targetOf = (records: PromotePlan['records'], name: string): string =>
     )
     .join('; ') || 'nothing';
 
-const promotedText = (environment: string, { from, to, share }: ResultOf<'PromoteZone'>): string =>
+const promotedText = (environment: string, { from, to, share }: OperationResult<'PromoteZone'>): string =>
   share !== undefined
     ? `*.${environment} sends ${share} % of traffic to ${to} and the rest to ${from}`
     : `*.${environment} points at ${to ?? 'no zone'}${from === undefined || from === to ? '' : `, no longer at ${from}`}`;

@@ -1,20 +1,20 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import { backupsOf, chooseBackup } from '../etcd/backups.ts';
-import { table } from '../terminal/output.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
+import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
+import { formatTable } from '../terminal/output.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /** @throws {ClientError} if the zone or backup does not exist, or the backup has no snapshot */
 export async function prepareProveBackup(
-  { context }: Sources,
+  { context }: RequestDependencies,
   name: string,
   wanted: string,
 ): Promise<OperationRequest<'ProveBackup'>> {
-  const { zone, environment, domain } = await activeZone(name, context);
+  const { zone, environment, domain } = await findActiveZone(name, context);
   const isFit = ({ snapshot }: Backup): boolean => snapshot !== undefined;
-  const backups = await backupsOf(context, zone);
+  const backups = await listZoneBackups(context, zone);
   const { backup, snapshot, state } = chooseBackup(backups, wanted, zone, { isFit, what: 'backup' });
   if (snapshot === undefined) {
     throw new ClientError(EXIT.refused, `Cannot prove backup "${backup}": it is ${state}`, {
@@ -33,10 +33,10 @@ export async function prepareProveBackup(
   });
 }
 
-const provenText = ({ backup, verdict, checks }: ResultOf<'ProveBackup'>): string =>
+const provenText = ({ backup, verdict, checks }: OperationResult<'ProveBackup'>): string =>
   [
     `${backup}: ${verdict}`,
-    table(
+    formatTable(
       ['', 'check', ''],
       checks.map((one) => [one.outcome, one.check, one.text]),
     ),

@@ -3,18 +3,18 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { OperationType, StartInput } from '../../domain/operations.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
 import type * as workflows from '../../workflows/index.ts';
-import type { Asker } from './start-options.ts';
+import type { Requester } from './start-options.ts';
 
 /** What an operation returns. */
-export type ResultOf<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
+export type OperationResult<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
 
 /** The input fields that the request supplies. The caller of `start` supplies the rest. */
-export type OwnInput<T extends OperationType> = T extends OperationType
+export type RequestInput<T extends OperationType> = T extends OperationType
   ? Omit<StartInput<T>, Exclude<keyof OperationInput, 'environment'>>
   : never;
 
 /** The part of a request that a client needs to show its plan and start it. */
-export interface Startable {
+export interface StartableRequest {
   /** Workflow id. */
   readonly id: string;
   /** Confirmation prompt, e.g. `Remove worker-2 of zone03?`. */
@@ -26,32 +26,33 @@ export interface Startable {
   /** Hash of the plan. The operation runs only a plan with the same hash. */
   readonly hash: string;
   /** @param requestId idempotency key that identifies a request that is delivered twice */
-  start(client: Client, starter: Asker, requestId?: string): Promise<WorkflowHandle>;
+  start(client: Client, starter: Requester, requestId?: string): Promise<WorkflowHandle>;
 }
 
-export interface RequestedOperation<T extends OperationType> extends Omit<Startable, 'start'> {
+export interface RequestedOperation<T extends OperationType> extends Omit<StartableRequest, 'start'> {
   readonly type: T;
-  readonly input: OwnInput<T>;
+  readonly input: RequestInput<T>;
   /** The plan as printed by `--json`. */
   readonly document: object;
   /** The plan as SVG. */
   readonly picture?: () => string;
   /** Set if there is nothing to do: the result to report instead of starting the operation. */
-  readonly already?: ResultOf<T> | undefined;
+  readonly already?: OperationResult<T> | undefined;
   /** Set if an image must be baked first. `then` builds the final request from the bake's result. */
   readonly needs?: {
     readonly bake: OperationRequest<'BakeAmi'>;
-    readonly then: (baked: ResultOf<'BakeAmi'>) => OperationRequest<T>;
+    readonly then: (baked: OperationResult<'BakeAmi'>) => OperationRequest<T>;
   };
   /** Uploads what the operation reads from the zone store. Runs just before the workflow starts. */
   provide?(): Promise<void>;
   /** Streams the logs of the operation's machines until `ended` is aborted. */
   log?(ended: AbortSignal): Promise<void>;
   /** Formats the result for the user. */
-  done(result: ResultOf<T>): string;
+  done(result: OperationResult<T>): string;
 }
 
-export type OperationRequest<T extends OperationType = OperationType> = RequestedOperation<T> & Startable;
+export type OperationRequest<T extends OperationType = OperationType> = RequestedOperation<T> &
+  StartableRequest;
 
 /** Adds `start` to a prepared operation. Every operation is started through this function. */
 export function operationRequest<T extends OperationType>(

@@ -14,7 +14,7 @@ export interface RollFlags {
 }
 
 /** @throws {InvalidInput} */
-export const rollOptionsOf = ({ batch, soak, giveUp }: RollFlags): RollOptions =>
+export const parseRollFlags = ({ batch, soak, giveUp }: RollFlags): RollOptions =>
   parse(
     rollOptionsSchema,
     {

@@ -1,16 +1,16 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
-import { endpointsIn } from '../../domain/services/spec/endpoints.ts';
+import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { mustKnow, readZoneState } from '../services/zone-state.ts';
+import { requireService, readZoneState } from '../services/zone-state.ts';
 import { readServices, withImages } from '../services/read-services.ts';
-import { readRevisions, revisionBefore } from '../services/revisions.ts';
+import { readRevisions, rollbackRevision } from '../services/revisions.ts';
 import { refuseServiceCredentials } from '../credentials-in-files.ts';
 import type { OperationRequest } from './request.ts';
 import type { RollFlags } from './roll-options.ts';
-import { requestChange } from './service-change.ts';
-import type { Sources } from './sources.ts';
+import { prepareServiceChange } from './service-change.ts';
+import type { RequestDependencies } from './sources.ts';
 
 export interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the running spec. */
@@ -23,7 +23,7 @@ type Request = Promise<OperationRequest<'RollingServiceUpdate'>>;
 
 /** @throws {ClientError} if the zone has no such service, or neither an image nor a file is given */
 export async function prepareRollingUpdate(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   service: string,
   flags: RollingUpdateOptions,
@@ -31,23 +31,23 @@ export async function prepareRollingUpdate(
   // Validate the file first, so that its errors are reported even if AWS is unreachable.
   const file = await servicesOfFile(service, flags);
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const recorded = mustKnow(zoneState.recorded, service, zoneState.zone);
+  const recorded = requireService(zoneState.recorded, service, zoneState.zone);
   refuseServiceCredentials(file ?? {}, zoneState.recorded, flags.file ?? '', sources.progress);
-  const given = file && endpointsIn(zoneState, file)[service];
+  const given = file && resolveEndpoints(zoneState, file)[service];
   const spec = withImages(service, given ?? recorded.spec, flags.image ?? []);
-  return requestChange(sources, zoneState, { service, spec }, flags);
+  return prepareServiceChange(sources, zoneState, { service, spec }, flags);
 }
 
 /** Plans replacing all instances without changing the spec. @throws {ClientError} if the zone has no such service */
 export async function prepareRestart(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   service: string,
   flags: RollFlags,
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const { spec } = mustKnow(zoneState.recorded, service, zoneState.zone);
-  return requestChange(sources, zoneState, { service, spec, restart: true }, flags);
+  const { spec } = requireService(zoneState.recorded, service, zoneState.zone);
+  return prepareServiceChange(sources, zoneState, { service, spec, restart: true }, flags);
 }
 
 /**
@@ -57,14 +57,14 @@ export async function prepareRestart(
  * @throws {InvalidInput} if `count` is neither
  */
 export async function prepareScale(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   service: string,
   count: string,
   flags: RollFlags,
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const { spec } = mustKnow(zoneState.recorded, service, zoneState.zone);
+  const { spec } = requireService(zoneState.recorded, service, zoneState.zone);
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
     { num_instances: /^\d+$/.test(count) ? Number(count) : count },
@@ -79,20 +79,20 @@ export async function prepareScale(
       ? { min_available: Math.min(spec.min_available, maxInstances) }
       : {}),
   };
-  return requestChange(sources, zoneState, { service, spec: scaled }, flags);
+  return prepareServiceChange(sources, zoneState, { service, spec: scaled }, flags);
 }
 
 /** @throws {ClientError} if the revision does not exist */
 export async function prepareRollback(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   service: string,
   { to, ...flags }: RollFlags & { readonly to?: number },
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const revisions = await readRevisions(sources.context, zoneState, service);
-  const { spec } = revisionBefore(revisions, zoneState, service, to);
-  return requestChange(sources, zoneState, { service, spec }, flags);
+  const { spec } = rollbackRevision(revisions, zoneState, service, to);
+  return prepareServiceChange(sources, zoneState, { service, spec }, flags);
 }
 
 /** Reads the service from `--file`. Returns undefined if only `--image` is given. */
@@ -100,7 +100,8 @@ async function servicesOfFile(
   service: string,
   { file, image }: RollingUpdateOptions,
 ): Promise<ServicesSpec | undefined> {
-  if (file !== undefined) return { [service]: mustKnow(await readServices(file), service, `"${file}"`) };
+  if (file !== undefined)
+    return { [service]: requireService(await readServices(file), service, `"${file}"`) };
   if (image !== undefined) return undefined;
   throw new ClientError(EXIT.usage, `Cannot roll "${service}": no image or file is specified`, {
     expectation: '--image or --file; use "service restart" to replace instances without a change',

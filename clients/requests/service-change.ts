@@ -2,26 +2,26 @@
 import {
   changeRequest,
   changeText,
-  mustChange,
+  planRequiredChange,
   queuedChangeHash,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import { changesText } from '../../domain/services/plan/difference.ts';
-import { definitionsOf, mustBeFree } from '../../domain/services/plan/free-names.ts';
+import { definitionsOf, assertClaimsAreFree } from '../../domain/services/plan/free-names.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
-import { withoutHandler } from '../../domain/services/kubernetes/shape.ts';
+import { specificationNotes } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import { rollOptionsOf, type RollFlags } from './roll-options.ts';
-import type { Sources } from './sources.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import { parseRollFlags, type RollFlags } from './roll-options.ts';
+import type { RequestDependencies } from './sources.ts';
 import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
 /** Does not revalidate a recorded spec: this release's validation rules apply only to files. */
-export async function requestChange(
-  sources: Sources,
+export async function prepareServiceChange(
+  sources: RequestDependencies,
   zoneState: ZoneState,
   wanted: Omit<DesiredService, 'options'>,
   flags: RollFlags,
@@ -29,13 +29,13 @@ export async function requestChange(
   const { context } = sources;
   const { zone, domain, environment, recorded } = zoneState;
   const { service } = wanted;
-  const options = rollOptionsOf(flags);
+  const options = parseRollFlags(flags);
   const services = withRegistrations(zoneState, { [service]: wanted.spec });
   const versioned = await withSecretVersions(context, services, `service "${service}"`);
   const desired = { ...wanted, options, spec: versioned[service] ?? wanted.spec };
-  const plan = mustChange(changeRequest(zoneState, desired, recorded[service]));
-  mustBeFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
-  const notes = withoutHandler(service, desired.spec);
+  const plan = planRequiredChange(changeRequest(zoneState, desired, recorded[service]));
+  assertClaimsAreFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
+  const notes = specificationNotes(service, desired.spec);
   const request = operationRequest({
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
@@ -53,14 +53,14 @@ export async function requestChange(
 
 /** Queues the request behind the service's running roll. Returns it unchanged if no roll is running. */
 async function queueBehindRunningRoll(
-  { temporal, progress }: Sources,
+  { temporal, progress }: RequestDependencies,
   { zone, recorded }: ZoneState,
   request: Request,
   desired: DesiredService,
   { supersede = false }: RollFlags,
 ): Promise<Request> {
-  const { rollAtWork, superseding } = await import('./concurrent-roll.ts');
-  const first = await rollAtWork(await temporal(), request.id);
+  const { findRunningRoll, supersedeRoll } = await import('./concurrent-roll.ts');
+  const first = await findRunningRoll(await temporal(), request.id);
   if (first === undefined) return request;
   const { service, spec } = desired;
   const hash = queuedChangeHash(zone, desired);
@@ -77,8 +77,8 @@ async function queueBehindRunningRoll(
     ].join('\n'),
     document: { wish: desired, after: first.id, supersede, hash },
   });
-  return supersede ? superseding(queued, first, progress) : queued;
+  return supersede ? supersedeRoll(queued, first, progress) : queued;
 }
 
-const rolledText = ({ instances, stopped, cut }: ResultOf<'RollingServiceUpdate'>): string =>
+const rolledText = ({ instances, stopped, cut }: OperationResult<'RollingServiceUpdate'>): string =>
   `${instances} serving; ${stopped === '' ? 'none had to stop' : `${stopped} stopped`}${cut.length > 0 ? `; connections were cut at ${cut.join(', ')}` : ''}`;

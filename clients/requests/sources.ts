@@ -3,7 +3,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 
 /** The dependencies needed to prepare an operation request. */
-export interface Sources {
+export interface RequestDependencies {
   readonly context: ZonewrightContext;
   /** Connects on first use, so that invalid requests are rejected without a Temporal connection. */
   readonly temporal: () => Promise<Client>;

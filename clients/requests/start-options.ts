@@ -9,7 +9,7 @@ import { durationMs } from '../duration.ts';
 type StartFields = Partial<z.input<typeof operationInput>>;
 
 /** The user who starts an operation, and their start options. */
-export type Asker = StartFields & Pick<z.input<typeof operationInput>, 'actor'>;
+export type Requester = StartFields & Pick<z.input<typeof operationInput>, 'actor'>;
 
 interface StartOption {
   /** Option name without the leading `--`. */
@@ -69,7 +69,7 @@ export const START_OPTIONS: readonly StartOption[] = [
  * @param given returns an option's value by name; `'true'` for a boolean flag
  * @throws {InvalidInput} listing every invalid option
  */
-export function startFields(given: (name: string) => string | undefined): StartFields {
+export function parseStartOptions(given: (name: string) => string | undefined): StartFields {
   const issues: InputIssue[] = [];
   const fields: StartFields = {};
   for (const {

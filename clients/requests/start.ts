@@ -4,8 +4,8 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { personName, reasonSuffix, withRedactedReason } from '../../domain/text/people.ts';
-import type { Asker } from './start-options.ts';
+import { formatActor, reasonSuffix, withRedactedReason } from '../../domain/text/people.ts';
+import type { Requester } from './start-options.ts';
 
 interface Start {
   readonly type: OperationType;
@@ -22,7 +22,7 @@ interface Start {
 export async function startWorkflow(
   client: Client,
   { type, id, hash, input }: Start,
-  requester: Asker,
+  requester: Requester,
   requestId?: string,
 ): Promise<WorkflowHandle> {
   const { approval, again, summary } = operations[type];
@@ -58,5 +58,5 @@ export async function startWorkflow(
 }
 
 /** Who started the operation and why, as Markdown. */
-const detailsOf = (requester: Asker): string =>
-  escapeMarkdown(`started by ${personName(requester)}${reasonSuffix(requester.reason)}`);
+const detailsOf = (requester: Requester): string =>
+  escapeMarkdown(`started by ${formatActor(requester)}${reasonSuffix(requester.reason)}`);

@@ -5,17 +5,17 @@ import { slotAddress } from '../../domain/zone/layout/addresses.ts';
 import { ruleChanges } from '../../domain/zone/operations/amend.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
 import { addressesOf } from '../../domain/zone/layout/layout.ts';
-import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import type { UpdateMove } from '../../domain/zone/operations/update-core.ts';
 import { updateOutline, type UpdatePlan } from '../../domain/zone/operations/update.ts';
-import type { Fate } from '../pictures/plan.ts';
+import type { MachineChange } from '../pictures/plan.ts';
 import { quotasText, type QuotaUse } from '../quotas.ts';
-import { table } from '../terminal/output.ts';
+import { formatTable } from '../terminal/output.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
-export interface Consequences {
+export interface UpdateImpact {
   /** Monthly costs. */
   readonly costs: { readonly before: Costs; readonly after: Costs };
   readonly quotas: readonly QuotaUse[];
@@ -23,10 +23,10 @@ export interface Consequences {
   readonly services: readonly string[];
 }
 
-export function updateText(
+export function updatePlanText(
   plan: UpdatePlan,
   manifest: ZoneManifest,
-  { costs, quotas, services }: Consequences,
+  { costs, quotas, services }: UpdateImpact,
 ): string {
   const { domain, hash, rules, moves } = plan;
   return [
@@ -42,7 +42,7 @@ export function updateText(
     ...(moves.length === 0
       ? []
       : [
-          table(
+          formatTable(
             ['', 'machine', 'becomes', 'was'],
             moves.map((move) => [...moveRow(move), describeOldMachine(manifest, move)]),
           ),
@@ -60,7 +60,7 @@ function moveRow({ join, remove, inSlot }: UpdateMove): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
-  if (remove && inSlot) return ['±', name, `a new machine, ${how}, ${takenOverText(remove, inSlot)}`];
+  if (remove && inSlot) return ['±', name, `a new machine, ${how}, ${inSlotReplacementText(remove, inSlot)}`];
   return remove === undefined ? ['+', name, how] : ['±', remove.machine, `is replaced by ${name}: ${how}`];
 }
 
@@ -82,11 +82,11 @@ function describeOldMachine(manifest: ZoneManifest, { join, remove }: UpdateMove
   return other.join(', ') || 'different pool, disks or tenancy';
 }
 
-export function costsOf(
+export function updateCosts(
   { moves }: UpdatePlan,
   { made, region }: ZoneManifest,
   prices: PriceList,
-): Consequences['costs'] {
+): UpdateImpact['costs'] {
   const removedSteps = new Set(moves.flatMap(({ remove }) => remove?.parts.map(({ step }) => step) ?? []));
   const then = [
     ...made.filter(({ step }) => !removedSteps.has(step)),
@@ -100,10 +100,10 @@ const approximateCost = ({ monthly, unpriced }: Costs): string =>
     ? 'unknown'
     : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
 
-export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): Fate[] {
-  const fates = new Map<string, Fate>();
+export function machineChanges({ moves, labels }: UpdatePlan, manifest: ZoneManifest): MachineChange[] {
+  const fates = new Map<string, MachineChange>();
   for (const [name, { instanceType }] of instancesOf(manifest)) {
-    const { role = 'worker', slot = 0 } = machineNamed(name) ?? {};
+    const { role = 'worker', slot = 0 } = parseMachineName(name) ?? {};
     const stays = labels.some(({ machine }) => machine === name) ? 'labelled' : 'stays';
     const isRemoved = moves.some(({ remove }) => remove?.machine === name);
     fates.set(name, [
@@ -117,7 +117,7 @@ export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): 
 }
 
 /** Describes what an in-slot replacement keeps, and what is unavailable while it runs. */
-export function takenOverText(
+export function inSlotReplacementText(
   { role }: ReplacePlan['remove'],
   { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
 ): string {

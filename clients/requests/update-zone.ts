@@ -1,51 +1,51 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
-import { mustHaveBordersFor } from '../zones/releases.ts';
+import { assertBordersSupport } from '../zones/releases.ts';
 import { specForUpdate } from '../credentials-in-files.ts';
 import { bakeRequest } from './bake-ami.ts';
-import { mustBeOffered, mustHaveRoom } from './node-join.ts';
+import { assertMachinesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
+import type { RequestDependencies } from './sources.ts';
 import { drawPlan } from '../pictures/plan.ts';
 import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
-import { costsOf, fatesOf, updateText, type Consequences } from './update-plan.ts';
+import { updateCosts, machineChanges, updatePlanText, type UpdateImpact } from './update-plan.ts';
 
 /** @throws {InvalidInput} if the zone file is invalid or changes an immutable field */
 export async function prepareUpdateZone(
-  sources: Sources,
+  sources: RequestDependencies,
   file: string,
   { image = false }: { readonly image?: boolean } = {},
 ): Promise<OperationRequest<'UpdateZone'>> {
   const read = await readExistingZoneSpec(file);
   const { context, tool: resolveTool, progress: onProgress } = sources;
-  refuseOtherPlace(read.spec, context, file);
-  const manifest = await activeZone(zoneName(read.spec.zone), context);
+  assertSpecMatchesContext(read.spec, context, file);
+  const manifest = await findActiveZone(zoneName(read.spec.zone), context);
   const spec = specForUpdate(read.spec, manifest.spec, file, onProgress);
-  await mustHaveBordersFor(context, manifest, { type: 'UpdateZone' });
+  await assertBordersSupport(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
     // A recipe yields a new image with each release. Keep the current image, so that adding a node does not replace all.
     const found =
-      !image && isSame(spec.image, manifest.spec.image)
+      !image && isEqualJson(spec.image, manifest.spec.image)
         ? undefined
-        : await imageOf(context, aws, read, file, { resolveTool, onProgress });
-    const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED);
+        : await resolveZoneImage(context, aws, read, file, { resolveTool, onProgress });
+    const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
     const planned = (id: string) => planUpdate(manifest, { spec, imageId: id }, nodeUserData);
     const update = planned(imageId);
     const joins = update.moves.flatMap(({ join = [] }) => join);
-    await mustBeOffered(aws, { ...manifest, imageId }, joins, found);
+    await assertMachinesAvailable(aws, { ...manifest, imageId }, joins, found);
     const consequences = {
-      costs: costsOf(update, manifest, prices),
-      quotas: await mustHaveRoom(aws, sources, manifest, addedBy(update)),
+      costs: updateCosts(update, manifest, prices),
+      quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
     };
     const provide = () => sendRecipeForHosts(context, spec, found?.bake);
@@ -54,7 +54,7 @@ export async function prepareUpdateZone(
     const initial = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return initial;
     const bake = bakeRequest(sources, found.bake);
-    const plan = initial.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
+    const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
 }
@@ -84,7 +84,7 @@ async function drainedBy(
 
 function hostVolumesLines({ spec: before }: ZoneManifest, { spec: after }: UpdateRequest): string[] {
   const wanted = after.hostVolumes ?? [];
-  if (isSame(before.hostVolumes ?? [], wanted)) return [];
+  if (isEqualJson(before.hostVolumes ?? [], wanted)) return [];
   return [`hostVolumes becomes: ${wanted.join(', ') || 'none'}`];
 }
 
@@ -93,7 +93,7 @@ function requestOf(
   wanted: UpdateRequest,
   plan: UpdatePlan,
   bucket: string,
-  consequences: Consequences,
+  consequences: UpdateImpact,
   provide: () => Promise<void>,
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
@@ -102,14 +102,14 @@ function requestOf(
     rules.length + moves.length + plan.labels.length === 0 && (plan.watch ?? plan.tags) === undefined;
   const machines = hasNoResourceChanges
     ? `${domain} needs no changes: its manifest matches the file; "zonewright zone drift ${zone}" compares the manifest with AWS`
-    : updateText(plan, manifest, consequences);
-  const isDone = hasNoResourceChanges && isSame(manifest.spec, wanted.spec);
+    : updatePlanText(plan, manifest, consequences);
+  const isDone = hasNoResourceChanges && isEqualJson(manifest.spec, wanted.spec);
   return operationRequest({
     type: 'UpdateZone',
     id: `update-${zone}`,
     question: `Change ${domain}?`,
     plan: [machines, ...hostVolumesLines(manifest, wanted)].join('\n'),
-    picture: () => drawPlan(wanted.spec, fatesOf(plan, manifest)),
+    picture: () => drawPlan(wanted.spec, machineChanges(plan, manifest)),
     document: { ...plan, ...consequences },
     hash,
     input: { environment, zone, bucket, ...wanted },

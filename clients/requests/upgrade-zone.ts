@@ -1,26 +1,26 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { duration } from '../../domain/durations.ts';
+import { formatDuration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/upgrade.ts';
-import { mustBeRecreatable, type ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import { mustBeRecreatable, type ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
-import { unseenText, type StillLed } from '../../domain/zone/dns/live-records.ts';
+import { uncheckedRecordsText, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
-import { namesLedTo, recordSetsOf } from '../zones/environment.ts';
-import { activeZone } from '../zones/find-zone.ts';
-import { firstFree } from '../zones/index-of-zone.ts';
-import { lookAtClusterMade } from '../zones/inspect.ts';
-import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
-import { requestCreation } from './create-zone.ts';
-import { goingIn, goingText } from './destroy-zone.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import type { Sources } from './sources.ts';
-import { clusterMadeIn, endingLines } from './zone-ending.ts';
+import { findNamesPointingAt, listRecordSets } from '../zones/environment.ts';
+import { findActiveZone } from '../zones/find-zone.ts';
+import { firstFreeZoneIndex } from '../zones/index-of-zone.ts';
+import { queryClusterResources } from '../zones/inspect.ts';
+import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
+import { prepareCreateZoneFromSpec } from './create-zone.ts';
+import { deletionLayers, deletionTable } from './destroy-zone.ts';
+import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
+import type { RequestDependencies } from './sources.ts';
+import { tryListClusterResources, destructionImpactLines } from './zone-ending.ts';
 
 export interface UpgradeOptions {
   /** Zone file of the new zone. Default: the old zone's spec. */
@@ -37,26 +37,29 @@ const VOLUME_QUERY_ATTEMPTS = 3;
 
 /** @throws {InvalidInput} or {ZonewrightError} `Conflict` if the new zone cannot replace the old one */
 export async function prepareUpgradeZone(
-  sources: Sources,
+  sources: RequestDependencies,
   name: string,
   { file, image, soak = SOAK_MS, loseVolumes = false }: UpgradeOptions,
 ): Promise<OperationRequest<'UpgradeZone'>> {
   const { context } = sources;
   const { bucket } = context.store;
-  const manifest = await activeZone(name, context);
-  const free = await withAws(context, (aws) => firstFree(context, aws));
+  const manifest = await findActiveZone(name, context);
+  const free = await withAws(context, (aws) => firstFreeZoneIndex(context, aws));
   const where = file ?? `a copy of ${manifest.zone}`;
   const read = await wantedZone(manifest, free, { file, image });
   if (read.spec.zone === manifest.spec.zone) {
     const expected = `a number other than that of the zone being replaced; ${free} is free`;
     throw new InvalidInput(where, [{ path: 'zone', value: read.spec.zone, expected }]);
   }
-  const creation = await requestCreation(sources, read, where);
-  const inCluster = await (loseVolumes ? clusterMadeIn : assertNoVolumeIsLost)(sources, manifest.zone);
-  const old = await withAws(context, async (aws): Promise<UpgradeState & Seen> => {
+  const creation = await prepareCreateZoneFromSpec(sources, read, where);
+  const inCluster = await (loseVolumes ? tryListClusterResources : assertNoVolumeIsLost)(
+    sources,
+    manifest.zone,
+  );
+  const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneFindings> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
-    const sets = hostedZoneId === undefined ? [] : await recordSetsOf(aws, hostedZoneId);
-    const dnsRecords = await namesLedTo(aws, context, manifest);
+    const sets = hostedZoneId === undefined ? [] : await listRecordSets(aws, hostedZoneId);
+    const dnsRecords = await findNamesPointingAt(aws, context, manifest);
     return {
       manifest,
       ground: await readZoneStateIn(aws, bucket, manifest),
@@ -83,7 +86,7 @@ type UpgradeSettings = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' |
 };
 
 function requestOf(
-  old: UpgradeState & Seen,
+  old: UpgradeState & OldZoneFindings,
   creation: OperationRequest<'CreateZone'>,
   settings: UpgradeSettings,
 ): OperationRequest<'UpgradeZone'> {
@@ -91,7 +94,7 @@ function requestOf(
   const { spec, facts } = creation.input;
   const given = { spec: zoneSpecSchema.parse(spec), facts: zoneFactsSchema.parse(facts) };
   const plan = planUpgrade(old, { ...given, ...settings }, nodeUserData);
-  const deletions = goingIn(old.manifest);
+  const deletions = deletionLayers(old.manifest);
   return operationRequest({
     type: 'UpgradeZone',
     id: `upgrade-${zone}`,
@@ -99,8 +102,8 @@ function requestOf(
     plan: [
       creation.plan.trimEnd(),
       changesText(plan, environment, old),
-      `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${goingText(deletions)}`,
-      endingLines(old.manifest, plan.services, old.inCluster).join('\n'),
+      `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${deletionTable(deletions)}`,
+      destructionImpactLines(old.manifest, plan.services, old.inCluster).join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
     document: {
@@ -123,7 +126,7 @@ async function wantedZone(
   { zone, spec }: ZoneManifest,
   free: number,
   { file, image }: { readonly file: string | undefined; readonly image: string | undefined },
-): Promise<ReadZoneSpec> {
+): Promise<LoadedZoneSpec> {
   if (file === undefined && image === undefined)
     throw new ClientError(EXIT.usage, `Cannot upgrade zone "${zone}": no image or file is specified`, {
       expectation: '--file with the new zone, or --image to copy the old zone with another image',
@@ -150,11 +153,11 @@ async function wantedZone(
   return { spec: parse(zoneSpecSchema, { ...read.spec, image: { id: image } }, '--image') };
 }
 
-async function assertNoVolumeIsLost(sources: Sources, zone: string): Promise<ClusterMade> {
+async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string): Promise<ClusterResources> {
   const client = await sources.temporal();
   // A busy Temporal worker may miss a query. Retry before suggesting --lose-volumes.
   for (let attempt = 0; attempt < VOLUME_QUERY_ATTEMPTS; attempt++) {
-    const clusterResources = await lookAtClusterMade(client, zone);
+    const clusterResources = await queryClusterResources(client, zone);
     if (clusterResources === undefined) continue;
     mustBeRecreatable(zone, clusterResources);
     return clusterResources;
@@ -169,18 +172,22 @@ async function assertNoVolumeIsLost(sources: Sources, zone: string): Promise<Clu
 }
 
 /** State of the old zone that is only displayed. It can change at any time, so it is not part of the plan's hash. */
-export interface Seen {
-  readonly led: StillLed;
+export interface OldZoneFindings {
+  readonly led: LiveRecords;
   /** Undefined if the zone did not respond. */
-  readonly inCluster: ClusterMade | undefined;
+  readonly inCluster: ClusterResources | undefined;
 }
 
 /** DNS names that point at the old zone and that the user must move manually. */
-const notMoved = (plan: UpgradePlan, { names }: StillLed): string[] =>
+const notMoved = (plan: UpgradePlan, { names }: LiveRecords): string[] =>
   names.filter((name) => !plan.names.includes(name));
 
 /** Describes what moves to the new zone and what does not. */
-function changesText(plan: UpgradePlan, environment: string, { led: dnsRecords, inCluster }: Seen): string {
+function changesText(
+  plan: UpgradePlan,
+  environment: string,
+  { led: dnsRecords, inCluster }: OldZoneFindings,
+): string {
   const { zone, domain, services, soakMs } = plan;
   const stay = notMoved(plan, dnsRecords);
   const lost =
@@ -198,16 +205,16 @@ function changesText(plan: UpgradePlan, environment: string, { led: dnsRecords, 
           `Not moved: ${stay.join(', ')}; point them at border.${domain} once it is serving; ${zone} is not destroyed until then`,
         ]),
     ...(lost === undefined ? [] : [`Volumes: abandoned because of --lose-volumes: ${lost}`]),
-    `Soak: ${duration(soakMs)}; an abort rolls back until the destruction of ${zone} starts`,
+    `Soak: ${formatDuration(soakMs)}; an abort rolls back until the destruction of ${zone} starts`,
   ].join('\n');
 }
 
-function namesText({ zone, to, names }: UpgradePlan, environment: string, dnsRecords: StillLed): string {
+function namesText({ zone, to, names }: UpgradePlan, environment: string, dnsRecords: LiveRecords): string {
   if (names.length > 0) return `${names.join(', ')} will point at ${to} instead of ${zone}`;
-  return `no record is moved: ${unseenText(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
+  return `no record is moved: ${uncheckedRecordsText(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
 }
 
-const upgradedText = ({ zone, to, names, destroyed }: ResultOf<'UpgradeZone'>): string =>
+const upgradedText = ({ zone, to, names, destroyed }: OperationResult<'UpgradeZone'>): string =>
   [
     `${to} has replaced ${zone}${names.length === 0 ? '' : `: ${names.join(', ')} point at it`}`,
     destroyed

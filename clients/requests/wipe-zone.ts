@@ -1,12 +1,12 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { mustBeLost, type WipePlan } from '../../domain/zone/operations/wipe.ts';
-import { table } from '../terminal/output.ts';
+import { mustBeWipeable, type WipePlan } from '../../domain/zone/operations/wipe.ts';
+import { formatTable } from '../terminal/output.ts';
 import { readEnvironment } from '../zones/environment.ts';
-import { lookAtLostZone } from '../zones/inspect.ts';
+import { queryWipePlan } from '../zones/inspect.ts';
 import { readManifest } from '../zones/manifests.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /**
  * Plans the deletion of all AWS resources that are tagged with a zone.
@@ -14,7 +14,7 @@ import type { Sources } from './sources.ts';
  * @throws {ZonewrightError} `Conflict` if the zone still has a manifest that tracks its resources
  */
 export async function prepareWipeZone(
-  { context, temporal }: Sources,
+  { context, temporal }: RequestDependencies,
   zone: string,
 ): Promise<OperationRequest<'WipeZone'>> {
   if (!/^zone\d\d$/.test(zone))
@@ -24,10 +24,10 @@ export async function prepareWipeZone(
   const { bucket } = context.store;
   const environment = context.environment.domain;
   await withAws(context, async (aws) =>
-    mustBeLost(zone, await readManifest(aws, bucket, zone), await readEnvironment(aws, bucket)),
+    mustBeWipeable(zone, await readManifest(aws, bucket, zone), await readEnvironment(aws, bucket)),
   );
   const lost = { zone, environment };
-  const found = await lookAtLostZone(await temporal(), lost);
+  const found = await queryWipePlan(await temporal(), lost);
   return operationRequest({
     type: 'WipeZone',
     id: `wipe-${zone}`,
@@ -44,5 +44,5 @@ export async function prepareWipeZone(
 function planText({ count, shown }: WipePlan): string {
   const rows = shown.map(({ kind, id, operation = 'unknown' }) => [kind, id, operation]);
   const more = count > shown.length ? [`and ${count - shown.length} more`] : [];
-  return [table(['kind', 'id', 'created by'], rows), ...more].join('\n');
+  return [formatTable(['kind', 'id', 'created by'], rows), ...more].join('\n');
 }

@@ -1,19 +1,22 @@
 /** Describes what is lost when a zone is destroyed, for the plans of `zone destroy` and `zone upgrade`. */
-import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { lookAtClusterMade } from '../zones/inspect.ts';
-import type { Sources } from './sources.ts';
+import { queryClusterResources } from '../zones/inspect.ts';
+import type { RequestDependencies } from './sources.ts';
 
 /** The AWS resources that the cluster created. Undefined if the zone does not respond: it can still be destroyed. */
-export const clusterMadeIn = ({ temporal }: Sources, zone: string): Promise<ClusterMade | undefined> =>
+export const tryListClusterResources = (
+  { temporal }: RequestDependencies,
+  zone: string,
+): Promise<ClusterResources | undefined> =>
   temporal()
-    .then((client) => lookAtClusterMade(client, zone))
+    .then((client) => queryClusterResources(client, zone))
     .catch(() => undefined);
 
-export const endingLines = (
+export const destructionImpactLines = (
   { domain, spec, made }: ZoneManifest,
   services: readonly string[],
-  inCluster: ClusterMade | undefined,
+  inCluster: ClusterResources | undefined,
 ): string[] => [
   `stops services: ${services.join(', ') || 'none'}`,
   `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
@@ -21,7 +24,7 @@ export const endingLines = (
   `cannot be undone: its machines, ${made.filter(({ kind }) => kind === 'data-volume').length} data volumes, certificate authorities and IP addresses are permanently deleted`,
 ];
 
-function clusterLines(made: ClusterMade | undefined): string[] {
+function clusterLines(made: ClusterResources | undefined): string[] {
   if (made === undefined)
     return [
       "the cluster's load balancers and volumes are unknown: they remain in the account unless the zone responds during the operation",

@@ -1,8 +1,8 @@
 import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { storedSchedule, type KeptSchedule } from '../../domain/schedules.ts';
-import { actor } from '../operations/actor.ts';
-import { mustDescribe } from '../operations/read-schedules.ts';
+import { storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
+import { currentActor } from '../operations/actor.ts';
+import { describeSchedule } from '../operations/read-schedules.ts';
 import { reasonSuffix } from '../../domain/text/people.ts';
 
 /**
@@ -11,13 +11,13 @@ import { reasonSuffix } from '../../domain/text/people.ts';
  * @returns the copy of the schedule to save in the zone store
  * @throws {ClientError} if the schedule is already in the requested state
  */
-export async function setPaused(
+export async function setSchedulePaused(
   client: Client,
   id: string,
   paused: boolean,
   reason: string,
-): Promise<KeptSchedule> {
-  const found = await mustDescribe(client, id);
+): Promise<StoredSchedule> {
+  const found = await describeSchedule(client, id);
   const { state } = found;
   if (state.paused === paused) {
     const is = paused ? `already paused${reasonSuffix(state.note)}` : 'not paused';
@@ -26,7 +26,7 @@ export async function setPaused(
       `Cannot ${paused ? 'pause' : 'resume'} schedule "${id}": it is ${is}`,
     );
   }
-  const note = `${paused ? 'paused' : 'resumed'} by ${actor()}${reasonSuffix(reason)}`;
+  const note = `${paused ? 'paused' : 'resumed'} by ${currentActor()}${reasonSuffix(reason)}`;
   const handle = client.schedule.getHandle(id);
   await (paused ? handle.pause(note) : handle.unpause(note));
   return { ...storedSchedule(found), paused, note };
@@ -41,7 +41,7 @@ const START_TIMEOUT_MS = 10_000;
  * @throws {ClientError} if the schedule's previous operation is still running
  */
 export async function triggerSchedule(client: Client, id: string): Promise<string> {
-  const { info } = await mustDescribe(client, id);
+  const { info } = await describeSchedule(client, id);
   const [running] = info.runningActions;
   if (running) {
     throw new ClientError(
@@ -52,7 +52,7 @@ export async function triggerSchedule(client: Client, id: string): Promise<strin
   await client.schedule.getHandle(id).trigger(ScheduleOverlapPolicy.SKIP);
   const deadline = Date.now() + START_TIMEOUT_MS;
   while (Date.now() < deadline) {
-    const now = await mustDescribe(client, id);
+    const now = await describeSchedule(client, id);
     const latest = now.info.recentActions.at(-1);
     if (latest && now.info.numActionsTaken > info.numActionsTaken) return latest.action.workflow.workflowId;
     await new Promise((resolve) => setTimeout(resolve, 200));
@@ -65,6 +65,6 @@ export async function triggerSchedule(client: Client, id: string): Promise<strin
 }
 
 export async function removeSchedule(client: Client, id: string): Promise<void> {
-  await mustDescribe(client, id);
+  await describeSchedule(client, id);
   await client.schedule.getHandle(id).delete();
 }

@@ -2,12 +2,12 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { deleteObject, writeText } from '../../connections/zone-store.ts';
-import { scheduleKey, type KeptSchedule } from '../../domain/schedules.ts';
+import { scheduleKey, type StoredSchedule } from '../../domain/schedules.ts';
 
-export const keepSchedule = (context: ZonewrightContext, schedule: KeptSchedule): Promise<void> =>
+export const saveScheduleCopy = (context: ZonewrightContext, schedule: StoredSchedule): Promise<void> =>
   withAws(context, (aws) =>
     writeText(aws, context.store.bucket, scheduleKey(schedule.id), JSON.stringify(schedule)),
   );
 
-export const forgetSchedule = (context: ZonewrightContext, id: string): Promise<void> =>
+export const deleteScheduleCopy = (context: ZonewrightContext, id: string): Promise<void> =>
   withAws(context, (aws) => deleteObject(aws, context.store.bucket, scheduleKey(id)));

@@ -2,11 +2,16 @@
 import { ScheduleAlreadyRunning, type Client } from '@temporalio/client';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { duration, MINUTE } from '../../domain/durations.ts';
+import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { limitsOf, scheduleOptions, SHORTEST_MS, type KeptSchedule } from '../../domain/schedules.ts';
+import {
+  scheduleTimeouts,
+  scheduleOptions,
+  MIN_SCHEDULE_INTERVAL_MS,
+  type StoredSchedule,
+} from '../../domain/schedules.ts';
 import type { OperationRequest } from '../requests/request.ts';
-import type { Asker } from '../requests/start-options.ts';
+import type { Requester } from '../requests/start-options.ts';
 
 /** Backups could be scheduled this often in 0.1.0. */
 const DEPRECATED_BACKUP_INTERVAL_MS = 5 * MINUTE;
@@ -22,19 +27,23 @@ export async function putSchedule(
   client: Client,
   request: OperationRequest,
   everyMs: number,
-  fields: Omit<Asker, 'actor'>,
-): Promise<{ readonly created: boolean; readonly kept: KeptSchedule }> {
+  fields: Omit<Requester, 'actor'>,
+): Promise<{ readonly created: boolean; readonly kept: StoredSchedule }> {
   const { id, type } = request;
   const startedBy: readonly string[] = operations[type].startedBy;
   if (!startedBy.includes('schedule'))
     throw new ClientError(EXIT.refused, `Cannot schedule "${id}": only users may start ${type}`);
-  if (type === 'EtcdBackupRestore' && everyMs >= DEPRECATED_BACKUP_INTERVAL_MS && everyMs < SHORTEST_MS) {
+  if (
+    type === 'EtcdBackupRestore' &&
+    everyMs >= DEPRECATED_BACKUP_INTERVAL_MS &&
+    everyMs < MIN_SCHEDULE_INTERVAL_MS
+  ) {
     noteDeprecated(
-      `--every below ${SHORTEST_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
+      `--every below ${MIN_SCHEDULE_INTERVAL_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
     );
-  } else if (everyMs < SHORTEST_MS) {
-    throw new ClientError(EXIT.usage, `Cannot start "${id}" every ${duration(everyMs)}`, {
-      expectation: `an interval of at least ${duration(SHORTEST_MS)}`,
+  } else if (everyMs < MIN_SCHEDULE_INTERVAL_MS) {
+    throw new ClientError(EXIT.usage, `Cannot start "${id}" every ${formatDuration(everyMs)}`, {
+      expectation: `an interval of at least ${formatDuration(MIN_SCHEDULE_INTERVAL_MS)}`,
     });
   }
   const kept = scheduleFor(request, everyMs, fields);
@@ -57,10 +66,10 @@ export async function putSchedule(
 function scheduleFor(
   { id, type, input }: OperationRequest,
   everyMs: number,
-  fields: Omit<Asker, 'actor'>,
-): KeptSchedule {
+  fields: Omit<Requester, 'actor'>,
+): StoredSchedule {
   const zone = 'zone' in input ? input.zone : input.environment;
-  const { limitMs } = limitsOf(everyMs);
+  const { limitMs } = scheduleTimeouts(everyMs);
   return {
     format: 1,
     id,

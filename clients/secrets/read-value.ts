@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { MOST_BYTES } from '../../domain/services/state/secret-versions.ts';
+import { MAX_SECRET_BYTES } from '../../domain/services/state/secret-versions.ts';
 import { secretName } from '../../domain/services/spec/secrets.ts';
 
 /**
@@ -11,7 +11,7 @@ import { secretName } from '../../domain/services/spec/secrets.ts';
  * @param file the file to read; default: stdin
  * @throws {InvalidInput} if the name or the value is invalid
  */
-export async function readValue(name: string, file: string | undefined): Promise<Uint8Array> {
+export async function readSecretValue(name: string, file: string | undefined): Promise<Uint8Array> {
   const read = secretName.safeParse(name);
   const refuse = (path: string, value: unknown, expected = '') =>
     new InvalidInput(`secret "${name}"`, [{ path, value, expected }]);
@@ -19,7 +19,7 @@ export async function readValue(name: string, file: string | undefined): Promise
   const value = file === undefined ? await fromStdin(name) : await fromFile(file);
   const size = `${value.length} bytes`;
   if (value.length === 0) throw refuse('value', size, 'a value');
-  if (value.length > MOST_BYTES) throw refuse('value', size, `at most ${MOST_BYTES} bytes`);
+  if (value.length > MAX_SECRET_BYTES) throw refuse('value', size, `at most ${MAX_SECRET_BYTES} bytes`);
   if (!isText(value)) throw refuse('value', size, 'text in UTF-8; encode binary data as base64');
   return value;
 }

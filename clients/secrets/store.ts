@@ -1,7 +1,7 @@
 /** Secrets in the zone store. The client seals (encrypts) values with KMS before upload and never decrypts them. */
 import { randomBytes } from 'node:crypto';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
 import { loadKms, type AwsClients, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -9,18 +9,18 @@ import {
   deleteObject,
   listObjects,
   readDocument,
-  readSeen,
-  writeOver,
+  readTextWithEtag,
+  writeTextIfUnchanged,
 } from '../../connections/zone-store.ts';
 import { readStored, skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import {
   SECRETS_FOLDER,
   secretKey,
-  secretPlace,
-  secretsAmong,
+  secretEncryptionContext,
+  secretNamesInKeys,
   storedSecretSchema,
-  withValue,
+  withSecretVersion,
   type KnownSecrets,
   type SecretVersion,
   type StoredSecret,
@@ -31,7 +31,7 @@ import { readZoneStates } from '../services/zone-state.ts';
 export const secretNames = (context: ZonewrightContext): Promise<string[]> =>
   withAws(context, async (aws) => {
     const objects = await listObjects(aws, context.store.bucket, SECRETS_FOLDER);
-    return secretsAmong(objects.map(({ key }) => key));
+    return secretNamesInKeys(objects.map(({ key }) => key));
   });
 
 /** Reads stored secrets by name. Secrets that do not exist are absent from the result. */
@@ -47,7 +47,7 @@ export const readSecrets = (
       const stored = await skipUnreadable(reading, onUnreadable);
       return stored === undefined ? [] : [[name, stored] as const];
     };
-    return Object.fromEntries((await pMap(names, read, SOME_AT_ONCE)).flat());
+    return Object.fromEntries((await pMap(names, read, BOUNDED_CONCURRENCY)).flat());
   });
 
 /** Lists the versions of these secrets. If one does not exist, lists all secrets, so that errors can suggest a name. */
@@ -74,15 +74,15 @@ export const setSecret = (
 ): Promise<SecretVersion> =>
   withAws(context, async (aws) => {
     const object = { bucket: context.store.bucket, key: secretKey(name) };
-    const sealed = await seal(aws, value, secretPlace(object.bucket, name));
+    const sealed = await sealWithKms(aws, value, secretEncryptionContext(object.bucket, name));
     const set = { version: randomBytes(6).toString('hex'), setAt: new Date().toISOString(), setBy };
     for (;;) {
-      const current = await readSeen(aws, object.bucket, object.key);
+      const current = await readTextWithEtag(aws, object.bucket, object.key);
       const before = current && readStored(storedSecretSchema, current.text, `secret "${object.key}"`);
       const inUse = await versionsInUse(context, name);
-      const next = JSON.stringify(withValue(before, { ...set, sealed }, inUse));
+      const next = JSON.stringify(withSecretVersion(before, { ...set, sealed }, inUse));
       // Retry on a concurrent write, so that both versions are kept.
-      if (await writeOver(aws, object, next, current?.etag)) return set;
+      if (await writeTextIfUnchanged(aws, object, next, current?.etag)) return set;
     }
   });
 
@@ -98,7 +98,7 @@ export const removeSecret = (context: ZonewrightContext, name: string): Promise<
   withAws(context, (aws) => deleteObject(aws, context.store.bucket, secretKey(name)));
 
 /** Encrypts up to 4,096 bytes with the account's KMS key, using `place` as the encryption context. */
-export async function seal(
+export async function sealWithKms(
   { kms }: Pick<AwsClients, 'kms'>,
   Plaintext: Uint8Array,
   place: string,

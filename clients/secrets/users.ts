@@ -29,7 +29,7 @@ export async function usersOfSecrets(
 }
 
 /** @throws {ClientError} if the secret does not exist or is in use */
-export async function mustBeUnused(context: ZonewrightContext, name: string): Promise<void> {
+export async function assertSecretUnused(context: ZonewrightContext, name: string): Promise<void> {
   const names = await secretNames(context);
   if (!names.includes(name)) {
     const nearest = nearestWord(name, names);

@@ -1,6 +1,6 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
-import { withVersions } from '../../domain/services/state/secret-versions.ts';
+import { resolveSecretVersions } from '../../domain/services/state/secret-versions.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { knownSecrets } from './store.ts';
 
@@ -21,5 +21,5 @@ export async function withSecretVersions(
     ...gateSecretNames(specs),
   ];
   if (named.length === 0) return services;
-  return withVersions(services, await knownSecrets(context, [...new Set(named)]), where);
+  return resolveSecretVersions(services, await knownSecrets(context, [...new Set(named)]), where);
 }

@@ -2,7 +2,7 @@ import { noteDeprecated } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
-import { servicesNotes, withoutIdleServices } from '../../domain/services/spec/deprecated.ts';
+import { servicesDeprecationNotes, withoutIdleServices } from '../../domain/services/spec/deprecated.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
@@ -24,7 +24,7 @@ export async function readServices(path: string): Promise<ServicesSpec> {
         expected: 'another name for the service: this one is reserved',
       },
     ]);
-  for (const note of servicesNotes(written)) noteDeprecated(`${path}: ${note}`);
+  for (const note of servicesDeprecationNotes(written)) noteDeprecated(`${path}: ${note}`);
   return parse(servicesSchema, withoutIdleServices(written), path);
 }
 

@@ -1,4 +1,4 @@
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import {
   currentRevisions,
   revisionsKey,
@@ -10,7 +10,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
-import { mustKnow } from './zone-state.ts';
+import { requireService } from './zone-state.ts';
 
 /**
  * Reads a service's revisions, oldest first. Also works for a removed service.
@@ -25,7 +25,7 @@ export async function readRevisions(
   const object = { bucket: context.store.bucket, key: revisionsKey(zone, service) };
   const stored = await withAws(context, (aws) => readDocument(aws, object, revisionsSchema, 'revisions'));
   const revisions = currentRevisions(zoneCreatedAt, stored);
-  if (revisions.length === 0) mustKnow(recorded, service, zone);
+  if (revisions.length === 0) requireService(recorded, service, zone);
   return revisions;
 }
 
@@ -35,7 +35,7 @@ export async function readRevisions(
  * @param to the revision number. Default: the latest revision that differs from the running spec.
  * @throws {ClientError} if there is no such revision
  */
-export function revisionBefore(
+export function rollbackRevision(
   revisions: readonly Revision[],
   { recorded }: Pick<ZoneState, 'recorded'>,
   service: string,
@@ -43,7 +43,7 @@ export function revisionBefore(
 ): Revision {
   const now = recorded[service]?.spec;
   const found = revisions.findLast((one) =>
-    to === undefined ? !isSame(one.spec, now) : one.revision === to,
+    to === undefined ? !isEqualJson(one.spec, now) : one.revision === to,
   );
   if (found) return found;
   const known = revisions.map(({ revision }) => revision);

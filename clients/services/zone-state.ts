@@ -10,7 +10,7 @@ import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listManifests, listManifestsFor } from '../zones/manifests.ts';
-import { mustHaveBordersFor } from '../zones/releases.ts';
+import { assertBordersSupport } from '../zones/releases.ts';
 
 /**
  * @param zone name or domain. Default: the only active zone.
@@ -28,7 +28,7 @@ export async function readZoneState(
       ? listManifests(aws, bucket)
       : listManifestsFor(aws, bucket, zone));
     const manifest = pick(manifests, zone);
-    if (operation !== undefined) await mustHaveBordersFor(context, manifest, { type: operation });
+    if (operation !== undefined) await assertBordersSupport(context, manifest, { type: operation });
     return readZoneStateIn(aws, bucket, manifest);
   });
 }
@@ -78,7 +78,7 @@ function pick(manifests: readonly ZoneManifest[], zone: string | undefined): Zon
 }
 
 /** Looks up a service by name. @throws {ClientError} if it is not in `known` */
-export function mustKnow<T>(known: Readonly<Record<string, T>>, service: string, where: string): T {
+export function requireService<T>(known: Readonly<Record<string, T>>, service: string, where: string): T {
   const found = Object.hasOwn(known, service) ? known[service] : undefined;
   if (found !== undefined) return found;
   const names = Object.keys(known);

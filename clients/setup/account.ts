@@ -6,28 +6,28 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import {
   accountStack,
-  STACK,
-  TRUSTED,
-  type Lasting,
+  STACK_NAME,
+  TRUSTED_PARAMETER,
+  type RetainedResource,
   type StackTemplate,
 } from '../../domain/iam/account-stack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { SEALING_KEY } from '../../domain/store/keys.ts';
-import { callerOf } from '../account.ts';
-import { hostedZoneOf } from '../delegation.ts';
-import { proposeChanges, settledStack, type ChangeSet } from './change-set.ts';
+import { getCallerIdentity } from '../account.ts';
+import { findHostedZoneId } from '../delegation.ts';
+import { createChangeSet, waitForStableStack, type ChangeSet } from './change-set.ts';
 
-export interface Setup {
+export interface AccountSetup {
   readonly accountId: string;
   readonly template: StackTemplate;
   /** Resources that already exist outside the stack. */
-  readonly present: readonly Lasting[];
+  readonly present: readonly RetainedResource[];
 }
 
 export interface SetupDocument {
   readonly accountId: string;
   /** Resources that already existed outside the stack. */
-  readonly present: readonly Lasting[];
+  readonly present: readonly RetainedResource[];
   readonly changes: readonly {
     /** `add`, `modify`, `replace` or `remove`. */
     readonly change: string;
@@ -40,15 +40,15 @@ export interface SetupDocument {
 }
 
 /** @throws {InvalidInput} if the account is set up for another store, or cannot use the context's bucket */
-export async function setupOf(
+export async function planAccountSetup(
   cloudFormation: CloudFormationClient,
   aws: AwsClients,
   context: ZonewrightContext,
-): Promise<Setup> {
+): Promise<AccountSetup> {
   const { bucket } = context.store;
   const { domain } = context.environment;
-  const { accountId } = await callerOf(aws);
-  const stack = await settledStack(cloudFormation, STACK);
+  const { accountId } = await getCallerIdentity(aws);
+  const stack = await waitForStableStack(cloudFormation, STACK_NAME);
   const storeExists = await hasStore(aws, context, accountId);
   const other = stack?.Outputs?.find(({ OutputKey }) => OutputKey === 'Bucket')?.OutputValue ?? bucket;
   // An earlier release may have recorded a bucket that the account could never use.
@@ -66,26 +66,28 @@ export async function setupOf(
 /** @param trusted ARNs that may assume the workers' roles besides EC2; undefined keeps the current list */
 export const proposeSetup = (
   aws: CloudFormationClient,
-  { template }: Setup,
+  { template }: AccountSetup,
   trusted: readonly string[] | undefined,
 ): Promise<ChangeSet> =>
-  proposeChanges(aws, STACK, { template, parameters: { [TRUSTED]: trusted?.join(',') } });
+  createChangeSet(aws, STACK_NAME, { template, parameters: { [TRUSTED_PARAMETER]: trusted?.join(',') } });
 
 async function stackResourceIds(aws: CloudFormationClient): Promise<(string | undefined)[]> {
-  const { StackResources = [] } = await aws.send(new DescribeStackResourcesCommand({ StackName: STACK }));
+  const { StackResources = [] } = await aws.send(
+    new DescribeStackResourcesCommand({ StackName: STACK_NAME }),
+  );
   return StackResources.map(({ LogicalResourceId }) => LogicalResourceId);
 }
 
-async function presentIn(aws: AwsClients, storeExists: boolean, domain: string): Promise<Lasting[]> {
-  const checks: Readonly<Record<Lasting, Promise<boolean>>> = {
+async function presentIn(aws: AwsClients, storeExists: boolean, domain: string): Promise<RetainedResource[]> {
+  const checks: Readonly<Record<RetainedResource, Promise<boolean>>> = {
     Store: Promise.resolve(storeExists),
     SealingKey: exists(aws.kms.send(new DescribeKeyCommand({ KeyId: SEALING_KEY }))),
-    Domain: hostedZoneOf(aws, domain).then((id) => id !== undefined),
+    Domain: findHostedZoneId(aws, domain).then((id) => id !== undefined),
   };
   const found = await Promise.all(
     Object.entries(checks).map(async ([resource, isPresent]) => ((await isPresent) ? [resource] : [])),
   );
-  return found.flat() as Lasting[];
+  return found.flat() as RetainedResource[];
 }
 
 async function exists(request: Promise<unknown>): Promise<boolean> {

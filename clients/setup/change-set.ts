@@ -35,7 +35,10 @@ interface DesiredStack {
 }
 
 /** Waits until no change to the stack is in progress and returns it. Returns undefined if it does not exist. */
-export async function settledStack(aws: CloudFormationClient, stack: string): Promise<Stack | undefined> {
+export async function waitForStableStack(
+  aws: CloudFormationClient,
+  stack: string,
+): Promise<Stack | undefined> {
   for (;;) {
     const found = await findStack(aws, stack);
     const { StackStatus: status = '' } = found ?? {};
@@ -55,12 +58,12 @@ async function findStack(aws: CloudFormationClient, StackName: string): Promise<
 }
 
 /** Creates a change set for the template without executing it. */
-export async function proposeChanges(
+export async function createChangeSet(
   aws: CloudFormationClient,
   stack: string,
   { template, parameters }: DesiredStack,
 ): Promise<ChangeSet> {
-  const isFirst = (await settledStack(aws, stack)) === undefined;
+  const isFirst = (await waitForStableStack(aws, stack)) === undefined;
   const { Id: id = '' } = await aws.send(
     new CreateChangeSetCommand({
       StackName: stack,
@@ -79,7 +82,7 @@ export async function proposeChanges(
   const proposed = { stack, id, isFirst };
   const changes = await waitForChanges(aws, id);
   if (changes.length > 0) return { ...proposed, changes };
-  await forget(aws, { ...proposed, changes });
+  await discardChangeSet(aws, { ...proposed, changes });
   return { stack, isFirst, changes };
 }
 
@@ -106,7 +109,10 @@ async function waitForChanges(aws: CloudFormationClient, id: string): Promise<Ch
 }
 
 /** Deletes a change set, and the empty stack if it was created only for this change set. */
-export async function forget(aws: CloudFormationClient, { id, isFirst, stack }: ChangeSet): Promise<void> {
+export async function discardChangeSet(
+  aws: CloudFormationClient,
+  { id, isFirst, stack }: ChangeSet,
+): Promise<void> {
   if (id === undefined) return;
   await aws.send(new DeleteChangeSetCommand({ ChangeSetName: id }));
   const { StackStatus: status, StackId } = (isFirst && (await findStack(aws, stack))) || {};
@@ -121,7 +127,7 @@ export async function forget(aws: CloudFormationClient, { id, isFirst, stack }: 
  * @returns the stack's outputs
  * @throws {ClientError} with the reason for the first resource failure
  */
-export async function carryOutChanges(
+export async function executeChangeSet(
   aws: CloudFormationClient,
   { id, stack }: ChangeSet,
   onEvent: (event: StackEvent) => void,

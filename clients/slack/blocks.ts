@@ -1,7 +1,7 @@
 /** Renders an operation's Slack message: its state, waits, open question, steps and buttons. */
 
 import {
-  whoPaused,
+  pauseActor,
   type Explanation,
   type Progress,
   type Question,
@@ -9,15 +9,15 @@ import {
   type Wait,
 } from '../../domain/explain.ts';
 import type { OperationState } from '../../domain/operations/states.ts';
-import { isFailing } from '../operations/retries.ts';
-import { drawTree, PLAIN } from '../terminal/progress-tree.ts';
+import { isErrorRetry } from '../operations/retries.ts';
+import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
-import { buttonsOf } from './buttons.ts';
-import { cut } from '../../domain/text/truncate.ts';
-import { escaped, escapedLine, inline, link, mrkdwn } from '../mrkdwn.ts';
-import { code, cutEscaped, date, person, section } from './text.ts';
+import { operationButtons } from './buttons.ts';
+import { truncate } from '../../domain/text/truncate.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwn } from '../mrkdwn.ts';
+import { codeBlock, truncateEscaped, slackDate, actorMention, sectionBlock } from './text.ts';
 
-export interface View {
+export interface OperationView {
   /** Operation id, including the run. */
   readonly operation: string;
   readonly explanation: Explanation;
@@ -41,29 +41,34 @@ const STATE_EMOJI: Readonly<Record<OperationState, string>> = {
 const MAX_STEP_LINES = 18;
 
 /** Returns the notification text and the blocks. The output depends only on the view, not on the current time. */
-export function messageOf(view: View): { readonly text: string; readonly blocks: object[] } {
+export function renderOperationMessage(view: OperationView): {
+  readonly text: string;
+  readonly blocks: object[];
+} {
   const { explanation, progress, endedAt } = view;
   const { operation, type, zone, state, headline, waits, retries = [], question, paused } = explanation;
-  const title = `${STATE_EMOJI[state]} *${type}* ${inline(operation)}${zone === undefined ? '' : ` in *${escaped(zone)}*`}: *${state}*`;
+  const title = `${STATE_EMOJI[state]} *${type}* ${inlineCode(operation)}${zone === undefined ? '' : ` in *${escapeMrkdwn(zone)}*`}: *${state}*`;
   const ended = endedAt !== undefined;
-  const buttons = ended ? [] : buttonsOf(view.operation, explanation);
+  const buttons = ended ? [] : operationButtons(view.operation, explanation);
   const statusLines = [
-    ...(waits.length === 0 && question === undefined && headline !== state ? [escaped(headline)] : []),
+    ...(waits.length === 0 && question === undefined && headline !== state ? [escapeMrkdwn(headline)] : []),
     ...waits.map(waitText),
-    ...retries.filter(isFailing).map(retryText),
+    ...retries.filter(isErrorRetry).map(retryText),
     ...(paused
-      ? [`paused by ${person(whoPaused(paused))}, ${date(paused.since)}${reasonSuffix(paused.reason)}`]
+      ? [
+          `paused by ${actorMention(pauseActor(paused))}, ${slackDate(paused.since)}${reasonSuffix(paused.reason)}`,
+        ]
       : []),
     ...(question ? [questionText(question)] : []),
   ];
   return {
-    text: cutEscaped(
-      escaped(`${type} ${operation}: ${state}${headline === state ? '' : `, ${headline}`}`),
+    text: truncateEscaped(
+      escapeMrkdwn(`${type} ${operation}: ${state}${headline === state ? '' : `, ${headline}`}`),
       1_000,
     ),
     blocks: [
-      section(title),
-      ...(statusLines.length === 0 ? [] : [section(statusLines.join('\n'))]),
+      sectionBlock(title),
+      ...(statusLines.length === 0 ? [] : [sectionBlock(statusLines.join('\n'))]),
       ...stepsBlock(progress),
       ...(buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }]),
       { type: 'context', elements: [mrkdwn(footerText(view))] },
@@ -71,36 +76,36 @@ export function messageOf(view: View): { readonly text: string; readonly blocks:
   };
 }
 
-const reasonSuffix = (reason: string): string => (reason === '' ? '' : `: ${escapedLine(reason)}`);
+const reasonSuffix = (reason: string): string => (reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`);
 
 const waitText = ({ what, since, until, then }: Wait): string =>
   [
-    `waiting for *${escaped(what)}* since ${date(since)}`,
-    until === undefined ? '' : `, until ${date(until)}`,
-    then === undefined ? '' : `; then ${escaped(then)}`,
+    `waiting for *${escapeMrkdwn(what)}* since ${slackDate(since)}`,
+    until === undefined ? '' : `, until ${slackDate(until)}`,
+    then === undefined ? '' : `; then ${escapeMrkdwn(then)}`,
   ].join('');
 
 /** Omits the attempt count, which would change the message on every poll. */
 const retryText = ({ activity, since, until, error }: Retry): string => {
-  const times = since && until ? ` since ${date(since)}, retrying until ${date(until)}` : '';
-  return `:warning: ${inline(activity)} is failing${times}: ${escaped(cut(error, 500))}`;
+  const times = since && until ? ` since ${slackDate(since)}, retrying until ${slackDate(until)}` : '';
+  return `:warning: ${inlineCode(activity)} is failing${times}: ${escapeMrkdwn(truncate(error, 500))}`;
 };
 
 const questionText = ({ text, deadline, default: fallback }: Question): string =>
-  `:question: *${escaped(text)}*\ndefault if not answered by ${date(deadline)}: ${inline(fallback)}`;
+  `:question: *${escapeMrkdwn(text)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;
 
 /** Omits the duration of running steps, which would change the message on every poll. */
 function stepsBlock(progress: Progress | undefined): object[] {
   if (progress === undefined || progress.steps.length === 0) return [];
-  const lines = drawTree(progress.steps, { colors: PLAIN, maxLines: MAX_STEP_LINES });
-  return [section(code(lines.map((line) => cut(line, 140)).join('\n')))];
+  const lines = drawStepTree(progress.steps, { colors: NO_COLORS, maxLines: MAX_STEP_LINES });
+  return [sectionBlock(codeBlock(lines.map((line) => truncate(line, 140)).join('\n')))];
 }
 
-function footerText({ explanation, startedAt, endedAt, link: url }: View): string {
+function footerText({ explanation, startedAt, endedAt, link: url }: OperationView): string {
   const parts = [
-    `started by ${person(explanation)} ${date(startedAt)}${reasonSuffix(cut(printable(explanation.reason), 500))}`,
-    ...(endedAt === undefined ? [] : [`ended ${date(endedAt)}`]),
-    ...(url === undefined ? [] : [link(url, 'Temporal UI')]),
+    `started by ${actorMention(explanation)} ${slackDate(startedAt)}${reasonSuffix(truncate(printable(explanation.reason), 500))}`,
+    ...(endedAt === undefined ? [] : [`ended ${slackDate(endedAt)}`]),
+    ...(url === undefined ? [] : [slackLink(url, 'Temporal UI')]),
   ];
-  return cutEscaped(parts.join(' · '), 2_000);
+  return truncateEscaped(parts.join(' · '), 2_000);
 }

@@ -2,17 +2,17 @@
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
 import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
-import { explainEnded, lastSaid, lookAgain } from '../operations/explain.ts';
-import type { Look } from '../operations/explain.ts';
+import { explainEnded, explanationFromMemo, pollOperation } from '../operations/explain.ts';
+import type { OperationSnapshot } from '../operations/explain.ts';
 import { UnknownOperation } from '../operations/describe.ts';
 import { listOperations } from '../operations/operations.ts';
 import type { OperationSummary } from '../operations/operations.ts';
-import { messageOf } from './blocks.ts';
+import { renderOperationMessage } from './blocks.ts';
 import { retryAfter } from './channel.ts';
-import type { Channel } from './channel.ts';
-import { recall, recallLines } from './memory.ts';
-import type { Remembered } from './memory.ts';
-import { threadOf } from './thread.ts';
+import type { SlackChannel } from './channel.ts';
+import { readPostedMessages, readThreadKeys } from './memory.ts';
+import type { PostedMessage } from './memory.ts';
+import { threadReplies } from './thread.ts';
 
 export interface BoardOptions {
   readonly temporal: Client;
@@ -20,7 +20,7 @@ export interface BoardOptions {
   readonly slack: webApi.WebClient;
   readonly channelId: string;
   readonly botId: string;
-  readonly channel: Channel;
+  readonly channel: SlackChannel;
   /** Returns the URL of an operation in the Temporal UI. */
   readonly link: (operation: Pick<OperationSummary, 'id' | 'runId'>) => string | undefined;
   /** The steps in the record of an ended operation; undefined if it left none. */
@@ -40,7 +40,7 @@ interface MessageState {
   message?: string;
   lines?: Set<string>;
   said?: string;
-  lastPoll?: Look;
+  lastPoll?: OperationSnapshot;
   progress?: Progress | undefined;
   /** Time of the last poll. */
   polledAt: number;
@@ -56,10 +56,10 @@ const STEPS_MS = { working: 4_000, waiting: 30_000 };
 /** Temporal's visibility list can lag, so each poll includes operations that ended up to this long ago. */
 const LAG_MS = 60_000;
 
-export class Board {
+export class OperationBoard {
   readonly #options: BoardOptions;
   readonly #shown = new Map<string, MessageState>();
-  #posted: Map<string, Remembered> | undefined;
+  #posted: Map<string, PostedMessage> | undefined;
   #since: Date | undefined;
 
   constructor(options: BoardOptions) {
@@ -70,7 +70,7 @@ export class Board {
    * Lists the operations once and updates the messages that are out of date. A failed update is retried by the next
    * poll, which first rereads the messages from Slack.
    */
-  async look(): Promise<void> {
+  async refresh(): Promise<void> {
     const { temporal, onError } = this.#options;
     const remembered = await this.#postedMessages();
     const began = new Date();
@@ -92,18 +92,18 @@ export class Board {
     if (failed === 0) this.#since = new Date(began.getTime() - LAG_MS);
   }
 
-  async #postedMessages(): Promise<Map<string, Remembered>> {
+  async #postedMessages(): Promise<Map<string, PostedMessage>> {
     const { slack, channelId, botId } = this.#options;
-    return (this.#posted ??= await recall(slack, channelId, botId));
+    return (this.#posted ??= await readPostedMessages(slack, channelId, botId));
   }
 
   /** Describes operations that have an open message but are no longer listed, e.g. ended while the bot was down. */
-  async #describeUnlisted(messages: readonly Remembered[]): Promise<TrackedOperation[]> {
+  async #describeUnlisted(messages: readonly PostedMessage[]): Promise<TrackedOperation[]> {
     const { temporal } = this.#options;
     const all = messages.map(async ({ id, runId, operation }): Promise<TrackedOperation | undefined> => {
       const handle = temporal.workflow.getHandle(id, runId);
       const description = await handle.describe();
-      const summary = lastSaid(description);
+      const summary = explanationFromMemo(description);
       const startedAt = description.startTime.toISOString();
       return {
         id,
@@ -135,7 +135,7 @@ export class Board {
     }
     const { channel, slack, channelId, link } = this.#options;
     const metadata = { operation: tracked.operation, id: tracked.id, runId: tracked.runId, ended: false };
-    const rendered = messageOf({ ...tracked, ...status, link: link(tracked) });
+    const rendered = renderOperationMessage({ ...tracked, ...status, link: link(tracked) });
     const text = JSON.stringify(rendered);
     const ts = message?.ts ?? (await channel.post(rendered, metadata));
     if (message === undefined) {
@@ -143,8 +143,8 @@ export class Board {
       shown.lines = new Set();
     } else if (shown.message !== text && !ended) await channel.update(rendered, { ...metadata, ts });
     shown.message = text;
-    shown.lines ??= await recallLines(slack, channelId, ts);
-    for (const line of threadOf(status.explanation, status.progress, tracked.endedAt)) {
+    shown.lines ??= await readThreadKeys(slack, channelId, ts);
+    for (const line of threadReplies(status.explanation, status.progress, tracked.endedAt)) {
       if (shown.lines.has(line.key)) continue;
       await channel.line(ts, line.key, line.text);
       shown.lines.add(line.key);
@@ -168,7 +168,7 @@ export class Board {
     const due = shown.polledAt + (isIdle ? stepsMs.waiting : stepsMs.working) <= Date.now();
     if (due || summary !== shown.said) {
       shown.polledAt = Date.now();
-      shown.lastPoll = await lookAgain(temporal, tracked.id, shown.lastPoll, tracked.runId);
+      shown.lastPoll = await pollOperation(temporal, tracked.id, shown.lastPoll, tracked.runId);
       shown.progress = shown.lastPoll.progress ?? shown.progress;
       shown.said = summary;
     }
@@ -178,7 +178,7 @@ export class Board {
   /** Sends no query: its version's workers may be gone, and a query would then block the board until it times out. */
   async #readEnded(
     tracked: TrackedOperation,
-    message: Remembered | undefined,
+    message: PostedMessage | undefined,
     shown: MessageState,
   ): Promise<CurrentStatus | undefined> {
     const { temporal, recordedSteps, onError } = this.#options;
@@ -202,11 +202,11 @@ export class Board {
 const isAbort = (error: unknown): boolean => error instanceof Error && error.name === 'AbortError';
 
 /** Scheduled operations get a message only if they are blocked or have failed. */
-const isQuiet = ({ actor, state }: Explanation, message: Remembered | undefined): boolean =>
+const isQuiet = ({ actor, state }: Explanation, message: PostedMessage | undefined): boolean =>
   message === undefined && actor.startsWith('schedule:') && state !== 'blocked' && state !== 'failed';
 
 /** Time of the bot's newest message. Operations that ended after it have not been reported. */
-function newestMessageTime(messages: ReadonlyMap<string, Remembered>): Date | undefined {
+function newestMessageTime(messages: ReadonlyMap<string, PostedMessage>): Date | undefined {
   const last = Math.max(0, ...[...messages.values()].map(({ ts }) => Number(ts)));
   return last === 0 ? undefined : new Date(last * 1_000);
 }

@@ -13,22 +13,22 @@ import { uiLink } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
 import type { Session } from '../../connections/session.ts';
-import { recordOf } from '../operations/history.ts';
-import type { Sources } from '../requests/sources.ts';
-import { Board, type BoardOptions } from './board.ts';
-import { Channel, retryAfter } from './channel.ts';
-import { COMMANDS, type StartCommand } from './commands.ts';
+import { tryReadRecord } from '../operations/history.ts';
+import type { RequestDependencies } from '../requests/sources.ts';
+import { OperationBoard, type BoardOptions } from './board.ts';
+import { SlackChannel, retryAfter } from './channel.ts';
+import { SLACK_COMMANDS, type StartCommand } from './commands.ts';
 import { installHandlers } from './handlers.ts';
 import { Permissions } from './permissions.ts';
-import type { Delivery, SlackSettings } from './settings.ts';
-import { Wishes } from './start-requests.ts';
+import type { SlackTransport, SlackSettings } from './settings.ts';
+import { SlackRequests } from './start-requests.ts';
 
 export interface BotOptions {
   readonly session: Session;
   readonly settings: SlackSettings;
   readonly commands?: readonly StartCommand[];
   /** Resolves the tools that recipes reference. */
-  readonly tool: Sources['tool'];
+  readonly tool: RequestDependencies['tool'];
   /** Logs a warning or error. Lines never contain secrets. */
   readonly log: (line: string) => void;
   /** How often the list of operations is read. */
@@ -43,12 +43,12 @@ export interface BotOptions {
 const POLL_MS = 2_000;
 /** The health check fails if the messages have not been refreshed for this long. */
 const STALE_MS = 120_000;
-export const PATH = '/slack/events';
+export const SLACK_EVENTS_PATH = '/slack/events';
 
 const stepsInStore =
   (session: Session): BoardOptions['recordedSteps'] =>
   async (operation) => {
-    const record = await recordOf(session, operation);
+    const record = await tryReadRecord(session, operation);
     if (record instanceof Error) throw record;
     return record?.steps;
   };
@@ -78,7 +78,13 @@ export class SlackBot {
       deferInitialization: true,
     });
     const permissions = new Permissions(policy, this.#app.client);
-    const requests = new Wishes(session, permissions, policy, options.commands ?? COMMANDS, options.tool);
+    const requests = new SlackRequests(
+      session,
+      permissions,
+      policy,
+      options.commands ?? SLACK_COMMANDS,
+      options.tool,
+    );
     installHandlers(this.#app, requests, policy.channel);
     this.#app.error((error) => Promise.resolve(log(`error: ${error.message}`)));
   }
@@ -102,12 +108,12 @@ export class SlackBot {
     const botId = await verifyChannelAccess(slack, policy.channel);
     await this.#app.init();
     const server = await (delivery.kind === 'http' ? this.#app.start(delivery.port) : this.#app.start());
-    const board = new Board({
+    const board = new OperationBoard({
       temporal: session.client,
       slack,
       channelId: policy.channel,
       botId,
-      channel: new Channel(slack, policy.channel, this.#stop.signal, spaceMs),
+      channel: new SlackChannel(slack, policy.channel, this.#stop.signal, spaceMs),
       link: (run) => uiLink(session.context, run, policy.temporalUi),
       recordedSteps: this.#options.recordedSteps ?? stepsInStore(session),
       onError: (what, error) =>
@@ -125,11 +131,11 @@ export class SlackBot {
     await this.#app.stop();
   }
 
-  async #poll(board: Board): Promise<void> {
+  async #poll(board: OperationBoard): Promise<void> {
     const { signal } = this.#stop;
     const { lookMs = POLL_MS, log } = this.#options;
     while (!signal.aborted) {
-      const delayMs = await board.look().then(
+      const delayMs = await board.refresh().then(
         () => {
           this.#refreshedAt = Date.now();
           return lookMs;
@@ -147,7 +153,7 @@ export class SlackBot {
   }
 }
 
-function receiverOf(delivery: Delivery, log: BotOptions['log'], isHealthy: () => boolean): Receiver {
+function receiverOf(delivery: SlackTransport, log: BotOptions['log'], isHealthy: () => boolean): Receiver {
   const logger = slackLogger(log);
   if (delivery.kind === 'socket') {
     const dispatcher = proxyDispatcher();
@@ -155,7 +161,7 @@ function receiverOf(delivery: Delivery, log: BotOptions['log'], isHealthy: () =>
   }
   return new HTTPReceiver({
     signingSecret: delivery.signingSecret,
-    endpoints: PATH,
+    endpoints: SLACK_EVENTS_PATH,
     logger,
     logLevel: LogLevel.WARN,
     customRoutes: [

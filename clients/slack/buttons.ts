@@ -1,18 +1,18 @@
 /** The buttons on an operation's message, and the payload that a click sends. */
 import { z } from 'zod';
 import type { Explanation } from '../../domain/explain.ts';
-import { cut } from '../../domain/text/truncate.ts';
-import { payload } from './text.ts';
+import { truncate } from '../../domain/text/truncate.ts';
+import { encodePayload } from './text.ts';
 
 /** A button's payload: the control request to send to an operation. */
-export const wishSchema = z.strictObject({
+export const controlActionSchema = z.strictObject({
   control: z.enum(['decide', 'pause', 'resume', 'abort']),
   operation: z.string().min(1),
   type: z.string().min(1),
   question: z.string().optional(),
   choice: z.string().optional(),
 });
-export type Wish = z.output<typeof wishSchema>;
+export type ControlAction = z.output<typeof controlActionSchema>;
 
 /** Prefix of the buttons' action ids. The suffix makes each id unique within a message. */
 export const CONTROL_ACTION = 'control:';
@@ -22,12 +22,12 @@ export const CONTROL_ACTION = 'control:';
  *
  * @param operation includes the run, so that a late click cannot affect a later run with the same workflow id
  */
-export function buttonsOf(operation: string, explanation: Explanation): object[] {
+export function operationButtons(operation: string, explanation: Explanation): object[] {
   const { type, question, youCan } = explanation;
   return youCan.flatMap((what) => {
     const [control = '', ...rest] = what.split(' ');
     const choice = rest.join(' ');
-    const action = wishSchema.safeParse({
+    const action = controlActionSchema.safeParse({
       control,
       operation,
       type,
@@ -39,19 +39,19 @@ export function buttonsOf(operation: string, explanation: Explanation): object[]
   });
 }
 
-function button(action: Wish): object {
+function button(action: ControlAction): object {
   const { control, choice } = action;
   const style = STYLES[choice ?? control];
   return {
     type: 'button',
     action_id: `${CONTROL_ACTION}${control}:${choice ?? ''}`,
-    text: { type: 'plain_text', text: cut(labelOf(action), 75) },
-    value: payload(action),
+    text: { type: 'plain_text', text: truncate(buttonLabel(action), 75) },
+    value: encodePayload(action),
     ...(style === undefined ? {} : { style }),
   };
 }
 
-export function labelOf({ control, choice }: Wish): string {
+export function buttonLabel({ control, choice }: ControlAction): string {
   const text = (choice ?? control).replaceAll('-', ' ');
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 }

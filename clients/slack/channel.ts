@@ -1,19 +1,19 @@
 /** Writes to the Slack channel, one request at a time and within Slack's rate limit. */
 import { webApi } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UNPARSED } from '../mrkdwn.ts';
+import { NO_AUTO_LINKS } from '../mrkdwn.ts';
 import { LINE_EVENT, MESSAGE_EVENT } from './memory.ts';
-import type { Remembered } from './memory.ts';
+import type { PostedMessage } from './memory.ts';
 
 /** Slack allows about one message per second per channel. */
 const MIN_INTERVAL_MS = 1_100;
 
-export interface Message {
+export interface SlackMessage {
   readonly text: string;
   readonly blocks: object[];
 }
 
-export class Channel {
+export class SlackChannel {
   readonly #slack: webApi.WebClient;
   readonly #channel: string;
   readonly #signal: AbortSignal;
@@ -29,7 +29,7 @@ export class Channel {
   }
 
   /** @returns the message's `ts` */
-  async post({ text, blocks }: Message, about: Omit<Remembered, 'ts'>): Promise<string> {
+  async post({ text, blocks }: SlackMessage, about: Omit<PostedMessage, 'ts'>): Promise<string> {
     const { ts = '' } = await this.#send(() =>
       this.#slack.chat.postMessage({
         ...this.#common,
@@ -41,12 +41,12 @@ export class Channel {
     return ts;
   }
 
-  async update({ text, blocks }: Message, about: Remembered): Promise<void> {
+  async update({ text, blocks }: SlackMessage, about: PostedMessage): Promise<void> {
     await this.#send(() =>
       this.#slack.chat.update({
         channel: this.#channel,
         ts: about.ts,
-        ...UNPARSED,
+        ...NO_AUTO_LINKS,
         text,
         blocks: blocks as never,
         metadata: metadataOf(about),
@@ -61,7 +61,7 @@ export class Channel {
   }
 
   get #common() {
-    return { channel: this.#channel, unfurl_links: false, unfurl_media: false, ...UNPARSED };
+    return { channel: this.#channel, unfurl_links: false, unfurl_media: false, ...NO_AUTO_LINKS };
   }
 
   async #send<T>(request: () => Promise<T>): Promise<T> {
@@ -77,7 +77,7 @@ export class Channel {
   }
 }
 
-const metadataOf = ({ operation, id, runId, ended }: Omit<Remembered, 'ts'>) => ({
+const metadataOf = ({ operation, id, runId, ended }: Omit<PostedMessage, 'ts'>) => ({
   event_type: MESSAGE_EVENT,
   event_payload: { operation, id, run: runId, ended },
 });

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { durationOrZeroMs } from '../duration.ts';
-import type { Startable } from '../requests/request.ts';
-import type { Sources } from '../requests/sources.ts';
+import type { StartableRequest } from '../requests/request.ts';
+import type { RequestDependencies } from '../requests/sources.ts';
 import { START_OPTIONS } from '../requests/start-options.ts';
 import type { SlackPolicy } from './policy.ts';
-import type { Words } from './words.ts';
+import type { ParsedCommand } from './words.ts';
 
 export interface StartCommand {
   /** Noun and verb. */
@@ -18,16 +18,16 @@ export interface StartCommand {
   /** Checked against the policy before anything is prepared. */
   readonly type: string;
   /** Computes the plan without changing anything. */
-  prepare(sources: Sources, args: CommandArgs): Promise<Startable>;
+  prepare(sources: RequestDependencies, args: CommandArgs): Promise<StartableRequest>;
 }
 
 export interface CommandArgs {
   readonly words: readonly string[];
-  readonly options: Words['options'];
+  readonly options: ParsedCommand['options'];
   readonly policy: SlackPolicy;
 }
 
-export const COMMANDS: readonly StartCommand[] = [
+export const SLACK_COMMANDS: readonly StartCommand[] = [
   {
     name: 'service roll',
     takes: '<zone> <service>',
@@ -95,7 +95,7 @@ export const COMMANDS: readonly StartCommand[] = [
       return prepareUpgradeZone(sources, zone, {
         loseVolumes: flag(options, 'lose-volumes'),
         ...(image === undefined ? {} : { image }),
-        ...(soak === undefined ? {} : { soak: duration('soak', soak) }),
+        ...(soak === undefined ? {} : { soak: parseDurationOption('soak', soak) }),
       });
     },
   },
@@ -122,7 +122,7 @@ export const COMMANDS: readonly StartCommand[] = [
  */
 export function findCommand(
   commands: readonly StartCommand[],
-  { words, options }: Words,
+  { words, options }: ParsedCommand,
 ): { readonly command: StartCommand; readonly args: readonly string[] } {
   const name = words.slice(0, 2).join(' ');
   const command = commands.find((one) => one.name === name);
@@ -134,7 +134,7 @@ export function findCommand(
   const args = words.slice(2);
   const known = [...START_OPTIONS.map((one) => one.name), ...(command.options ?? [])];
   const unknown = [...options.keys()].find((option) => !known.includes(option));
-  const usage = usageOf(command);
+  const usage = commandUsage(command);
   if (unknown !== undefined) {
     throw new ClientError(EXIT.usage, `"${name}" has no option "--${unknown}"`, { expectation: usage });
   }
@@ -147,7 +147,7 @@ export function findCommand(
   return { command, args };
 }
 
-export const usageOf = ({ name, takes, options = [] }: StartCommand): string =>
+export const commandUsage = ({ name, takes, options = [] }: StartCommand): string =>
   [
     `/zonewright ${name} ${takes}`,
     ...options.map((option) => `[--${option} …]`),
@@ -159,7 +159,7 @@ function wholeNumber(option: string, text: string): number {
   throw new ClientError(EXIT.usage, `Cannot use --${option} "${text}"`, { expectation: 'a whole number' });
 }
 
-export function duration(option: string, text: string): number {
+export function parseDurationOption(option: string, text: string): number {
   const ms = durationOrZeroMs(text);
   if (ms !== undefined) return ms;
   throw new ClientError(EXIT.usage, `Cannot use --${option} "${text}"`, {
@@ -167,7 +167,7 @@ export function duration(option: string, text: string): number {
   });
 }
 
-function flag(options: Words['options'], name: string): boolean {
+function flag(options: ParsedCommand['options'], name: string): boolean {
   const value = options.get(name);
   if (value === undefined || value === 'true') return value !== undefined;
   throw new ClientError(EXIT.usage, `"--${name}" takes no value, found "${value}"`, {

@@ -8,12 +8,12 @@ import type {
   SlackViewMiddlewareArgs,
   ViewSubmitAction,
 } from '@slack/bolt';
-import { UNPARSED } from '../mrkdwn.ts';
-import { CONTROL_ACTION, wishSchema } from './buttons.ts';
-import { carriedBy, REASON_VIEW, reasonModal, reasonOf } from './modal.ts';
-import { DROP_ACTION, refusalText, START_ACTION } from './replies.ts';
-import { section } from './text.ts';
-import { requestId, type Wishes } from './start-requests.ts';
+import { NO_AUTO_LINKS } from '../mrkdwn.ts';
+import { CONTROL_ACTION, controlActionSchema } from './buttons.ts';
+import { parseModalMetadata, REASON_VIEW, reasonModal, submittedReason } from './modal.ts';
+import { CANCEL_ACTION, slackErrorText, START_ACTION } from './replies.ts';
+import { sectionBlock } from './text.ts';
+import { requestId, type SlackRequests } from './start-requests.ts';
 
 /** How long a request is remembered for deduplication. */
 const DEDUPLICATION_MS = 600_000;
@@ -35,16 +35,16 @@ class Deduplicator {
   }
 }
 
-export const COMMAND = '/zonewright';
+export const SLASH_COMMAND = '/zonewright';
 
 type Click = SlackActionMiddlewareArgs<BlockAction<ButtonAction>>;
 
 /** @param channel fallback channel for replies to requests that name none */
-export function installHandlers(app: App, requests: Wishes, channel: string): void {
+export function installHandlers(app: App, requests: SlackRequests, channel: string): void {
   const handlers = new Handlers(app, requests, channel);
-  app.command(COMMAND, (args) => handlers.command(args));
+  app.command(SLASH_COMMAND, (args) => handlers.command(args));
   app.action<BlockAction<ButtonAction>>(START_ACTION, (args) => handlers.start(args));
-  app.action<BlockAction<ButtonAction>>(DROP_ACTION, async ({ ack, respond }) => {
+  app.action<BlockAction<ButtonAction>>(CANCEL_ACTION, async ({ ack, respond }) => {
     await ack();
     await respond({ delete_original: true });
   });
@@ -55,11 +55,11 @@ export function installHandlers(app: App, requests: Wishes, channel: string): vo
 /** Each handler acknowledges first, because Slack times out after three seconds, and replies later. */
 class Handlers {
   readonly #app: App;
-  readonly #requests: Wishes;
+  readonly #requests: SlackRequests;
   readonly #channel: string;
   readonly #once = new Deduplicator();
 
-  constructor(app: App, requests: Wishes, channel: string) {
+  constructor(app: App, requests: SlackRequests, channel: string) {
     this.#app = app;
     this.#requests = requests;
     this.#channel = channel;
@@ -90,7 +90,7 @@ class Handlers {
     const { user, trigger_id: trigger, channel } = body;
     await this.#once.do(trigger, async () => {
       try {
-        const controlAction = wishSchema.parse(JSON.parse(action.value ?? ''));
+        const controlAction = controlActionSchema.parse(JSON.parse(action.value ?? ''));
         await this.#requests.mayControl(controlAction.operation, { user: user.id });
         const form = { ...controlAction, channel: channel?.id ?? '', request: requestId(trigger) };
         await this.#app.client.views.open({ trigger_id: trigger, view: reasonModal(form) as never });
@@ -105,18 +105,18 @@ class Handlers {
 
   async reason({ ack, body, view }: SlackViewMiddlewareArgs<ViewSubmitAction>): Promise<void> {
     await ack();
-    const controlAction = carriedBy(view);
+    const controlAction = parseModalMetadata(view);
     const { user } = body;
     await this.#once.do(`${user.id} ${view.id}`, async () => {
       const sender = { user: user.id, name: nameOf(user) };
       const answer = await this.#requests
-        .control(controlAction, reasonOf(view.state), sender)
+        .control(controlAction, submittedReason(view.state), sender)
         .then((text) => ({ text, blocks: [] }), errorReply);
       await this.#app.client.chat.postEphemeral({
         channel: controlAction.channel || this.#channel,
         user: user.id,
         text: answer.text,
-        ...UNPARSED,
+        ...NO_AUTO_LINKS,
       });
     });
   }
@@ -132,6 +132,6 @@ const nameOf = ({
 }): string => user.name ?? user.username ?? id;
 
 const errorReply = (error: unknown) => {
-  const text = refusalText(error);
-  return { text, blocks: [section(text)] };
+  const text = slackErrorText(error);
+  return { text, blocks: [sectionBlock(text)] };
 };

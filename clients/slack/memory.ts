@@ -12,7 +12,7 @@ const PAGE_SIZE = 200;
 const MAX_PAGES = 10;
 const HISTORY_DAYS = 30;
 
-export interface Remembered {
+export interface PostedMessage {
   readonly ts: string;
   /** Operation id, which stays the same across continue-as-new. */
   readonly operation: string;
@@ -29,13 +29,13 @@ interface HistoryMessage {
 }
 
 /** Reads the bot's messages of the last 30 days, by operation. If an operation has several, the oldest wins. */
-export async function recall(
+export async function readPostedMessages(
   slack: webApi.WebClient,
   channel: string,
   botId: string,
-): Promise<Map<string, Remembered>> {
+): Promise<Map<string, PostedMessage>> {
   const oldest = String(Math.floor(Date.now() / 1000) - HISTORY_DAYS * 86_400);
-  const found = new Map<string, Remembered>();
+  const found = new Map<string, PostedMessage>();
   let cursor: string | undefined;
   for (let page = 0; page < MAX_PAGES; page++) {
     const { messages = [], response_metadata: more } = await slack.conversations.history({
@@ -56,7 +56,7 @@ export async function recall(
   return found;
 }
 
-function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string): Remembered | undefined {
+function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string): PostedMessage | undefined {
   if (ts === undefined || by !== botId || metadata?.event_type !== MESSAGE_EVENT) return undefined;
   const { operation, id, run, ended } = metadata.event_payload ?? {};
   if (typeof operation !== 'string' || typeof id !== 'string' || typeof run !== 'string') return undefined;
@@ -64,7 +64,7 @@ function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string
 }
 
 /** Reads the keys of the replies that a thread already has. */
-export async function recallLines(
+export async function readThreadKeys(
   slack: webApi.WebClient,
   channel: string,
   ts: string,

@@ -1,7 +1,7 @@
 /** Checks Slack users against the policy, and looks up the members of the user groups that it names. */
 import type { webApi } from '@slack/bolt';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { isListed, mayDo } from './policy.ts';
+import { isListedInPolicy, hasPermission } from './policy.ts';
 import type { Permission, SlackPolicy } from './policy.ts';
 
 const GROUP_CACHE_MS = 60_000;
@@ -19,7 +19,7 @@ export class Permissions {
   /** @throws {ClientError} if the user lacks the permission; the error names the rule that is needed */
   async mustBeAllowed(user: string, permission: Permission, type: string): Promise<void> {
     const person = { user, groups: await this.#groupsOf(user) };
-    if (mayDo(this.#policy, person, permission, type)) return;
+    if (hasPermission(this.#policy, person, permission, type)) return;
     const what = permission === 'start' ? `start ${type}` : `control ${type}`;
     throw new ClientError(EXIT.refused, `You may not ${what} from Slack`, {
       expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours with "${permission}: [${type}]"`,
@@ -28,7 +28,7 @@ export class Permissions {
 
   /** @throws {ClientError} if no rule lists the user or one of their groups */
   async mustBeListed(user: string): Promise<void> {
-    if (isListed(this.#policy, { user, groups: await this.#groupsOf(user) })) return;
+    if (isListedInPolicy(this.#policy, { user, groups: await this.#groupsOf(user) })) return;
     throw new ClientError(EXIT.refused, 'You may not use zonewright from Slack', {
       expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours`,
     });

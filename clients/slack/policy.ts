@@ -1,7 +1,7 @@
 /** The Slack bot's authorization policy. Everything that the policy file does not allow is denied. */
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
-import { deprecatedPolicyKeys, policyNotes } from '../../domain/deprecated-keys.ts';
+import { deprecatedPolicyKeys, policyDeprecationNotes } from '../../domain/deprecated-keys.ts';
 import { operations } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
@@ -43,18 +43,18 @@ export type Permission = 'start' | 'decide';
  * @throws {ClientError} if the file does not exist
  * @throws {InvalidInput} if the file is invalid
  */
-export function readPolicy(file: string): SlackPolicy {
+export function readSlackPolicy(file: string): SlackPolicy {
   if (!existsSync(file)) {
     throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: "${file}" does not exist`);
   }
   const where = `the Slack policy "${file}"`;
   const policy = parse(policySchema, parseYaml(readLimited(file), where, policySchema), where);
-  for (const note of policyNotes(policy)) noteDeprecated(note);
+  for (const note of policyDeprecationNotes(policy)) noteDeprecated(note);
   return policy;
 }
 
 /** True if a rule grants the permission to the user. `groups` holds the ids of the user's groups. */
-export const mayDo = (
+export const hasPermission = (
   { rules }: SlackPolicy,
   { user, groups }: { readonly user: string; readonly groups: ReadonlySet<string> },
   permission: Permission,
@@ -67,7 +67,7 @@ export const mayDo = (
   );
 
 /** True if any rule lists the user or one of their groups, which grants read access. */
-export const isListed = (
+export const isListedInPolicy = (
   { rules }: SlackPolicy,
   { user, groups }: { readonly user: string; readonly groups: ReadonlySet<string> },
 ): boolean => rules.some((one) => one.users.includes(user) || one.groups.some((group) => groups.has(group)));

@@ -1,8 +1,8 @@
 /** Runs the Slack bot until the process is signalled to stop. */
 import { withTemporal } from '../../connections/session.ts';
-import type { Sources } from '../requests/sources.ts';
-import { untilTold } from '../until-told.ts';
-import { SlackBot, PATH } from './bot.ts';
+import type { RequestDependencies } from '../requests/sources.ts';
+import { waitForShutdownSignal } from '../until-told.ts';
+import { SlackBot, SLACK_EVENTS_PATH } from './bot.ts';
 import { slackSettings } from './settings.ts';
 
 /**
@@ -10,14 +10,18 @@ import { slackSettings } from './settings.ts';
  *
  * @throws {ClientError} at startup, if a setting is missing or Slack rejects it
  */
-export async function serveSlack(log: (line: string) => void, tool: Sources['tool']): Promise<void> {
+export async function serveSlack(
+  log: (line: string) => void,
+  tool: RequestDependencies['tool'],
+): Promise<void> {
   const settings = slackSettings();
   await withTemporal(async (session) => {
     const bot = new SlackBot({ session, settings, log, tool });
     const port = await bot.start();
-    const how = settings.delivery.kind === 'socket' ? 'in socket mode' : `on port ${port}, path ${PATH}`;
+    const how =
+      settings.delivery.kind === 'socket' ? 'in socket mode' : `on port ${port}, path ${SLACK_EVENTS_PATH}`;
     log(`the Slack bot is listening ${how}; Temporal namespace "${session.context.temporal.namespace}"`);
-    await untilTold();
+    await waitForShutdownSignal();
     await bot.stop();
   });
 }

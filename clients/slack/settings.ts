@@ -1,17 +1,17 @@
 /** The Slack bot's settings: secrets come from environment variables or files, the rest from the policy file. */
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { secret, type Environment } from '../secret.ts';
-import { readPolicy } from './policy.ts';
+import { readSecretFromEnv, type ProcessEnvironment } from '../secret.ts';
+import { readSlackPolicy } from './policy.ts';
 import type { SlackPolicy } from './policy.ts';
 
 /** How events reach the bot: signed HTTP requests from Slack, or a Socket Mode connection. */
-export type Delivery =
+export type SlackTransport =
   | { readonly kind: 'http'; readonly port: number; readonly signingSecret: string }
   | { readonly kind: 'socket'; readonly appToken: string };
 
 export interface SlackSettings {
   readonly botToken: string;
-  readonly delivery: Delivery;
+  readonly delivery: SlackTransport;
   readonly policy: SlackPolicy;
   /** Overrides the base URL of the Slack Web API. Must end with a slash. */
   readonly apiUrl?: string;
@@ -24,7 +24,7 @@ export interface SlackSettings {
  * @throws {ClientError} if a required variable is not set
  * @throws {InvalidInput} if the policy file is invalid
  */
-export function slackSettings(env: Environment = process.env): SlackSettings {
+export function slackSettings(env: ProcessEnvironment = process.env): SlackSettings {
   const botToken = required(env, 'SLACK_BOT_TOKEN', 'the token of the bot user (xoxb-…)');
   const policyFile = env['ZONEWRIGHT_SLACK_POLICY'];
   if (!policyFile)
@@ -33,14 +33,14 @@ export function slackSettings(env: Environment = process.env): SlackSettings {
   return {
     botToken,
     delivery: deliveryOf(env),
-    policy: readPolicy(policyFile),
+    policy: readSlackPolicy(policyFile),
     ...(apiUrl ? { apiUrl } : {}),
   };
 }
 
 /** Uses Socket Mode if an app token is set, and HTTP otherwise. */
-function deliveryOf(env: Environment): Delivery {
-  const appToken = secret(env, 'SLACK_APP_TOKEN');
+function deliveryOf(env: ProcessEnvironment): SlackTransport {
+  const appToken = readSecretFromEnv(env, 'SLACK_APP_TOKEN');
   if (appToken !== undefined) return { kind: 'socket', appToken };
   const expected = 'the signing secret of the app, or SLACK_APP_TOKEN for socket mode';
   const signingSecret = required(env, 'SLACK_SIGNING_SECRET', expected);
@@ -51,8 +51,8 @@ function deliveryOf(env: Environment): Delivery {
   });
 }
 
-function required(env: Environment, name: string, what: string): string {
-  const value = secret(env, name);
+function required(env: ProcessEnvironment, name: string, what: string): string {
+  const value = readSecretFromEnv(env, name);
   if (value === undefined) throw missing(name, what);
   return value;
 }

@@ -4,27 +4,27 @@ import type { Client } from '@temporalio/client';
 import { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
-import { personName } from '../../domain/text/people.ts';
+import { formatActor } from '../../domain/text/people.ts';
 import { ambiguousDuration } from '../duration.ts';
-import { escaped, escapedLine, inline } from '../mrkdwn.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
 import { controlOperation } from '../operations/controls.ts';
 import { describeWorkflow } from '../operations/describe.ts';
 import { explainOperation } from '../operations/explain.ts';
 import { describeOperation, listOperations } from '../operations/operations.ts';
-import type { Startable } from '../requests/request.ts';
-import type { Sources } from '../requests/sources.ts';
-import { startFields, type Asker } from '../requests/start-options.ts';
-import { messageOf } from './blocks.ts';
-import type { Message } from './channel.ts';
-import { findCommand, usageOf, type StartCommand } from './commands.ts';
-import type { Carried } from './modal.ts';
+import type { StartableRequest } from '../requests/request.ts';
+import type { RequestDependencies } from '../requests/sources.ts';
+import { parseStartOptions, type Requester } from '../requests/start-options.ts';
+import { renderOperationMessage } from './blocks.ts';
+import type { SlackMessage } from './channel.ts';
+import { findCommand, commandUsage, type StartCommand } from './commands.ts';
+import type { ModalMetadata } from './modal.ts';
 import type { Permissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
-import { cutEscaped, payload, section, slackActor } from './text.ts';
-import { wordsOf } from './words.ts';
+import { truncateEscaped, encodePayload, sectionBlock, slackActor } from './text.ts';
+import { parseSlashCommand } from './words.ts';
 
-export interface Asking {
+export interface SlackSender {
   readonly user: string;
   readonly name: string;
   /** Slack's trigger id, which is the same when Slack redelivers the request. */
@@ -40,19 +40,19 @@ export const requestId = (...parts: readonly string[]): string =>
 const MAX_COMMAND_LENGTH = 1_500;
 const DURATION_OPTIONS = new Set(['soak', 'question-deadline']);
 
-export class Wishes {
+export class SlackRequests {
   readonly #session: Session;
   readonly #permissions: Permissions;
   readonly #policy: SlackPolicy;
   readonly #commands: readonly StartCommand[];
-  readonly #sources: Sources;
+  readonly #sources: RequestDependencies;
 
   constructor(
     session: Session,
     permissions: Permissions,
     policy: SlackPolicy,
     commands: readonly StartCommand[],
-    tool: Sources['tool'],
+    tool: RequestDependencies['tool'],
   ) {
     this.#session = session;
     const { context, client } = session;
@@ -63,10 +63,10 @@ export class Wishes {
   }
 
   /** Handles the text typed after `/zonewright`. */
-  async command(text: string, sender: Asking): Promise<Message> {
+  async command(text: string, sender: SlackSender): Promise<SlackMessage> {
     if (text.length > MAX_COMMAND_LENGTH)
       throw new ClientError(EXIT.usage, `Cannot read a command longer than ${MAX_COMMAND_LENGTH} characters`);
-    const { words } = wordsOf(text);
+    const { words } = parseSlashCommand(text);
     const [verb = 'help', id = ''] = words;
     if (verb === 'help') return this.#help();
     if (verb === 'list' && words.length === 1) return this.#list(sender);
@@ -75,25 +75,29 @@ export class Wishes {
   }
 
   /** Starts the plan that the user approved. If the plan has changed since, shows the new plan instead. */
-  async approved(value: string, sender: Asking): Promise<Message> {
+  async approved(value: string, sender: SlackSender): Promise<SlackMessage> {
     const { text, hash, request: idempotencyKey } = approvalSchema.parse(JSON.parse(value));
     const { request, asker: requester } = await this.#prepare(text, sender);
     if (request.hash !== hash) {
       return this.#planMessage(request, text, sender, ':warning: The plan has changed since you saw it:');
     }
     await startOnce(this.#session.client, request, requester, idempotencyKey);
-    const done = `Started ${inline(request.id)}: follow it in <#${this.#policy.channel}>`;
-    return { text: done, blocks: [section(done)] };
+    const done = `Started ${inlineCode(request.id)}: follow it in <#${this.#policy.channel}>`;
+    return { text: done, blocks: [sectionBlock(done)] };
   }
 
   /** @throws {ClientError} if the user may not control operations of this operation's type */
-  async mayControl(operation: string, { user }: Pick<Asking, 'user'>): Promise<void> {
+  async mayControl(operation: string, { user }: Pick<SlackSender, 'user'>): Promise<void> {
     const { type } = await describeOperation(this.#session.client, operation);
     await this.#permissions.mustBeAllowed(user, 'decide', type);
   }
 
   /** @returns the operation's reply to the control request */
-  async control(idempotencyKey: Carried, reason: string, sender: Omit<Asking, 'trigger'>): Promise<string> {
+  async control(
+    idempotencyKey: ModalMetadata,
+    reason: string,
+    sender: Omit<SlackSender, 'trigger'>,
+  ): Promise<string> {
     await this.mayControl(idempotencyKey.operation, sender);
     const { control, operation, question, choice, request } = idempotencyKey;
     const by = { actor: slackActor(sender.user), actorName: sender.name, reason };
@@ -101,78 +105,85 @@ export class Wishes {
     return controlOperation(this.#session.client, operation, control, { ...by, ...what }, request);
   }
 
-  async #plan(text: string, sender: Asking): Promise<Message> {
+  async #plan(text: string, sender: SlackSender): Promise<SlackMessage> {
     const { request } = await this.#prepare(text, sender);
-    const notes = [...wordsOf(text).options]
+    const notes = [...parseSlashCommand(text).options]
       .filter(([name]) => DURATION_OPTIONS.has(name))
       .flatMap(([, value]) => ambiguousDuration(value) ?? []);
-    const note = notes.length === 0 ? undefined : `:warning: ${escaped(notes.join('; '))}`;
+    const note = notes.length === 0 ? undefined : `:warning: ${escapeMrkdwn(notes.join('; '))}`;
     return this.#planMessage(request, text, sender, note);
   }
 
-  #planMessage(request: Startable, text: string, sender: Asking, note?: string): Message {
+  #planMessage(request: StartableRequest, text: string, sender: SlackSender, note?: string): SlackMessage {
     const idempotencyKey = requestId(sender.trigger, request.hash);
-    const value = payload({ text, hash: request.hash, request: idempotencyKey });
+    const value = encodePayload({ text, hash: request.hash, request: idempotencyKey });
     return { text: request.question, blocks: planBlocks(request, value, note) };
   }
 
   async #prepare(
     text: string,
-    { user, name }: Asking,
-  ): Promise<{ readonly request: Startable; readonly asker: Asker }> {
-    const parsed = wordsOf(text);
+    { user, name }: SlackSender,
+  ): Promise<{ readonly request: StartableRequest; readonly asker: Requester }> {
+    const parsed = parseSlashCommand(text);
     const { command, args } = findCommand(this.#commands, parsed);
     await this.#permissions.mustBeAllowed(user, 'start', command.type);
     const { options } = parsed;
-    const fields = startFields((option) => options.get(option));
+    const fields = parseStartOptions((option) => options.get(option));
     const requester = { actor: slackActor(user), actorName: name, ...fields };
     const request = await command.prepare(this.#sources, { words: args, options, policy: this.#policy });
     return { request, asker: requester };
   }
 
-  async #explain(id: string, { user }: Asking): Promise<Message> {
+  async #explain(id: string, { user }: SlackSender): Promise<SlackMessage> {
     await this.#permissions.mustBeListed(user);
     const { client } = this.#session;
     const { operation, startedAt, endedAt } = await describeOperation(client, id);
     const { explanation, unpolled } = await explainOperation(client, id);
-    const { text, blocks } = messageOf({ operation, explanation, progress: undefined, startedAt, endedAt });
+    const { text, blocks } = renderOperationMessage({
+      operation,
+      explanation,
+      progress: undefined,
+      startedAt,
+      endedAt,
+    });
     const notes = unpolled.map(
-      (queue) => `:warning: No Temporal worker polls ${inline(queue)}, so its tasks are stuck.`,
+      (queue) => `:warning: No Temporal worker polls ${inlineCode(queue)}, so its tasks are stuck.`,
     );
     const last = explanation.decisions.map(
       ({ question, choice, ...by }) =>
-        `${escaped(personName(by))} answered ${inline(question)} with ${inline(choice)}`,
+        `${escapeMrkdwn(formatActor(by))} answered ${inlineCode(question)} with ${inlineCode(choice)}`,
     );
-    const more = [...notes, ...last].map(section);
+    const more = [...notes, ...last].map(sectionBlock);
     return { text, blocks: [...blocks, ...more] };
   }
 
-  async #list({ user }: Asking): Promise<Message> {
+  async #list({ user }: SlackSender): Promise<SlackMessage> {
     await this.#permissions.mustBeListed(user);
     const open = await listOperations(this.#session.client, { limit: 30 });
     const lines = open.map(
-      ({ id, type, state, headline = '' }) => `*${state}* ${type} ${inline(id)} ${escapedLine(headline)}`,
+      ({ id, type, state, headline = '' }) =>
+        `*${state}* ${type} ${inlineCode(id)} ${escapeMrkdwnLine(headline)}`,
     );
-    return plain(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
+    return plainMessage(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
   }
 
-  #help(): Message {
+  #help(): SlackMessage {
     const readOnly = ['/zonewright list', '/zonewright explain <operation>'];
-    const usages = [...readOnly, ...this.#commands.map(usageOf)].map((line) => inline(line));
-    return plain(usages.join('\n'));
+    const usages = [...readOnly, ...this.#commands.map(commandUsage)].map((line) => inlineCode(line));
+    return plainMessage(usages.join('\n'));
   }
 }
 
-export const plain = (text: string): Message => ({
-  text: cutEscaped(text, 1_000),
-  blocks: [section(text)],
+export const plainMessage = (text: string): SlackMessage => ({
+  text: truncateEscaped(text, 1_000),
+  blocks: [sectionBlock(text)],
 });
 
 /** Starts the operation, unless a request with the same idempotency key has already started it. */
 export async function startOnce(
   client: Client,
-  request: Startable,
-  requester: Asker,
+  request: StartableRequest,
+  requester: Requester,
   idempotencyKey: string,
 ): Promise<void> {
   if (await startedBy(client, request.id, idempotencyKey)) return;

@@ -1,24 +1,27 @@
 /** Slack text formatting: mrkdwn, mentions and localized dates. */
-import { cut } from '../../domain/text/truncate.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import type { Decision } from '../../domain/explain.ts';
-import { escaped, escapedLine, mrkdwn } from '../mrkdwn.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, mrkdwn } from '../mrkdwn.ts';
 
 /** Truncates escaped text without splitting an entity. */
-export const cutEscaped = (text: string, maxLength: number): string =>
-  cut(text, maxLength).replace(/&[a-z]*…$/, '…');
+export const truncateEscaped = (text: string, maxLength: number): string =>
+  truncate(text, maxLength).replace(/&[a-z]*…$/, '…');
 
 /** A section block of escaped text, truncated to Slack's limit. */
-export const section = (text: string): object => ({ type: 'section', text: mrkdwn(cutEscaped(text, 3_000)) });
+export const sectionBlock = (text: string): object => ({
+  type: 'section',
+  text: mrkdwn(truncateEscaped(text, 3_000)),
+});
 
 /** Formats text as a code block. */
-export const code = (text: string, maxLength = 2_800): string =>
-  `\`\`\`${cutEscaped(escaped(text), maxLength)}\`\`\``;
+export const codeBlock = (text: string, maxLength = 2_800): string =>
+  `\`\`\`${truncateEscaped(escapeMrkdwn(text), maxLength)}\`\`\``;
 
 /**
  * Recovers what the user typed. Slack escapes `&`, `<` and `>`, and wraps links, mentions and channels in angle
  * brackets (https://docs.slack.dev/messaging/formatting-message-text).
  */
-export const typed = (text: string): string =>
+export const unescapeSlackText = (text: string): string =>
   text
     .replaceAll(/<(?:mailto:|tel:)?([^<>|]*)(?:\|([^<>]*))?>/g, (_, target: string, label?: string) =>
       label ? `${/^[@#]/.exec(target)?.[0] ?? ''}${label}` : target,
@@ -28,11 +31,11 @@ export const typed = (text: string): string =>
     .replaceAll('&amp;', '&');
 
 /** Encodes a button or modal payload as JSON without the characters that Slack would escape. */
-export const payload = (value: unknown): string =>
+export const encodePayload = (value: unknown): string =>
   JSON.stringify(value).replaceAll(/[&<>]/g, (one) => `\\u00${one.charCodeAt(0).toString(16)}`);
 
 /** Formats a time that Slack shows in each reader's time zone, e.g. "Today at 17:37:25". */
-export function date(iso: string): string {
+export function slackDate(iso: string): string {
   const utc = `${iso.slice(0, 19).replace('T', ' ')} UTC`;
   return `<!date^${Math.floor(Date.parse(iso) / 1000)}^{date_short_pretty} {time_secs}|${utc}>`;
 }
@@ -41,7 +44,7 @@ const ACTOR = 'slack:';
 export const slackActor = (user: string): string => `${ACTOR}${user}`;
 
 /** Formats an actor: a mention for a Slack user, otherwise the actor's name. */
-export const person = ({ actor, actorName }: Pick<Decision, 'actor' | 'actorName'>): string =>
+export const actorMention = ({ actor, actorName }: Pick<Decision, 'actor' | 'actorName'>): string =>
   /^slack:[UW][A-Z0-9]+$/.test(actor)
     ? `<@${actor.slice(ACTOR.length)}>`
-    : escapedLine(actorName === undefined ? actor : `${actorName} (${actor})`);
+    : escapeMrkdwnLine(actorName === undefined ? actor : `${actorName} (${actor})`);

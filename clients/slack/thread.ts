@@ -1,7 +1,7 @@
 /** The replies in an operation's Slack thread: failures, questions, decisions, pauses and the outcome. */
-import { whoPaused, type Explanation, type Progress } from '../../domain/explain.ts';
-import { escaped, escapedLine, inline } from '../mrkdwn.ts';
-import { code, date, person } from './text.ts';
+import { pauseActor, type Explanation, type Progress } from '../../domain/explain.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
+import { codeBlock, slackDate, actorMention } from './text.ts';
 
 export interface ThreadLine {
   /** Identifies the event. Stable across polls, so that each reply is posted once. */
@@ -11,7 +11,7 @@ export interface ThreadLine {
 }
 
 /** Returns the replies, oldest first. */
-export function threadOf(
+export function threadReplies(
   explanation: Explanation,
   progress: Progress | undefined,
   endedAt: string | undefined,
@@ -26,8 +26,8 @@ export function threadOf(
   if (endedAt === undefined) return lines;
   const { state, headline } = explanation;
   const mark = state === 'done' ? ':white_check_mark:' : ':x:';
-  const how = headline === state ? '' : `\n${code(headline)}`;
-  return [...lines, { key: 'ended', at: endedAt, text: `${mark} ${state} ${date(endedAt)}${how}` }];
+  const how = headline === state ? '' : `\n${codeBlock(headline)}`;
+  return [...lines, { key: 'ended', at: endedAt, text: `${mark} ${state} ${slackDate(endedAt)}${how}` }];
 }
 
 const failures = (progress: Progress | undefined): ThreadLine[] =>
@@ -37,7 +37,7 @@ const failures = (progress: Progress | undefined): ThreadLine[] =>
           {
             key: `failed:${step}:${endedAt}`,
             at: endedAt,
-            text: `:x: ${inline(step)} failed ${date(endedAt)}\n${code(error ?? 'no error message')}`,
+            text: `:x: ${inlineCode(step)} failed ${slackDate(endedAt)}\n${codeBlock(error ?? 'no error message')}`,
           },
         ]
       : [],
@@ -50,7 +50,7 @@ const questions = ({ question }: Explanation): ThreadLine[] =>
         {
           key: `asked:${question.id}:${question.askedAt}`,
           at: question.askedAt,
-          text: `:question: ${escaped(question.text)} (${question.choices.map(inline).join(', ')}; ${inline(question.default)} at ${date(question.deadline)})`,
+          text: `:question: ${escapeMrkdwn(question.text)} (${question.choices.map(inlineCode).join(', ')}; ${inlineCode(question.default)} at ${slackDate(question.deadline)})`,
         },
       ];
 
@@ -58,7 +58,7 @@ const decisions = ({ decisions: all }: Explanation): ThreadLine[] =>
   all.map(({ question, choice, reason, at, ...by }) => ({
     key: `decided:${question}:${at}`,
     at,
-    text: `:ballot_box_with_check: ${person(by)} decided ${inline(choice)}${reason === '' ? '' : `: ${escapedLine(reason)}`}`,
+    text: `:ballot_box_with_check: ${actorMention(by)} decided ${inlineCode(choice)}${reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`}`,
   }));
 
 const pauses = ({ paused }: Explanation): ThreadLine[] =>
@@ -68,7 +68,7 @@ const pauses = ({ paused }: Explanation): ThreadLine[] =>
         {
           key: `paused:${paused.since}`,
           at: paused.since,
-          text: `:double_vertical_bar: paused by ${person(whoPaused(paused))}${paused.reason === '' ? '' : `: ${escapedLine(paused.reason)}`}`,
+          text: `:double_vertical_bar: paused by ${actorMention(pauseActor(paused))}${paused.reason === '' ? '' : `: ${escapeMrkdwnLine(paused.reason)}`}`,
         },
       ];
 
@@ -79,5 +79,5 @@ const lateWaits = ({ state, question, waits }: Explanation): ThreadLine[] =>
     : waits.map(({ what, since }) => ({
         key: `late:${what}:${since}`,
         at: since,
-        text: `:warning: no progress: waiting for ${escaped(what)} since ${date(since)}`,
+        text: `:warning: no progress: waiting for ${escapeMrkdwn(what)} since ${slackDate(since)}`,
       }));

@@ -1,8 +1,8 @@
 /** Parses the text typed after `/zonewright`. */
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { typed } from './text.ts';
+import { unescapeSlackText } from './text.ts';
 
-export interface Words {
+export interface ParsedCommand {
   readonly words: readonly string[];
   /** `--name value`; without a value, `true`. */
   readonly options: ReadonlyMap<string, string>;
@@ -17,8 +17,8 @@ const TOKEN = /(--[\w-]+=)?(?:"((?:[^"\\]|\\.)*)"|'([^']*)')|\S+/g;
  *
  * @throws {ClientError} for an unclosed quote
  */
-export function wordsOf(text: string): Words {
-  const plain = typed(text)
+export function parseSlashCommand(text: string): ParsedCommand {
+  const plain = unescapeSlackText(text)
     .replaceAll(/[“”„]/g, '"')
     .replaceAll(/[‘’]/g, "'")
     .replaceAll(/(^|\s)[—–](?=\w)/g, '$1--');

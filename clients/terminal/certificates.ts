@@ -1,7 +1,7 @@
 /** The expiry of a zone's certificates, as `zone show` and `zone health` print it. */
 import { DAY } from '../../domain/durations.ts';
 import { expiryProblems, type ZoneCertificates } from '../../domain/pki/expiry.ts';
-import { table } from './output.ts';
+import { formatTable } from './output.ts';
 
 const MOST_UNCHECKED = 3;
 
@@ -15,7 +15,7 @@ export function certificateLines(certificates: ZoneCertificates): string[] {
   ]);
   const more = unchecked.length - MOST_UNCHECKED;
   const lines = [
-    ...(rows.length === 0 ? [] : [table(['certificates', 'first to expire', 'on', 'days left'], rows)]),
+    ...(rows.length === 0 ? [] : [formatTable(['certificates', 'first to expire', 'on', 'days left'], rows)]),
     ...expiryProblems(certificates, 'expiring').map((problem) => `warning: ${problem}`),
     ...unchecked.slice(0, MOST_UNCHECKED).map((reason) => `expiry not checked: ${reason}`),
     ...(more > 0 ? [`expiry not checked: ${more} more`] : []),

@@ -9,7 +9,7 @@ const ASCII = /^[ -~]*$/;
 let measure: typeof stringWidth | undefined;
 let segmenter: Intl.Segmenter | undefined;
 
-export function columnsOf(text: string): number {
+export function displayWidth(text: string): number {
   if (ASCII.test(text)) return text.length;
   measure ??= (createRequire(import.meta.url)('string-width') as { default: typeof stringWidth }).default;
   return measure(text);
@@ -24,7 +24,7 @@ function prefixWithin(text: string, columns: number): string {
   segmenter ??= new Intl.Segmenter();
   let used = 0;
   for (const { segment, index } of segmenter.segment(text)) {
-    used += columnsOf(segment);
+    used += displayWidth(segment);
     if (used > columns) return text.slice(0, index);
   }
   return text;
@@ -35,7 +35,7 @@ export const cutToColumns = (text: string, columns: number): string =>
   prefixWithin(text, columns) === text ? text : `${prefixWithin(text, columns - 1)}…`;
 
 export const padToColumns = (text: string, columns: number): string =>
-  text + ' '.repeat(Math.max(0, columns - columnsOf(text)));
+  text + ' '.repeat(Math.max(0, columns - displayWidth(text)));
 
 /** Wraps at spaces, or inside a word that is longer than a line. Indents the first line by two and the rest by four. */
 export function wrapToColumns(text: string, columns: number): string[] {

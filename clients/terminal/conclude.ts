@@ -22,7 +22,7 @@ export type Outcome<R> =
   | { readonly operation: string; readonly state: 'running' };
 
 /** Prints the outcome and returns the exit code. */
-export function conclude<R>(
+export function reportOutcome<R>(
   output: Output,
   outcome: Outcome<R>,
   options: FollowOptions,

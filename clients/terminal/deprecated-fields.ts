@@ -11,7 +11,7 @@ import type { ApplyPlan } from '../../domain/services/plan/apply.ts';
 import type { Adjustment, ServiceChange } from '../../domain/services/plan/change.ts';
 import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import type { Blocked, NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import type { BlockedPod, NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
 
 /** `etcd backup --every`: adds `retention`, a copy of the zone's retention rules. */
 export const deprecatedScheduleFields = (plan: object): { readonly retention?: Retention } =>
@@ -81,7 +81,7 @@ export const deprecatedRestoreFields = (uses: object): { readonly needs: readonl
 });
 
 type LoadWithBudgets = Omit<NodeLoad, 'blocked'> & {
-  readonly blocked: readonly (Blocked & { readonly budget?: string })[];
+  readonly blocked: readonly (BlockedPod & { readonly budget?: string })[];
 };
 
 /** `node remove --plan`: adds `load.blocked[].budget` (`<namespace>/<name>`), parsed from the border's `because` text. */

@@ -4,7 +4,7 @@
  */
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
-import type { Pass } from '../../domain/access.ts';
+import type { AccessPass } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
@@ -15,22 +15,22 @@ import type { DnsRecord } from '../../domain/resources/dns-records.ts';
 import type { ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
 import type { CoreService } from '../../domain/services/spec/core.ts';
 import type { InstanceState } from '../../domain/services/state/instances.ts';
-import type { Converted } from '../../domain/services/spec/pki-catalog.ts';
+import type { ConvertedCertificate } from '../../domain/services/spec/pki-catalog.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { SecretVersion } from '../../domain/services/state/secret-versions.ts';
 import type { LayerHealth } from '../../domain/zone/state/health.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import type { DelegationSet, Naming } from '../../domain/zone/dns/delegation.ts';
+import type { DelegationSet, DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import type { MachineRelease } from '../../domain/zone/state/releases.ts';
 import type { Diagnosis } from '../doctor/doctor.ts';
 import type { BakedImage } from '../images/catalog.ts';
 import type { Notification } from '../notify/notification.ts';
-import type { Explained } from '../operations/explain.ts';
+import type { ExplainResult } from '../operations/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
 import type { OperationRecord } from '../operations/records.ts';
-import type { MachinesSeen, ZoneOverview } from '../overview/zone.ts';
+import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { SetupDocument } from '../setup/account.ts';
@@ -61,15 +61,15 @@ export interface Documents {
     readonly operation: Omit<OperationSummary, 'said'>;
     readonly steps: readonly StepView[];
     /** Present while the operation is open. */
-    readonly explanation?: Explained['explanation'];
+    readonly explanation?: ExplainResult['explanation'];
     /** Present once the operation has ended, like `result` and `error`. */
-    readonly decisions?: Explained['explanation']['decisions'];
+    readonly decisions?: ExplainResult['explanation']['decisions'];
     readonly result?: unknown;
     readonly error?: Pick<OperationFailure, 'message'> & Partial<OperationFailure>;
     readonly record?: OperationRecord;
   };
   /** `op explain` */
-  'explanation/1': Explained;
+  'explanation/1': ExplainResult;
   /** `op decide`, `approve`, `reject`, `retry`: the decision and the operation's response. */
   'decision/1': {
     readonly operation: string;
@@ -111,7 +111,7 @@ export interface Documents {
   /** `zone ssh` and `zone tunnel` with a command: that command's exit code and output. */
   'ran/1': { readonly exitCode: number; readonly stdout: string; readonly stderr: string };
   /** `node list` */
-  'machines/1': MachinesSeen & { readonly zone: string };
+  'machines/1': MachinesOverview & { readonly zone: string };
   /** `zone logs`, `service logs`, `node logs`: oldest line first. */
   'logs/1': { readonly zone: string; readonly lines: readonly LogLine[] };
   /** `service list` */
@@ -236,7 +236,7 @@ export interface Documents {
   /** `zone delegation`: for each zone, the NS record that its parent domain needs and the current name servers. */
   'delegations/1': {
     readonly delegationSet: DelegationSet;
-    readonly zones: readonly (Pick<Naming, 'domain' | 'parent' | 'actual'> & {
+    readonly zones: readonly (Pick<DelegationStatus, 'domain' | 'parent' | 'actual'> & {
       readonly record: DnsRecord;
     })[];
   };
@@ -244,7 +244,7 @@ export interface Documents {
   'diagnosis/1': Diagnosis;
 
   /** `zone kubeconfig`: the file that was written, its user and its expiry. `port` is the local port of `zone tunnel`. */
-  'kubeconfig/1': Pick<Pass, 'person' | 'may' | 'expiresAt'> & {
+  'kubeconfig/1': Pick<AccessPass, 'person' | 'may' | 'expiresAt'> & {
     readonly zone: string;
     readonly file: string;
     readonly context: string;
@@ -253,7 +253,7 @@ export interface Documents {
     readonly server: string;
   };
   /** `pki convert`: how each certificate and key pair is converted. */
-  'converted-catalog/1': { readonly converted: readonly Converted[] };
+  'converted-catalog/1': { readonly converted: readonly ConvertedCertificate[] };
 }
 
 export type Format = keyof Documents;

@@ -1,22 +1,22 @@
 /** Formats an operation's status for `op explain` and `op show`. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
-import { personName, reasonSuffix } from '../../domain/text/people.ts';
-import type { Explained } from '../operations/explain.ts';
-import { moment } from '../../domain/text/time.ts';
+import { formatActor, reasonSuffix } from '../../domain/text/people.ts';
+import type { ExplainResult } from '../operations/explain.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
-import { table } from './output.ts';
+import { formatTable } from './output.ts';
 import { unpolledLine, waitLines } from './screen.ts';
 
 /** The user or schedule that started the operation, and the reason. */
 export const startedLine = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
-  `started by ${personName(explanation)}${reasonSuffix(explanation.reason)}`;
+  `started by ${formatActor(explanation)}${reasonSuffix(explanation.reason)}`;
 
 /** One line for each answered question. */
 export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
   decisions.map(
     ({ question, choice, at, reason, ...by }) =>
-      `decided: ${question}: ${choice} (${personName(by)}, ${moment(at)}${reasonSuffix(reason)})`,
+      `decided: ${question}: ${choice} (${formatActor(by)}, ${formatTime(at)}${reasonSuffix(reason)})`,
   );
 
 /** The operation's result as YAML; empty if it has none. */
@@ -27,7 +27,7 @@ export const resultText = (result: unknown): string =>
 const stepLine = ({ state, summary, startedAt }: StepView): string =>
   state === 'undoing'
     ? `being undone: ${printable(summary)}`
-    : `running: ${printable(summary)}${startedAt ? ` since ${moment(startedAt)}` : ''}`;
+    : `running: ${printable(summary)}${startedAt ? ` since ${formatTime(startedAt)}` : ''}`;
 
 /** The DNS records that the user must add, as a table for copying into a DNS provider's form. */
 function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
@@ -36,10 +36,10 @@ function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
   const rows = records.flatMap(({ name, type, ttlSeconds, values }) =>
     values.map((value) => [name, type, String(ttlSeconds), value]),
   );
-  return ['', table(['name', 'type', 'ttl', 'value'], rows), ''];
+  return ['', formatTable(['name', 'type', 'ttl', 'value'], rows), ''];
 }
 
-export function explainText(explained: Explained): string {
+export function explainText(explained: ExplainResult): string {
   const { explanation, from, queue, steps = [], result, unpolled } = explained;
   const { operation, type, zone, state, youCan } = explanation;
   const headline = printableMessage(explanation.headline);

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
-import { isSilence } from '../../connections/silence.ts';
+import { isTemporalUnavailable } from '../../connections/silence.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { setLongTimeout } from '../long-timeout.ts';
-import { lastProgressOf, lookAgain, type Look } from '../operations/explain.ts';
-import { failureOf } from '../operations/outcome.ts';
+import { queryFinalProgress, pollOperation, type OperationSnapshot } from '../operations/explain.ts';
+import { toOperationFailure } from '../operations/outcome.ts';
 import type { FollowOptions, Outcome } from './conclude.ts';
 import type { Presenter, Screen } from './presenter.ts';
 import { openScreen } from './screen.ts';
@@ -15,7 +15,7 @@ import { openScreen } from './screen.ts';
 const POLL_MS = 1_000;
 
 /** Follows the operation, and prints its Temporal UI link and its steps on stderr. */
-export async function follow<R>(
+export async function followOperation<R>(
   { client, context }: Session,
   handle: WorkflowHandle,
   options: FollowOptions = {},
@@ -67,11 +67,11 @@ async function watch(
   screen: Screen,
   signal: AbortSignal,
 ): Promise<void> {
-  let snapshot: Look | undefined;
+  let snapshot: OperationSnapshot | undefined;
   while (!signal.aborted) {
     const last = snapshot;
     snapshot = await retryWhileUnreachable(signal, () =>
-      client.withAbortSignal(signal, () => lookAgain(client, id, last, runId)),
+      client.withAbortSignal(signal, () => pollOperation(client, id, last, runId)),
     );
     if (!signal.aborted) screen.show(snapshot);
     await pause(POLL_MS, signal);
@@ -84,14 +84,14 @@ async function retryWhileUnreachable<T>(signal: AbortSignal, call: () => Promise
     try {
       return await call();
     } catch (error) {
-      if (signal.aborted || !isSilence(error)) throw error;
+      if (signal.aborted || !isTemporalUnavailable(error)) throw error;
       await pause(POLL_MS, signal);
     }
   }
 }
 
 async function drawEnd(client: Client, { id, runId }: Followed, screen: Screen): Promise<void> {
-  const progress = await lastProgressOf(client, id, runId);
+  const progress = await queryFinalProgress(client, id, runId);
   screen.show({ progress, explanation: undefined, unpolled: [] });
 }
 
@@ -112,7 +112,8 @@ async function outcomeOf<R>(
     );
     return { operation, state: 'done', result };
   } catch (error) {
-    if (error instanceof WorkflowFailedError) return { operation, state: 'failed', error: failureOf(error) };
+    if (error instanceof WorkflowFailedError)
+      return { operation, state: 'failed', error: toOperationFailure(error) };
     if (signal.aborted) return { operation, state: 'running' };
     throw error;
   }

@@ -5,7 +5,7 @@ import type { ExitCode } from '../../connections/errors.ts';
 import { printableJson, printableLines } from '../../domain/text/printable.ts';
 import type { Document } from './documents.ts';
 import type { Presenter } from './presenter.ts';
-import { cellText, columnsOf, cutToColumns, padToColumns } from './columns.ts';
+import { cellText, displayWidth, cutToColumns, padToColumns } from './columns.ts';
 
 export interface Output {
   readonly json: boolean;
@@ -21,7 +21,7 @@ export interface Output {
   readonly presenter?: Presenter;
 }
 
-export function outputOf(options: { readonly json?: boolean }): Output {
+export function createOutput(options: { readonly json?: boolean }): Output {
   const json = options.json === true;
   return {
     json,
@@ -47,12 +47,12 @@ const write = (stream: NodeJS.WriteStream, text: string): void => {
 };
 
 /** Wraps a handler as a commander action. The handler receives the output, then the arguments, then the options. */
-export function verb<A extends readonly unknown[]>(
+export function commandAction<A extends readonly unknown[]>(
   run: (output: Output, ...args: A) => Promise<ExitCode | void>,
 ): (...all: unknown[]) => Promise<void> {
   return async (...all) => {
     const command = all.at(-1) as Command;
-    const output = currentOutput.getStore() ?? outputOf(command.opts());
+    const output = currentOutput.getStore() ?? createOutput(command.opts());
     process.exitCode = (await run(output, ...(all.slice(0, -1) as unknown as A))) ?? 0;
   };
 }
@@ -72,14 +72,14 @@ const isProse = (cell: string): boolean =>
  *
  * @param width maximum line width (default: the terminal's)
  */
-export function table(
+export function formatTable(
   head: readonly string[],
   cells: ReadonlyArray<readonly string[]>,
   width = currentOutput.getStore()?.width ?? Infinity,
 ): string {
   const rows = cells.map((row) => row.map(cellText));
   const widths = head.map((title, at) =>
-    Math.max(title.length, ...rows.map((row) => columnsOf(row[at] ?? ''))),
+    Math.max(title.length, ...rows.map((row) => displayWidth(row[at] ?? ''))),
   );
   const spare = width - widths.reduce((total, one) => total + one + GAP, -GAP);
   const isSentence = widths.map(
@@ -106,12 +106,12 @@ function block(head: readonly string[], [first = '', ...others]: readonly string
     const named = `  ${title === '' ? '' : `${title}: `}${cell}`;
     const piece = isProse(cell) ? cutToColumns(named, width) : named;
     const last = lines.at(-1);
-    if (last !== undefined && columnsOf(last + piece) <= width) lines[lines.length - 1] = last + piece;
+    if (last !== undefined && displayWidth(last + piece) <= width) lines[lines.length - 1] = last + piece;
     else lines.push(piece);
   }
   return [first, ...lines].join('\n');
 }
 
-export { duration } from '../../domain/durations.ts';
+export { formatDuration } from '../../domain/durations.ts';
 
-export const megabytes = (bytes: number): string => `${(bytes / 1_000_000).toFixed(1)} MB`;
+export const formatMegabytes = (bytes: number): string => `${(bytes / 1_000_000).toFixed(1)} MB`;

@@ -1,11 +1,11 @@
 /** How plans and running operations are shown. The demo replaces the usual display with a shorter one. */
-import type { Look } from '../operations/explain.ts';
+import type { OperationSnapshot } from '../operations/explain.ts';
 
 /** The state of an operation at one moment. */
-export type Shown = Pick<Look, 'progress' | 'explanation' | 'unpolled'>;
+export type ScreenState = Pick<OperationSnapshot, 'progress' | 'explanation' | 'unpolled'>;
 
 export interface Screen {
-  show(shown: Shown): void;
+  show(shown: ScreenState): void;
   /** Stops updating, and leaves the last output on the screen. */
   end(): void;
 }

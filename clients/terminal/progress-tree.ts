@@ -1,7 +1,7 @@
 /** Draws an operation's steps as a tree with durations, grouped by the part of the step id before the first slash. */
 import type { StepView } from '../../domain/explain.ts';
-import { duration } from './output.ts';
-import { cellText, columnsOf, cutToColumns } from './columns.ts';
+import { formatDuration } from './output.ts';
+import { cellText, displayWidth, cutToColumns } from './columns.ts';
 
 export interface Colors {
   readonly green: (text: string) => string;
@@ -10,7 +10,7 @@ export interface Colors {
   readonly dim: (text: string) => string;
 }
 
-export const PLAIN: Colors = { green: String, red: String, yellow: String, dim: String };
+export const NO_COLORS: Colors = { green: String, red: String, yellow: String, dim: String };
 
 export interface TreeOptions {
   readonly colors: Colors;
@@ -22,7 +22,7 @@ export interface TreeOptions {
   readonly width?: number | undefined;
 }
 
-export const MARKS: Readonly<Record<StepView['state'], string>> = {
+export const STEP_SYMBOLS: Readonly<Record<StepView['state'], string>> = {
   waiting: '·',
   running: '▸',
   done: '✓',
@@ -37,7 +37,7 @@ interface Group {
   readonly steps: readonly StepView[];
 }
 
-export function drawTree(steps: readonly StepView[], options: TreeOptions): string[] {
+export function drawStepTree(steps: readonly StepView[], options: TreeOptions): string[] {
   const groups = groupsOf(steps);
   const open = groups.flatMap((group) => groupLines(group, options, false));
   if (open.length <= options.maxLines) return open;
@@ -66,7 +66,7 @@ function groupLines({ name, steps }: Group, options: TreeOptions, folded: boolea
   const done = steps.filter((step) => step.state === 'done').length;
   const state = stateOf(steps);
   const count = done === steps.length ? `${done}` : `${done} of ${steps.length}`;
-  const head = `${paint(state, MARKS[state], options.colors)} ${name} ${options.colors.dim(`(${count}) ${spanOf(steps, options.now)}`)}`;
+  const head = `${colorByState(state, STEP_SYMBOLS[state], options.colors)} ${name} ${options.colors.dim(`(${count}) ${spanOf(steps, options.now)}`)}`;
   if (folded) return [head.trimEnd()];
   return [
     head.trimEnd(),
@@ -76,15 +76,16 @@ function groupLines({ name, steps }: Group, options: TreeOptions, folded: boolea
 
 function stepLine(step: StepView, options: TreeOptions, name: string, indent: string): string {
   const { colors, now, width = Infinity } = options;
-  const mark = paint(step.state, MARKS[step.state], colors);
+  const mark = colorByState(step.state, STEP_SYMBOLS[step.state], colors);
   const time = spanOf([step], now);
-  const free = width - indent.length - 2 - columnsOf(name);
+  const free = width - indent.length - 2 - displayWidth(name);
   const ends = [cellText(step.made ?? ''), '…'].map((resourceId) => [time, resourceId].map(withGap).join(''));
-  const end = ends.find((text) => columnsOf(text) <= free) ?? '';
-  const room = free - columnsOf(end);
+  const end = ends.find((text) => displayWidth(text) <= free) ?? '';
+  const room = free - displayWidth(end);
   const failure = step.state === 'failed' ? (step.error?.split('\n')[0] ?? '') : '';
   const error = fitOrDrop(withGap(failure), room);
-  const summary = step.summary === step.step ? '' : fitOrDrop(withGap(step.summary), room - columnsOf(error));
+  const summary =
+    step.summary === step.step ? '' : fitOrDrop(withGap(step.summary), room - displayWidth(error));
   return `${indent}${mark} ${name}${summary}${colors.dim(end)}${error === '' ? '' : colors.red(error)}`;
 }
 
@@ -113,10 +114,10 @@ function spanOf(steps: readonly StepView[], now: number | undefined): string {
     if (endedAt !== undefined) return Date.parse(endedAt);
     return startedAt === undefined ? 0 : (now ?? 0);
   });
-  return duration(Math.max(0, Math.max(...ends) - Math.min(...starts)));
+  return formatDuration(Math.max(0, Math.max(...ends) - Math.min(...starts)));
 }
 
-export function paint(state: StepView['state'], text: string, colors: Colors): string {
+export function colorByState(state: StepView['state'], text: string, colors: Colors): string {
   if (state === 'done') return colors.green(text);
   if (state === 'failed' || state === 'left') return colors.red(text);
   if (state === 'waiting' || state === 'undone') return colors.dim(text);

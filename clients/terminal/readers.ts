@@ -2,7 +2,7 @@
  * Ends the command quietly when its output pipe closes (`| head`). A command that handles Ctrl-C receives SIGINT, so that
  * it detaches from its operation or cleans up what it has started.
  */
-export function mindReaders(): void {
+export function handleClosedPipes(): void {
   let isExiting = false;
   const exit = (): void => {
     if (isExiting) return;

@@ -1,7 +1,7 @@
 /** The releases of a zone's machines, as `zone show` and `zone health` print them. */
-import { borderFix, refusedOperations } from '../../domain/zone/state/border-needs.ts';
+import { migrateCommand, refusedOperations } from '../../domain/zone/state/border-needs.ts';
 import type { MachineRelease } from '../../domain/zone/state/releases.ts';
-import { table } from './output.ts';
+import { formatTable } from './output.ts';
 
 /** Machines with the same role and software share a row. Warnings about outdated borders follow the table. */
 export function releaseLines(zone: string, releases: readonly MachineRelease[]): string[] {
@@ -27,11 +27,11 @@ export function releaseLines(zone: string, releases: readonly MachineRelease[]):
   });
   if (rows.length === 0) return [];
   const head = ['machines', 'zonewright', 'image', 'activities', 'agents'];
-  return ['', table(head, rows), ...releases.flatMap((each) => tooOld(zone, each) ?? [])];
+  return ['', formatTable(head, rows), ...releases.flatMap((each) => tooOld(zone, each) ?? [])];
 }
 
 function tooOld(zone: string, border: MachineRelease): string | undefined {
   const refused = border.role === 'border' ? refusedOperations(border) : [];
   if (refused.length === 0) return undefined;
-  return `${border.machine} is too old for ${refused.join(', ')}: run "${borderFix(zone)}"`;
+  return `${border.machine} is too old for ${refused.join(', ')}: run "${migrateCommand(zone)}"`;
 }

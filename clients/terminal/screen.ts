@@ -10,12 +10,12 @@ import {
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { reasonSuffix } from '../../domain/text/people.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
-import { deadline, moment } from '../../domain/text/time.ts';
-import { isFailing } from '../operations/retries.ts';
+import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
+import { isErrorRetry } from '../operations/retries.ts';
 import { wrapToColumns } from './columns.ts';
-import { duration } from './output.ts';
-import type { Screen, Shown } from './presenter.ts';
-import { drawTree, MARKS, PLAIN, type Colors } from './progress-tree.ts';
+import { formatDuration } from './output.ts';
+import type { Screen, ScreenState } from './presenter.ts';
+import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';
 
 const ESC = String.fromCharCode(27);
 
@@ -24,7 +24,7 @@ export const openScreen = (plain = false): Screen =>
 
 /** Colours for stderr; disabled with `NO_COLOR` or without a terminal. */
 export const stderrColors = (): Colors =>
-  process.stderr.isTTY && !process.env['NO_COLOR'] ? createColors(true) : PLAIN;
+  process.stderr.isTTY && !process.env['NO_COLOR'] ? createColors(true) : NO_COLORS;
 
 /** Lines that describe one reason why an operation is not advancing. */
 interface Notice {
@@ -38,10 +38,10 @@ interface Notice {
 /** @param live include attempt numbers and the time left, which suit a display that is redrawn or printed once */
 function noticesOf(explanation: Explanation, live: boolean): Notice[] {
   const { operation, waits, progress = [], retries = [], question, paused } = explanation;
-  const formatDeadline = live ? deadline : atUtc;
+  const formatDeadline = live ? formatDeadlineTime : atUtc;
   const notices: Notice[] = [];
   for (const { what, since, until, then, toAdd = [] } of waits) {
-    const line = `waiting for ${what} since ${moment(since)}${until ? `, until ${formatDeadline(until)}` : ''}${then ? `; then ${then}` : ''}`;
+    const line = `waiting for ${what} since ${formatTime(since)}${until ? `, until ${formatDeadline(until)}` : ''}${then ? `; then ${then}` : ''}`;
     const records = toAdd.flatMap(zoneFileLines);
     notices.push({
       lines: [line, ...records],
@@ -56,7 +56,7 @@ function noticesOf(explanation: Explanation, live: boolean): Notice[] {
     notices.push({ lines: [retryLine(retry, live)], key, recurs: true });
   }
   if (paused) {
-    const line = `paused by ${pausedBy(paused)} at ${moment(paused.since)}${reasonSuffix(paused.reason)}`;
+    const line = `paused by ${pausedBy(paused)} at ${formatTime(paused.since)}${reasonSuffix(paused.reason)}`;
     notices.push({ lines: [line], key: `pause ${paused.since}`, recurs: false });
   }
   if (question) {
@@ -81,7 +81,11 @@ export const waitLines = (explanation: Explanation): string[] =>
   noticesOf(explanation, true).flatMap(({ lines }) => lines.map(printableMessage));
 
 /** Formats a question, the command that answers it, and its default answer. */
-export const questionLines = (operation: string, question: Question, formatDeadline = deadline): string[] => [
+export const questionLines = (
+  operation: string,
+  question: Question,
+  formatDeadline = formatDeadlineTime,
+): string[] => [
   `asks: ${printableMessage(question.text)}`,
   `answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`,
   `if unanswered by ${formatDeadline(question.deadline)}: ${question.default}`,
@@ -89,25 +93,25 @@ export const questionLines = (operation: string, question: Question, formatDeadl
 
 function retryLine(retry: Retry, withAttempt: boolean): string {
   const { activity, attempt, error, since, until, next } = retry;
-  const times = since && until ? ` since ${moment(since)}, retrying until ${atUtc(until)}` : '';
-  const line = `${isFailing(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
+  const times = since && until ? ` since ${formatTime(since)}, retrying until ${atUtc(until)}` : '';
+  const line = `${isErrorRetry(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
   if (!withAttempt) return line;
-  return `${line} (attempt ${attempt}${next === undefined ? ' now' : `: ${deadline(next)}`})`;
+  return `${line} (attempt ${attempt}${next === undefined ? ' now' : `: ${formatDeadlineTime(next)}`})`;
 }
 
 export const unpolledLine = (queue: string): string =>
   `No Temporal worker is polling task queue "${queue}": its tasks will wait until one does.`;
 
-const atUtc = (iso: string): string => `${moment(iso)} UTC`;
+const atUtc = (iso: string): string => `${formatTime(iso)} UTC`;
 
 class LiveScreen implements Screen {
   #height = 0;
 
-  show(shown: Shown): void {
+  show(shown: ScreenState): void {
     const { columns, rows } = process.stderr;
     // Both are 0 if the terminal's size is unknown.
     const [width, height] = [(columns || 80) - 1, (rows || 24) - 1];
-    this.#draw(picture(shown, { colors: stderrColors(), now: Date.now(), width, height }));
+    this.#draw(renderFrame(shown, { colors: stderrColors(), now: Date.now(), width, height }));
   }
 
   end(): void {
@@ -130,12 +134,12 @@ interface Frame {
 }
 
 /** Renders one frame for a terminal of this size. Step lines are truncated; waits and questions are wrapped. */
-export function picture({ progress, explanation, unpolled }: Shown, frame: Frame): string[] {
+export function renderFrame({ progress, explanation, unpolled }: ScreenState, frame: Frame): string[] {
   const { colors, now, width, height } = frame;
   const messages = [...(explanation ? waitLines(explanation) : []), ...unpolled.map(unpolledLine)];
   const waits = messages.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));
   const tree = progress
-    ? drawTree(progress.steps, { colors, now, width, maxLines: Math.max(8, height - waits.length) })
+    ? drawStepTree(progress.steps, { colors, now, width, maxLines: Math.max(8, height - waits.length) })
     : wrapToColumns('no Temporal worker is responding; the operation continues when one does', width).map(
         colors.dim,
       );
@@ -152,7 +156,7 @@ export class PlainScreen implements Screen {
     this.#stream = stream;
   }
 
-  show({ progress, explanation, unpolled }: Shown): void {
+  show({ progress, explanation, unpolled }: ScreenState): void {
     const changed = (progress?.steps ?? []).filter(
       ({ step, state }) => state !== 'waiting' && this.#states.get(step) !== state,
     );
@@ -180,12 +184,12 @@ export class PlainScreen implements Screen {
     const ended = step.state === 'done' || step.state === 'failed';
     const took =
       ended && step.startedAt !== undefined && step.endedAt !== undefined
-        ? `  ${duration(Date.parse(step.endedAt) - Date.parse(step.startedAt))}`
+        ? `  ${formatDuration(Date.parse(step.endedAt) - Date.parse(step.startedAt))}`
         : '';
     const what = step.summary === step.step ? '' : `  ${step.summary}`;
     const error = step.error === undefined ? '' : `  ${step.error}`;
     this.#write(
-      `${MARKS[step.state]} ${step.step}${what}${took}${step.made ? `  ${step.made}` : ''}${error}`,
+      `${STEP_SYMBOLS[step.state]} ${step.step}${what}${took}${step.made ? `  ${step.made}` : ''}${error}`,
       // Use the step's own time, because the user may have attached after it ended.
       step.endedAt ?? step.startedAt,
     );

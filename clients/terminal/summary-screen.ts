@@ -1,9 +1,9 @@
 /** A compact progress display: one line per group of steps, with failures and questions in full. */
 import type { StepView } from '../../domain/explain.ts';
-import { isFailing } from '../operations/retries.ts';
-import { duration } from './output.ts';
-import type { Screen, Shown } from './presenter.ts';
-import { MARKS } from './progress-tree.ts';
+import { isErrorRetry } from '../operations/retries.ts';
+import { formatDuration } from './output.ts';
+import type { Screen, ScreenState } from './presenter.ts';
+import { STEP_SYMBOLS } from './progress-tree.ts';
 import { questionLines, unpolledLine } from './screen.ts';
 
 export interface SummaryListener {
@@ -22,7 +22,7 @@ export class SummaryScreen implements Screen {
     this.#listener = listener;
   }
 
-  show({ progress, explanation, unpolled }: Shown): void {
+  show({ progress, explanation, unpolled }: ScreenState): void {
     const steps = progress?.steps ?? [];
     for (const [name, group] of groupsOf(steps)) {
       if (group.every(({ state }) => state === 'done')) this.#once(`done ${name}`, groupLine(name, group));
@@ -30,7 +30,7 @@ export class SummaryScreen implements Screen {
     if (progress !== undefined) this.#undone = steps.filter(({ state }) => state === 'undone');
     for (const { step, state, error } of steps) {
       if (state === 'failed' || state === 'left')
-        this.#once(`${state} ${step} ${error}`, `${MARKS[state]} ${step}: ${error ?? state}`);
+        this.#once(`${state} ${step} ${error}`, `${STEP_SYMBOLS[state]} ${step}: ${error ?? state}`);
     }
     for (const queue of unpolled) this.#once(`unpolled ${queue}`, unpolledLine(queue));
     if (explanation?.question !== undefined) {
@@ -39,7 +39,7 @@ export class SummaryScreen implements Screen {
       this.#listener.status(undefined);
       return;
     }
-    const retries = (explanation?.retries ?? []).filter(isFailing);
+    const retries = (explanation?.retries ?? []).filter(isErrorRetry);
     const failures = retries.map(({ activity, error }) => `; retrying ${activity}: ${error.split('\n')[0]}`);
     this.#listener.status(`${activityOf(steps, explanation?.waits[0]?.what)}${failures.join('')}`);
   }
@@ -47,7 +47,7 @@ export class SummaryScreen implements Screen {
   end(): void {
     if (this.#undone.length === 0) return;
     const names = new Set(this.#undone.map(({ step }) => groupName(step)));
-    this.#once('undone', `${MARKS.undone} deleted: ${[...names].join(', ')}`);
+    this.#once('undone', `${STEP_SYMBOLS.undone} deleted: ${[...names].join(', ')}`);
   }
 
   #once(key: string, ...lines: readonly string[]): void {
@@ -70,10 +70,11 @@ function groupLine(name: string, steps: readonly StepView[]): string {
   const times = steps.flatMap(({ startedAt, endedAt }) =>
     startedAt === undefined || endedAt === undefined ? [] : [Date.parse(startedAt), Date.parse(endedAt)],
   );
-  const took = times.length === 0 ? '' : ` (${duration(Math.max(...times) - Math.min(...times))})`;
+  const took = times.length === 0 ? '' : ` (${formatDuration(Math.max(...times) - Math.min(...times))})`;
   const [only] = steps;
-  if (only === undefined || steps.length > 1) return `${MARKS.done} ${name}: ${steps.length} steps${took}`;
-  return `${MARKS.done} ${only.summary}${took}`;
+  if (only === undefined || steps.length > 1)
+    return `${STEP_SYMBOLS.done} ${name}: ${steps.length} steps${took}`;
+  return `${STEP_SYMBOLS.done} ${only.summary}${took}`;
 }
 
 function activityOf(steps: readonly StepView[], waitsFor: string | undefined): string {

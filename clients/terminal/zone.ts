@@ -1,15 +1,15 @@
 /** Formats a zone for `zone show`: status and addresses first, open operations and problems last. */
-import { duration } from '../../domain/durations.ts';
+import { formatDuration } from '../../domain/durations.ts';
 import { rulesText } from '../../domain/etcd/retention.ts';
-import { moment } from '../../domain/text/time.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MachineView } from '../zones/machines.ts';
-import { watchedLines } from '../zones/watch.ts';
+import { watchStatusLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
-import type { Unseen } from '../overview/unseen.ts';
+import type { UnavailableSource } from '../overview/unseen.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { certificateLines } from './certificates.ts';
-import { table } from './output.ts';
+import { formatTable } from './output.ts';
 import { releaseLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 
@@ -20,7 +20,7 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
   return [
     `${domain}: ${state}${overview.promoted === true ? ', promoted' : ''}${healthSuffix}`,
     ...factLines(manifest, overview),
-    ...unseenLines(unseen),
+    ...unavailableLines(unseen),
     ...(machines.length > 0 ? ['', machinesTable(machines)] : []),
     ...releaseLines(manifest.zone, overview.releases ?? []),
     ...(overview.certificates === undefined ? [] : certificateLines(overview.certificates)),
@@ -46,7 +46,7 @@ function factLines(
     fact('ingress', `${name} (${listed(publicIps)}), TCP ${listed(publicPorts)}`),
     fact('egress', listed(Object.values(leavesBy))),
     fact('network', `${network} in ${region}, account ${accountId}`),
-    fact('created', `${moment(createdAt)} UTC, changed ${moment(updatedAt)} UTC${by}`),
+    fact('created', `${formatTime(createdAt)} UTC, changed ${formatTime(updatedAt)} UTC${by}`),
     ...(retention === undefined
       ? []
       : [
@@ -59,19 +59,19 @@ function factLines(
         ]),
     ...(watched === undefined || watched === null
       ? []
-      : watchedLines(watched).map((line, at) => fact(at === 0 ? 'watched' : '', line))),
+      : watchStatusLines(watched).map((line, at) => fact(at === 0 ? 'watched' : '', line))),
   ];
 }
 
 const listed = (items: readonly (string | number)[]): string => items.join(', ') || 'none';
-const ago = (iso: string): string => `${duration(Date.now() - Date.parse(iso))} ago`;
+const ago = (iso: string): string => `${formatDuration(Date.now() - Date.parse(iso))} ago`;
 
 /** One line for each source that could not be read, with the reason. */
-export const unseenLines = (unseen: readonly Unseen[]): string[] =>
+export const unavailableLines = (unseen: readonly UnavailableSource[]): string[] =>
   unseen.map(({ what, because }) => fact(what, `unknown: ${because}`));
 
 export const machinesTable = (machines: readonly MachineView[]): string =>
-  table(
+  formatTable(
     ['node', 'instance', 'state', 'Kubernetes', 'pods', 'type', 'address', 'launched (UTC)'],
     machines.map((one) => [
       one.machine,
@@ -93,7 +93,7 @@ function nodeText({ kubernetes }: MachineView): string {
 }
 
 const servicesTable = (services: ZoneOverview['services']): string =>
-  table(
+  formatTable(
     ['service', 'instances', 'ready', 'version', 'URLs'],
     services.map(({ service, instances, ready, count, version, urls }) => [
       service,

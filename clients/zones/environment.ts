@@ -15,7 +15,7 @@ import {
 } from '../../domain/environment.ts';
 import { allPages } from '../../domain/pages.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { stillLed, type StillLed } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
 
 /** Returns `undefined` if no zone has ever been promoted. */
 export const readEnvironment = (
@@ -25,7 +25,7 @@ export const readEnvironment = (
   readDocument(aws, { bucket, key: ENVIRONMENT_KEY }, environmentRecordSchema, 'record of the environment');
 
 /** Lists all record sets of a hosted zone. */
-export const recordSetsOf = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZoneId: string) =>
+export const listRecordSets = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZoneId: string) =>
   allPages<ResourceRecordSet, object>(async (from) => {
     const page = await route53.send(new ListResourceRecordSetsCommand({ HostedZoneId, ...from }));
     const next = {
@@ -37,15 +37,15 @@ export const recordSetsOf = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZon
   });
 
 /** Finds the environment's DNS names that currently point at a zone. */
-export function namesLedTo(
+export function findNamesPointingAt(
   aws: Pick<AwsClients, 'route53'>,
   { dns, environment }: ZonewrightContext,
   manifest: ZoneManifest,
-): Promise<StillLed> {
-  const recordSets = (hostedZoneId: string) => recordSetsOf(aws, hostedZoneId).catch(emptyIfZoneMissing);
+): Promise<LiveRecords> {
+  const recordSets = (hostedZoneId: string) => listRecordSets(aws, hostedZoneId).catch(emptyIfZoneMissing);
   // Never aborted: each DNS lookup has its own timeout of a few seconds.
   const { signal } = new AbortController();
-  return stillLed(manifest, { recordSets, dns: new DnsLookup(dns), signal }, environment.names);
+  return findLiveRecords(manifest, { recordSets, dns: new DnsLookup(dns), signal }, environment.names);
 }
 
 function emptyIfZoneMissing(error: unknown): [] {

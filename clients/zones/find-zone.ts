@@ -23,7 +23,7 @@ export async function findZone(
 }
 
 /** @throws {ClientError} if the zone does not exist or is not active */
-export async function activeZone(zone: string, context: ZonewrightContext): Promise<ZoneManifest> {
+export async function findActiveZone(zone: string, context: ZonewrightContext): Promise<ZoneManifest> {
   const manifest = await findZone(zone, context);
   if (manifest.state === 'active') return manifest;
   throw new ClientError(

@@ -11,7 +11,7 @@ import { listManifests } from './manifests.ts';
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;
 
 /** @throws {ClientError} if every zone index that this account hosts is in use */
-export async function firstFree(context: Context, aws: Pick<AwsClients, 's3'>): Promise<number> {
+export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients, 's3'>): Promise<number> {
   const manifests = await listManifests(aws, context.store.bucket);
   const taken = manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
   const hosted = hostedIndices(context.environment.zones);
@@ -25,7 +25,11 @@ export async function firstFree(context: Context, aws: Pick<AwsClients, 's3'>): 
 }
 
 /** @throws {InvalidInput} if another account hosts this zone index */
-export function mustBeHosted({ zone: value }: ZoneSpec, { name, environment }: Context, file: string): void {
+export function assertZoneHostedHere(
+  { zone: value }: ZoneSpec,
+  { name, environment }: Context,
+  file: string,
+): void {
   const hosted = hostedIndices(environment.zones);
   if (hosted.includes(value)) return;
   const expected = `a zone that this account hosts, according to "environment.zones" of context "${name}": ${hosted.join(', ')}`;

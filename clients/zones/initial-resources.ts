@@ -5,12 +5,12 @@ import { gzipSync } from 'node:zlib';
 import type { AwsClients } from '../../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { exactJson } from '../../domain/input/exact-json.ts';
-import { together } from '../../domain/together.ts';
+import { validateAll } from '../../domain/together.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import {
   MAX_RENDERED_BYTES,
   renderedKey,
-  withRole,
+  withHostNetworkForRole,
   type RenderedResources,
   type ResourceSource,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -22,7 +22,7 @@ import {
   withValuesWithheld,
 } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import {
-  IMPLIED,
+  IMPLIED_ORIGIN,
   planStages,
   providedBy,
   type RenderedDocument,
@@ -33,7 +33,7 @@ import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { renderChart, type Helm } from './charts.ts';
 import { readManifests } from './manifest-files.ts';
 
-export interface Rendered extends RenderedResources {
+export interface RenderedEntry extends RenderedResources {
   /** The document that is uploaded to the zone store for the operation. */
   readonly text: string;
   /** The objects that `text` has placeholders for, as a JSON list. Must leave this process only sealed. */
@@ -57,9 +57,9 @@ export async function readResources(
   sources: readonly ResourceSource[],
   folder: string,
   helm: Helm,
-): Promise<Rendered[]> {
+): Promise<RenderedEntry[]> {
   const existing = new Set<string>();
-  const rendered = await together(
+  const rendered = await validateAll(
     'the initial resources',
     sources.map((source) => () => withEntryName(source.name, read(source, folder, helm, existing))),
   );
@@ -86,7 +86,7 @@ async function read(
   folder: string,
   helm: Helm,
   existing: Set<string>,
-): Promise<Rendered> {
+): Promise<RenderedEntry> {
   const { name, namespace, role, chart, path = '' } = source;
   if (hasValuesWithheld(source)) {
     const expected =
@@ -101,13 +101,16 @@ async function read(
   if (!chart && installation.objects.length === 0)
     throw new InvalidInput(path, [{ path: 'path', value: path, expected: 'at least one object' }]);
   const planned = planStages(installation, namespace, existing);
-  const document = { ...planned, objects: planned.objects.map((object) => withRole(object, role)) };
+  const document = {
+    ...planned,
+    objects: planned.objects.map((object) => withHostNetworkForRole(object, role)),
+  };
   for (const what of document.objects.flatMap(providedBy)) existing.add(what);
   const tooLargeInline = checkObjects(name, document);
   const separated = separateSecrets(name, document);
   const kinds = new Map<string, number>();
   for (const [at, { kind }] of document.objects.entries())
-    if (document.origins[at] !== IMPLIED) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
+    if (document.origins[at] !== IMPLIED_ORIGIN) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
   const stages = document.stages.length;
   return {
     name,
@@ -148,7 +151,7 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
 function separateSecrets(
   entry: string,
   document: StagedDocument,
-): Pick<Rendered, 'text' | 'secrets' | 'secretNames'> {
+): Pick<RenderedEntry, 'text' | 'secrets' | 'secretNames'> {
   const { objects, origins } = document;
   const secretNames = objects.flatMap((object, at) =>
     isSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
@@ -165,7 +168,7 @@ function separateSecrets(
 }
 
 /** Removes the values of charts that contain Secrets, so that the spec is safe for histories and the manifest. */
-export function withoutSecretValues(spec: ZoneSpec, rendered: readonly Rendered[]): ZoneSpec {
+export function withoutSecretValues(spec: ZoneSpec, rendered: readonly RenderedEntry[]): ZoneSpec {
   if (spec.resources === undefined) return spec;
   const resources = spec.resources.map((source, at) =>
     rendered[at]?.secrets === undefined ? source : withValuesWithheld(source),
@@ -181,7 +184,7 @@ export function withoutSecretValues(spec: ZoneSpec, rendered: readonly Rendered[
  * @throws {InvalidInput} if an object cannot be sent to that border
  */
 export function plannedResources(
-  rendered: readonly Rendered[],
+  rendered: readonly RenderedEntry[],
   image: { readonly imageId?: string | undefined; readonly release?: string | undefined },
 ): RenderedResources[] {
   const { imageId, release } = image;
@@ -203,10 +206,10 @@ export function plannedResources(
 }
 
 /** Uploads the rendered resources to the zone store, where the operation finds them by digest. */
-export const sendResources = async (
+export const uploadInitialResources = async (
   { s3 }: Pick<AwsClients, 's3'>,
   Bucket: string,
-  rendered: readonly Rendered[],
+  rendered: readonly RenderedEntry[],
 ): Promise<void> => {
   const puts = rendered.map(({ digest, text }) =>
     s3.send(

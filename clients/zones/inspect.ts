@@ -12,28 +12,29 @@ import { QUEUES } from '../../domain/queues.ts';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import type { InstanceState } from '../../domain/services/state/instances.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
-import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import type { NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { LostZone, WipePlan } from '../../domain/zone/operations/wipe.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { nobodyPolls, TAKEN_UP_MS, untakenQueues } from '../../connections/pollers.ts';
-import { MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
+import { noPollerError, TASK_PICKUP_MS, queuesWithWaitingTasks } from '../../connections/pollers.ts';
+import { HEALTH_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { directorsOf } from '../../domain/zone/state/witnesses.ts';
 
 const QUERY_TIMEOUT_MS = 20_000;
 
 /** Lists the pods on a node. Returns `undefined` if the zone does not respond. */
-export const lookAtNode = (
+export const queryNodeLoad = (
   client: Client,
   { zone, node, instanceId }: RemovePlan,
-): Promise<NodeLoad | undefined> => ask<NodeLoad>(client, 'LookAtNode', { zone, node, instanceId });
+): Promise<NodeLoad | undefined> =>
+  runQueryWorkflow<NodeLoad>(client, 'LookAtNode', { zone, node, instanceId });
 
 /** Lists all AWS resources tagged with a zone. @throws {ClientError} if no Temporal worker responds */
-export async function lookAtLostZone(client: Client, lost: LostZone): Promise<WipePlan> {
-  const found = await ask<WipePlan>(client, 'LookAtLostZone', { ...lost }, 3 * MINUTE);
+export async function queryWipePlan(client: Client, lost: LostZone): Promise<WipePlan> {
+  const found = await runQueryWorkflow<WipePlan>(client, 'LookAtLostZone', { ...lost }, 3 * MINUTE);
   if (found !== undefined) return found;
   throw new ClientError(
     EXIT.failed,
@@ -42,41 +43,46 @@ export async function lookAtLostZone(client: Client, lost: LostZone): Promise<Wi
 }
 
 /** Compares a zone's stored state with AWS, to plan its adoption. @throws {ClientError} if no worker responds */
-export async function lookAtFoundZone(
+export async function queryAdoptionPlan(
   client: Client,
   wanted: LostZone & { readonly remove: boolean },
 ): Promise<AdoptionPlan> {
-  const found = await ask<AdoptionPlan>(client, 'LookAtFoundZone', { ...wanted }, 3 * MINUTE);
+  const found = await runQueryWorkflow<AdoptionPlan>(client, 'LookAtFoundZone', { ...wanted }, 3 * MINUTE);
   if (found !== undefined) return found;
   throw new ClientError(EXIT.failed, `Cannot inspect "${wanted.zone}": no Temporal worker is responding`);
 }
 
 /** Reads service discovery and how much of it each router has applied. `undefined` if the zone does not respond. */
-export const lookAtDiscovery = (client: Client, zone: string): Promise<DiscoveryState | undefined> =>
-  ask<DiscoveryState>(client, 'LookAtDiscovery', { zone });
+export const queryDiscovery = (client: Client, zone: string): Promise<DiscoveryState | undefined> =>
+  runQueryWorkflow<DiscoveryState>(client, 'LookAtDiscovery', { zone });
 
 /** Reads the state of each instance of a service. `undefined` if the zone does not respond. */
-export const lookAtService = (
+export const queryServiceInstances = (
   client: Client,
   zone: string,
   service: string,
 ): Promise<readonly InstanceState[] | undefined> =>
-  ask<readonly InstanceState[]>(client, 'LookAtService', { zone, service });
+  runQueryWorkflow<readonly InstanceState[]>(client, 'LookAtService', { zone, service });
 
 /** Lists the AWS resources that the cluster created. `undefined` if the zone does not respond. */
-export const lookAtClusterMade = (client: Client, zone: string): Promise<ClusterMade | undefined> =>
-  ask<ClusterMade>(client, 'LookAtClusterMade', { zone });
+export const queryClusterResources = (client: Client, zone: string): Promise<ClusterResources | undefined> =>
+  runQueryWorkflow<ClusterResources>(client, 'LookAtClusterMade', { zone });
 
 /** Checks the health of each layer of a zone. `undefined` if the zone does not respond. */
-export function lookAtHealth(client: Client, manifest: ZoneManifest): Promise<ClusterHealth | undefined> {
+export function queryZoneHealth(client: Client, manifest: ZoneManifest): Promise<ClusterHealth | undefined> {
   const machines = machineNames(manifest).length;
   const input = { zone: manifest.zone, directors: directorsOf(manifest), machines };
-  return ask<ClusterHealth>(client, 'LookAtHealth', input, QUERY_TIMEOUT_MS + machines * MS_A_MACHINE);
+  return runQueryWorkflow<ClusterHealth>(
+    client,
+    'LookAtHealth',
+    input,
+    QUERY_TIMEOUT_MS + machines * HEALTH_MS_PER_MACHINE,
+  );
 }
 
 /** Reads the state of a zone's cluster. @throws {ClientError} if the zone does not respond */
-export async function lookAtZone(client: Client, zone: string): Promise<ClusterState> {
-  const found = await ask<ClusterState>(client, 'LookAtZone', { zone });
+export async function queryClusterState(client: Client, zone: string): Promise<ClusterState> {
+  const found = await runQueryWorkflow<ClusterState>(client, 'LookAtZone', { zone });
   if (found !== undefined) return found;
   throw new ClientError(
     EXIT.failed,
@@ -92,7 +98,7 @@ const PICKUP_GRACE_MS = 1_000;
  *
  * @throws {ClientError} if no workflow worker is polling, which says nothing about the zone itself
  */
-export async function ask<T>(
+export async function runQueryWorkflow<T>(
   client: Client,
   type: string,
   input: Readonly<Record<string, unknown>> & { readonly zone: string },
@@ -104,15 +110,15 @@ export async function ask<T>(
     workflowExecutionTimeout: timeoutMs,
     args: [input],
   });
-  const pickupTimeout = AbortSignal.timeout(TAKEN_UP_MS);
+  const pickupTimeout = AbortSignal.timeout(TASK_PICKUP_MS);
   try {
     return await client
       .withAbortSignal(pickupTimeout, () => handle.result() as Promise<T>)
       .catch(async (error: unknown) => {
         if (!pickupTimeout.aborted || error instanceof WorkflowFailedError) throw error;
-        const [queue] = untakenQueues(await handle.describe(), PICKUP_GRACE_MS);
+        const [queue] = queuesWithWaitingTasks(await handle.describe(), PICKUP_GRACE_MS);
         if (queue === undefined) return handle.result() as Promise<T>;
-        if (queue === QUEUES.workflows) throw nobodyPolls(queue);
+        if (queue === QUEUES.workflows) throw noPollerError(queue);
         return undefined;
       });
   } catch (error) {

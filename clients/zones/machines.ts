@@ -2,15 +2,15 @@
 import type { Instance } from '@aws-sdk/client-ec2';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
+import { chunksOf, MAX_FILTER_VALUES } from '../../domain/batches.ts';
 import type { NodeState } from '../../domain/cluster.ts';
-import { isHost, OUTSIDE } from '../../domain/hosts.ts';
+import { isHost, HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { mustRef } from '../../domain/plan.ts';
-import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { requireOutput } from '../../domain/plan.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { machineNames, refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { instancesWith } from '../instances.ts';
+import { describeInstances } from '../instances.ts';
 
 export interface ZoneMachine {
   /** Machine name, e.g. `worker-2`. */
@@ -27,12 +27,12 @@ export interface ZoneMachine {
 export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
   const refs = refsOf(manifest.made);
   return machineNames(manifest).map((machine) => {
-    const role = machineNamed(machine)?.role;
+    const role = parseMachineName(machine)?.role;
     const instanceId = refs.get(instanceStep(machine))?.id;
     return {
       machine,
       role: role ?? '',
-      ...(isHost(instanceId) ? { address: mustRef(refs, instanceStep(machine), 'privateIp') } : {}),
+      ...(isHost(instanceId) ? { address: requireOutput(refs, instanceStep(machine), 'privateIp') } : {}),
       ...(instanceId === undefined ? {} : { instanceId }),
       ...(instanceId === undefined || role === undefined ? {} : { node: nodeName({ instanceId, role }) }),
     };
@@ -76,7 +76,7 @@ export async function machineStates(
 }
 
 /** Marks the machines' state as `unknown`, for use when EC2 is unreachable. */
-export const unseenMachines = (machines: readonly ZoneMachine[]): MachineState[] =>
+export const withUnknownState = (machines: readonly ZoneMachine[]): MachineState[] =>
   machines.map((machine) => stateOf(machine, undefined, 'unknown'));
 
 const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise: string): MachineState => ({
@@ -89,7 +89,7 @@ const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise
   // A non-EC2 host counts as running. Only its Kubernetes node status can show a failure.
   ...(machine.address && {
     state: 'running',
-    instanceType: OUTSIDE.instanceType,
+    instanceType: HOST_PLACEHOLDERS.instanceType,
     privateIp: machine.address,
   }),
 });
@@ -111,8 +111,8 @@ export const withNodes = (
 
 /** Uses a filter, because `InstanceIds` fails the whole request if one instance no longer exists. */
 async function instances(ec2: AwsClients['ec2'], ids: readonly string[]): Promise<Map<string, Instance>> {
-  const batches = batchesOf(ids, FILTER_VALUES).map((Values) =>
-    instancesWith(ec2, [{ Name: 'instance-id', Values }]),
+  const batches = chunksOf(ids, MAX_FILTER_VALUES).map((Values) =>
+    describeInstances(ec2, [{ Name: 'instance-id', Values }]),
   );
   const found = (await Promise.all(batches)).flat();
   return new Map(found.map((instance) => [instance.InstanceId ?? '', instance]));

@@ -3,7 +3,7 @@ import { glob, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join, relative, resolve } from 'node:path';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { together } from '../../domain/together.ts';
+import { validateAll } from '../../domain/together.ts';
 import {
   MAX_RENDERED_BYTES,
   objectSchema,
@@ -36,7 +36,7 @@ export async function readManifests(path: string, folder: string): Promise<Found
     );
   });
   const kustomization = files.find((file) => /^kustomization\.ya?ml$/.test(basename(file)));
-  if (kustomization === undefined) return (await together(path, reads)).flat();
+  if (kustomization === undefined) return (await validateAll(path, reads)).flat();
   const expected = 'manifests: write the output of "kubectl kustomize" to a file, and name that file';
   throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
 }

@@ -8,37 +8,42 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { delegatedTo, nearestServed, parentOf, plainName } from '../../domain/network/dns.ts';
+import {
+  delegatedNameServers,
+  closestServedDomain,
+  parentDomain,
+  normalizeDnsName,
+} from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
 import { allPages } from '../../domain/pages.ts';
 import {
   delegationRecord,
   delegationSetReference,
   hostedIndices,
-  parentIssues,
+  parentDomainIssues,
   type DelegationSet,
-  type Naming,
+  type DelegationStatus,
 } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { callerOf } from '../account.ts';
+import { getCallerIdentity } from '../account.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;
 
 /** @throws {InvalidInput} if Route 53 would reject the zone's hosted zone, or no parent domain could delegate to it */
-export async function namingOf(
+export async function checkZoneDomain(
   context: ZonewrightContext,
   aws: AwsClients,
   accountId: string,
   domain: string,
   file: string,
-): Promise<Naming> {
+): Promise<DelegationStatus> {
   const set = await delegationSetOf(aws, accountId);
   const [naming, issues] = await Promise.all([
-    nameZone(context.dns, domain, set),
+    lookUpDelegation(context.dns, domain, set),
     conflictIssues(aws, domain, set),
   ]);
   if (issues.length > 0) throw new InvalidInput(`account ${accountId}`, issues);
-  const missing = parentIssues(naming);
+  const missing = parentDomainIssues(naming);
   if (missing.length > 0) throw new InvalidInput(file, missing);
   return naming;
 }
@@ -52,21 +57,21 @@ async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<Del
   if (found === undefined) return null;
   return {
     id: found.Id?.split('/').at(-1) ?? '',
-    nameServers: (found.NameServers ?? []).map(plainName).toSorted(),
+    nameServers: (found.NameServers ?? []).map(normalizeDnsName).toSorted(),
   };
 }
 
 /** Looks up a zone's domain in public DNS. A lookup failure is reported in the result and does not block planning. */
-export async function nameZone(
+export async function lookUpDelegation(
   settings: DnsSettings | undefined,
   domain: string,
   delegationSet: DelegationSet | null,
-): Promise<Naming> {
+): Promise<DelegationStatus> {
   const dns = new DnsLookup(settings);
   const signal = AbortSignal.timeout(5_000);
   try {
-    const parent = (await nearestServed(dns, parentOf(domain), signal)) ?? null;
-    const actual = parent === null ? [] : await delegatedTo(dns, parent, domain, signal);
+    const parent = (await closestServedDomain(dns, parentDomain(domain), signal)) ?? null;
+    const actual = parent === null ? [] : await delegatedNameServers(dns, parent, domain, signal);
     return { domain, delegationSet, parent, actual };
   } catch (error) {
     if (!(error instanceof ZonewrightError) && !signal.aborted) throw error;
@@ -95,7 +100,7 @@ async function conflictIssues(
     return { items: page.HostedZones ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
   });
   return sharing.flatMap(({ Id, Name }) => {
-    const other = plainName(Name);
+    const other = normalizeDnsName(Name);
     if (!isWithin(other, domain) && !isWithin(domain, other)) return [];
     const expected =
       other === domain
@@ -119,8 +124,8 @@ const isWithin = (inner: string, outer: string): boolean => inner === outer || i
  *
  * @throws {ClientError} if the account has no delegation set yet
  */
-export async function delegations(context: ZonewrightContext, aws: Pick<AwsClients, 'route53' | 'sts'>) {
-  const { accountId } = await callerOf(aws);
+export async function listDelegations(context: ZonewrightContext, aws: Pick<AwsClients, 'route53' | 'sts'>) {
+  const { accountId } = await getCallerIdentity(aws);
   const delegationSet = await delegationSetOf(aws, accountId);
   if (delegationSet === null) {
     throw new ClientError(
@@ -132,7 +137,7 @@ export async function delegations(context: ZonewrightContext, aws: Pick<AwsClien
     );
   }
   const zones = hostedIndices(context.environment.zones).map(async (index) => {
-    const named = await nameZone(
+    const named = await lookUpDelegation(
       context.dns,
       `${zoneName(index)}.${context.environment.domain}`,
       delegationSet,

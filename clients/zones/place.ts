@@ -1,14 +1,14 @@
 /** Validates where a zone is placed: its availability zones, instance types and address ranges. */
 import { InvalidInput } from '../../domain/errors.ts';
-import { addressesOf, machinesIn } from '../../domain/zone/layout/layout.ts';
+import { addressesOf, initialMachines } from '../../domain/zone/layout/layout.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { availabilityZones, placeMachines } from '../offers.ts';
-import { overlaps, parseCidr } from '../../domain/network/cidr.ts';
+import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
 /** @throws {InvalidInput} listing the availability zones and instance types that this account cannot use */
-export async function mustBePlaced(
+export async function assertPlacementAvailable(
   aws: Pick<AwsClients, 'ec2'>,
   file: string,
   spec: ZoneSpec,
@@ -20,7 +20,7 @@ export async function mustBePlaced(
     usable.includes(value) ? [] : [{ path: `availabilityZones[${at}]`, value, expected }],
   );
   if (missing.length > 0) throw new InvalidInput(file, missing);
-  const machines = machinesIn(spec).map((machine) => {
+  const machines = initialMachines(spec).map((machine) => {
     const { role, instanceType } = machine;
     const pool = spec.workers.findIndex((one) => one.instanceType === instanceType);
     const path = `${role === 'worker' ? `workers[${pool}]` : role}.instanceType`;
@@ -34,7 +34,7 @@ export async function mustBePlaced(
  *
  * @throws {InvalidInput} if one zone's VPC overlaps another zone's VPC or `hosts` range
  */
-export function mustBeApart(file: string, spec: ZoneSpec, others: readonly ZoneManifest[]): void {
+export function assertNoCidrOverlap(file: string, spec: ZoneSpec, others: readonly ZoneManifest[]): void {
   const own = addressesOf(spec).vpcCidr;
   const issues = others.flatMap(({ zone, state, spec: other }) => {
     if (state === 'destroyed' || other.zone === spec.zone) return [];
@@ -44,7 +44,7 @@ export function mustBeApart(file: string, spec: ZoneSpec, others: readonly ZoneM
       { path: 'network.cidr', value: own, theirs: other.hosts?.cidr, whose: `the hosts of ${zone}` },
       { path: 'hosts.cidr', value: spec.hosts?.cidr, theirs: vpcCidr, whose: zone },
     ].flatMap(({ path, value, theirs, whose }) =>
-      value !== undefined && theirs !== undefined && overlaps(parseCidr(value), parseCidr(theirs))
+      value !== undefined && theirs !== undefined && cidrsOverlap(parseCidr(value), parseCidr(theirs))
         ? [{ path, value, expected: `a range that does not overlap ${theirs} of ${whose}` }]
         : [],
     );

@@ -1,35 +1,40 @@
 /** Gathers what is needed to plan a zone from its zone file: account facts, DNS, image and quotas. Read-only. */
 import { dirname } from 'node:path';
 import type { AwsClients } from '../../connections/aws.ts';
-import { temporalFromMachines, type ZonewrightContext } from '../../connections/contexts.ts';
+import { temporalForBorders, type ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
-import { nearestServed } from '../../domain/network/dns.ts';
+import { closestServedDomain } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
-import { EXTRAS } from '../../domain/recipe.ts';
+import { IMAGE_FEATURES } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
-import type { Naming } from '../../domain/zone/dns/delegation.ts';
+import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
 import { imageRelease } from '../../domain/zone/state/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { otherKubernetes } from '../../domain/zone/spec/versions.ts';
+import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { mustBeAccount } from '../account.ts';
+import { verifyAccount } from '../account.ts';
 import { refuseZoneCredentials, withoutChartCredentials } from '../credentials-in-files.ts';
-import { delegationIssues, hostedZoneOf } from '../delegation.ts';
-import { findVerified } from '../images/catalog.ts';
+import { delegationIssues, findHostedZoneId } from '../delegation.ts';
+import { findVerifiedImage } from '../images/catalog.ts';
 import { requestBake, type BakeRequest } from '../images/request-bake.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
-import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
+import { mustHaveQuota, quotaNeedsOf, type QuotaUse } from '../quotas.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
-import { mustBeTrusted } from '../temporal-identity.ts';
-import { plannedResources, readResources, withoutSecretValues, type Rendered } from './initial-resources.ts';
-import { namingOf } from './naming.ts';
-import { mustBePlaced } from './place.ts';
+import { assertTemporalTlsTrusted } from '../temporal-identity.ts';
+import {
+  plannedResources,
+  readResources,
+  withoutSecretValues,
+  type RenderedEntry,
+} from './initial-resources.ts';
+import { checkZoneDomain } from './naming.ts';
+import { assertPlacementAvailable } from './place.ts';
 import { withPrivateCharts } from './private-charts.ts';
-import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
+import { readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
 
 /** Placeholder AMI id in a plan whose image is not baked yet. */
-export const UNBAKED = 'ami-00000000';
+export const UNBAKED_IMAGE_ID = 'ami-00000000';
 
 export interface PreparedZone {
   readonly spec: ZoneSpec;
@@ -37,11 +42,11 @@ export interface PreparedZone {
   readonly bake?: BakeRequest;
   /** What the plan needs besides the image. */
   readonly facts: Omit<ZoneFacts, 'imageId'>;
-  readonly naming: Naming;
+  readonly naming: DelegationStatus;
   /** The account's usage of the relevant quotas. */
   readonly quotas: readonly QuotaUse[];
   /** Initial Kubernetes resources. They must be uploaded before the operation starts. */
-  readonly resources: readonly Rendered[];
+  readonly resources: readonly RenderedEntry[];
   readonly imageId?: string;
   /** The account that owns the image, if the image was specified by id. */
   readonly imageOwner?: string;
@@ -60,7 +65,7 @@ export interface PrepareOptions {
 export async function prepareZone(
   context: ZonewrightContext,
   aws: AwsClients,
-  read: ReadZoneSpec,
+  read: LoadedZoneSpec,
   file: string,
   options: PrepareOptions,
 ): Promise<PreparedZone> {
@@ -69,10 +74,10 @@ export async function prepareZone(
   const resources = await withPrivateCharts(read.spec.resources ?? [], (sources) =>
     readResources(sources, dirname(file), helm),
   );
-  const [known] = await Promise.all([factsOf(context, aws), mustBeTrusted(context)]);
+  const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
   const [naming, { architecture, kubernetes: _, release, ...image }] = await Promise.all([
-    namingOf(context, aws, known.accountId, zoneDomain(spec), file),
-    imageOf(context, aws, read, file, options),
+    checkZoneDomain(context, aws, known.accountId, zoneDomain(spec), file),
+    resolveZoneImage(context, aws, read, file, options),
   ]);
   const planned = plannedResources(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
@@ -91,15 +96,19 @@ async function mustFitAccount(
   zone: Pick<PreparedZone, 'spec' | 'facts'>,
   architecture?: string,
 ): Promise<QuotaUse[]> {
-  await mustBePlaced(aws, file, zone.spec, architecture);
-  return mustHaveQuota(aws, context, file, needsOf(planOf(zone, UNBAKED).steps));
+  await assertPlacementAvailable(aws, file, zone.spec, architecture);
+  return mustHaveQuota(aws, context, file, quotaNeedsOf(planPreparedZone(zone, UNBAKED_IMAGE_ID).steps));
 }
 
 /** Runs the checks of a zone file that need no image. @throws {InvalidInput} */
-export async function examineZone(context: ZonewrightContext, aws: AwsClients, file: string): Promise<void> {
+export async function validateZoneFile(
+  context: ZonewrightContext,
+  aws: AwsClients,
+  file: string,
+): Promise<void> {
   const { spec } = await readZoneSpec(file);
   refuseZoneCredentials(spec, file);
-  refuseOtherPlace(spec, context, file);
+  assertSpecMatchesContext(spec, context, file);
   await mustFitAccount(context, aws, file, { spec, facts: await factsOf(context, aws) });
 }
 
@@ -108,7 +117,7 @@ export async function examineZone(context: ZonewrightContext, aws: AwsClients, f
  *
  * @throws {InvalidInput} if the file's environment or region differs from the context's
  */
-export function refuseOtherPlace(
+export function assertSpecMatchesContext(
   spec: ZoneSpec,
   { name, environment, aws }: ZonewrightContext,
   file: string,
@@ -137,10 +146,10 @@ type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
 const factsIn = ({ architecture, kubernetes }: ImageFacts): ImageFacts => ({ architecture, kubernetes });
 
 /** Finds the zone file's image, or the bake that must run first. @throws {InvalidInput} if there is no usable image */
-export async function imageOf(
+export async function resolveZoneImage(
   context: ZonewrightContext,
   aws: AwsClients,
-  { spec, recipeFolder }: ReadZoneSpec,
+  { spec, recipeFolder }: LoadedZoneSpec,
   file: string,
   options: PrepareOptions,
 ): Promise<FoundImage> {
@@ -152,7 +161,7 @@ export async function imageOf(
     throw new InvalidInput(file, [{ path: 'image.id', value: id, expected: found.expected }]);
   }
   if (digest !== undefined) {
-    const verified = await findVerified(aws, { recipeDigest: digest });
+    const verified = await findVerifiedImage(aws, { recipeDigest: digest });
     const found = verified && (await findZoneImage(aws, verified.id, spec));
     if (found && 'id' in found)
       return { ...factsIn(found), imageId: found.id, release: imageRelease(found.tags) };
@@ -166,12 +175,12 @@ export async function imageOf(
     folder: recipeFolder ?? '',
     resolveTool,
     kubernetes: spec.kubernetes.version,
-    extras: EXTRAS.filter((extra) => spec[extra]),
+    extras: IMAGE_FEATURES.filter((extra) => spec[extra]),
     ...(context.sourceImage === undefined ? {} : { defaultSource: context.sourceImage }),
     ...(onProgress === undefined ? {} : { onProgress }),
   });
   const facts = factsIn(bake.input.content.recipe);
-  const expected = otherKubernetes(facts.kubernetes, spec.kubernetes.version);
+  const expected = kubernetesMismatch(facts.kubernetes, spec.kubernetes.version);
   if (expected !== undefined)
     throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
   const { baked } = bake;
@@ -179,20 +188,22 @@ export async function imageOf(
 }
 
 /** Plans a prepared zone with the given image. */
-export const planOf = ({ spec, facts }: Pick<PreparedZone, 'spec' | 'facts'>, imageId: string): ZonePlan =>
-  planZone(spec, { ...facts, imageId }, nodeUserData);
+export const planPreparedZone = (
+  { spec, facts }: Pick<PreparedZone, 'spec' | 'facts'>,
+  imageId: string,
+): ZonePlan => planZone(spec, { ...facts, imageId }, nodeUserData);
 
 /** Gathers the plan's facts except the image. @throws {InvalidInput} if the account is not set up for zones */
 async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omit<ZoneFacts, 'imageId'>> {
   const [accountId, hostedZone] = await Promise.all([
-    mustBeAccount(aws, context),
+    verifyAccount(aws, context),
     parentZoneOf(context, aws),
   ]);
   return {
     accountId,
     bucket: context.store.bucket,
     storePrefix: '',
-    temporal: temporalFromMachines(context),
+    temporal: temporalForBorders(context),
     ...(hostedZone === undefined ? {} : { environmentHostedZoneId: hostedZone }),
   };
 }
@@ -205,19 +216,21 @@ async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omi
  */
 async function parentZoneOf(context: ZonewrightContext, aws: AwsClients): Promise<string | undefined> {
   const { domain } = context.environment;
-  const own = await hostedZoneOf(aws, domain);
+  const own = await findHostedZoneId(aws, domain);
   if (own !== undefined) {
     const issues = await delegationIssues(aws, context);
     if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
     return own;
   }
-  const parent = await nearestServed(new DnsLookup(context.dns), domain, AbortSignal.timeout(5_000)).catch(
-    (error: unknown) => {
-      if (error instanceof ZonewrightError) return undefined;
-      throw error;
-    },
-  );
+  const parent = await closestServedDomain(
+    new DnsLookup(context.dns),
+    domain,
+    AbortSignal.timeout(5_000),
+  ).catch((error: unknown) => {
+    if (error instanceof ZonewrightError) return undefined;
+    throw error;
+  });
   return parent === undefined || parent.name === domain
     ? undefined
-    : hostedZoneOf(aws, parent.name, parent.nameServers);
+    : findHostedZoneId(aws, parent.name, parent.nameServers);
 }

@@ -4,12 +4,12 @@ import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { existingZoneSpecSchema, zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { together } from '../../domain/together.ts';
+import { validateAll } from '../../domain/together.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { readYamlFile } from '../yaml-file.ts';
 
-export interface ReadZoneSpec {
+export interface LoadedZoneSpec {
   readonly spec: ZoneSpec;
   /** Absolute path of the recipe folder, if the image is specified by a recipe. */
   readonly recipeFolder?: string;
@@ -23,22 +23,22 @@ export interface ReadZoneSpec {
  * @param freeIndex supplies the zone number if an otherwise valid file has none. If omitted, such a file is rejected.
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
-export async function readZoneSpec(path: string, freeIndex?: () => Promise<number>): Promise<ReadZoneSpec> {
+export async function readZoneSpec(path: string, freeIndex?: () => Promise<number>): Promise<LoadedZoneSpec> {
   return readWith(zoneSpecSchema, path, freeIndex);
 }
 
 /** Reads the file of an existing zone, whose Kubernetes version may no longer be supported. */
-export const readExistingZoneSpec = (path: string): Promise<ReadZoneSpec> =>
+export const readExistingZoneSpec = (path: string): Promise<LoadedZoneSpec> =>
   readWith(existingZoneSpecSchema, path);
 
 async function readWith(
   schema: z.ZodType<ZoneSpec>,
   path: string,
   freeIndex?: () => Promise<number>,
-): Promise<ReadZoneSpec> {
+): Promise<LoadedZoneSpec> {
   const document = await readYamlFile(path, 'the zone specification', schema);
   const isAnyZone = freeIndex !== undefined && isRecord(document) && !('zone' in document);
-  const [spec, recipeFolder] = await together(path, [
+  const [spec, recipeFolder] = await validateAll(path, [
     () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),
     () => findRecipeFolder(document, path),
   ]);

@@ -2,8 +2,8 @@
 import { loadEc2, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readText } from '../../connections/zone-store.ts';
-import { everything } from '../../domain/pages.ts';
-import { mustBeServed, type OperationOn } from '../../domain/zone/state/border-needs.ts';
+import { collectPages } from '../../domain/pages.ts';
+import { mustHaveCapableBorders, type OperationOn } from '../../domain/zone/state/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   findReleases,
@@ -27,12 +27,12 @@ export function machineReleases(
 }
 
 /** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
-export function mustHaveBordersFor(
+export function assertBordersSupport(
   context: ZonewrightContext,
   manifest: ZoneManifest,
   operation: OperationOn,
 ): Promise<void> {
-  return mustBeServed(manifest, operation, () =>
+  return mustHaveCapableBorders(manifest, operation, () =>
     withAws(context, (aws) => machineReleases(aws, manifest, 'border')),
   );
 }
@@ -52,7 +52,7 @@ export async function imageTags(
   // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
   const Filters = [{ Name: 'image-id', Values: [...ids] }];
   const pages = loadEc2().paginateDescribeImages({ client: aws.ec2 }, { Filters });
-  const images = await everything(pages, (page) => page.Images);
+  const images = await collectPages(pages, (page) => page.Images);
   return new Map(
     images.map(({ ImageId = '', Tags = [] }) => [
       ImageId,

@@ -4,8 +4,8 @@ import { InvalidInput } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { skewOf } from '../../domain/zone/state/version-skew.ts';
-import { kubernetesIn } from '../images/source-image.ts';
+import { versionSkewProblem } from '../../domain/zone/state/version-skew.ts';
+import { imageKubernetesVersions } from '../images/source-image.ts';
 
 /**
  * Uses each machine's own image, because after an aborted update machines may not run the zone's current image.
@@ -13,7 +13,7 @@ import { kubernetesIn } from '../images/source-image.ts';
  * @param known the Kubernetes version of the zone's image, if that image is not baked yet
  * @throws {InvalidInput} naming the machine whose version is incompatible
  */
-export async function mustKeepSkew(
+export async function assertVersionSkew(
   aws: Pick<AwsClients, 'ec2'>,
   { zone, imageId, made }: ZoneManifest,
   plans: readonly JoinPlan[],
@@ -24,7 +24,7 @@ export async function mustKeepSkew(
     return image === imageId ? [] : [{ machine: step.split('/')[1] ?? '', image }];
   });
   if (others.length === 0) return;
-  const versions = await kubernetesIn(aws, [imageId, ...others.map(({ image }) => image)]);
+  const versions = await imageKubernetesVersions(aws, [imageId, ...others.map(({ image }) => image)]);
   const version = known ?? versions.get(imageId);
   if (version === undefined) return;
   const running = Object.fromEntries(
@@ -34,7 +34,7 @@ export async function mustKeepSkew(
   const role = (['director', 'worker'] as const).find((one) =>
     plans.some(({ machine }) => machine.role === one),
   );
-  const expected = role && skewOf(role, version, running);
+  const expected = role && versionSkewProblem(role, version, running);
   if (expected !== undefined)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected }]);
 }

@@ -1,19 +1,19 @@
 /** Starts, reads and stops a zone's watch: the workflow that automatically replaces failed machines. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { displayText } from '../../domain/display-text.ts';
-import { duration } from '../../domain/durations.ts';
-import { moment } from '../../domain/text/time.ts';
+import { formatDuration } from '../../domain/durations.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import {
   WATCH_TYPE,
   watchId,
   watchKey,
   watchOptions,
   watchText,
-  type KeptWatch,
-  type Watched,
+  type StoredWatch,
+  type WatchStatus,
   type WatchRules,
 } from '../../domain/zone/operations/watch.ts';
-import { stateText } from '../../domain/zone/state/witnesses.ts';
+import { machineStateText } from '../../domain/zone/state/witnesses.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { deleteObject, writeText } from '../../connections/zone-store.ts';
 
@@ -21,20 +21,20 @@ type S3 = Pick<AwsClients, 's3'>;
 
 /** The state of a zone's watch. The rules are absent after the watch is stopped. */
 export type WatchState = { readonly zone: string; readonly watched: boolean } & Partial<
-  Pick<KeptWatch, 'approvedBy' | keyof WatchRules>
+  Pick<StoredWatch, 'approvedBy' | keyof WatchRules>
 >;
 
 /** Starts the watch. An existing watch is replaced, so the most recent rules apply. */
-export async function beginWatch(client: Client, aws: S3, watch: KeptWatch): Promise<void> {
+export async function startWatch(client: Client, aws: S3, watch: StoredWatch): Promise<void> {
   await writeText(aws, watch.bucket, watchKey(watch.zone), watchText(watch));
   await client.workflow.start(WATCH_TYPE, watchOptions(watch));
 }
 
 /** @returns false if the zone was not watched */
-export async function endWatch(
+export async function stopWatch(
   client: Client,
   aws: S3,
-  { bucket, zone }: Pick<KeptWatch, 'bucket' | 'zone'>,
+  { bucket, zone }: Pick<StoredWatch, 'bucket' | 'zone'>,
   reason: string,
 ): Promise<boolean> {
   await deleteObject(aws, bucket, watchKey(zone));
@@ -48,29 +48,29 @@ export async function endWatch(
 }
 
 /** Reads the watch's status from its memo. Returns `null` if the zone is not watched. */
-export async function readWatch(client: Client, zone: string): Promise<Watched | null> {
+export async function readWatch(client: Client, zone: string): Promise<WatchStatus | null> {
   try {
     const { status, memo } = await client.workflow.getHandle(watchId(zone)).describe();
-    return status.name === 'RUNNING' ? ((memo?.['watch'] as Watched | undefined) ?? null) : null;
+    return status.name === 'RUNNING' ? ((memo?.['watch'] as WatchStatus | undefined) ?? null) : null;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return null;
     throw error;
   }
 }
 
-export const rulesText = ({
+export const watchRulesText = ({
   afterMs,
   most,
   approvedBy,
-}: WatchRules & Pick<KeptWatch, 'approvedBy'>): string =>
-  `a machine that is down for ${duration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
+}: WatchRules & Pick<StoredWatch, 'approvedBy'>): string =>
+  `a machine that is down for ${formatDuration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
 
 /** Formats the watch's status as lines of text. */
-export const watchedLines = (watched: Watched): string[] => [
-  rulesText(watched),
+export const watchStatusLines = (watched: WatchStatus): string[] => [
+  watchRulesText(watched),
   ...watched.off.map(
     (one) =>
-      `${one.machine} is ${stateText(one)} since ${moment(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
+      `${one.machine} is ${machineStateText(one)} since ${formatTime(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
   ),
   ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(displayText),
 ];

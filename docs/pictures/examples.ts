@@ -8,8 +8,8 @@ import type { ZoneOverview } from '../../clients/overview/zone.ts';
 import { summaryOfRecord, type OperationRecord } from '../../clients/operations/records.ts';
 import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import { machinesOf, unseenMachines, type MachineView } from '../../clients/zones/machines.ts';
-import { reachOf } from '../../domain/zone/layout/endpoints.ts';
+import { machinesOf, withUnknownState, type MachineView } from '../../clients/zones/machines.ts';
+import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 
@@ -23,7 +23,7 @@ const INSTANCES_BY_NODE: Readonly<Record<string, readonly string[]>> = {
 function exampleZone(): string {
   const manifest = activeZone({ workers: [{ instanceType: 'm6i.large', count: 3 }] });
   const types: Readonly<Record<string, string>> = { border: 't3.small', director: 't3.medium' };
-  const machines = unseenMachines(machinesOf(manifest)).map((one, at): MachineView => {
+  const machines = withUnknownState(machinesOf(manifest)).map((one, at): MachineView => {
     const instanceId = `i-0${(at + 11).toString(16).repeat(16)}`;
     const instances = (INSTANCES_BY_NODE[one.machine] ?? []).map((instance) => ({
       service: instance.split('@')[0] ?? '',
@@ -35,7 +35,7 @@ function exampleZone(): string {
     return { ...one, ...state, instanceId, kubernetes: one.role === 'worker' ? node : null };
   });
   const reach = { publicIps: ['203.0.113.10'], leavesBy: { a: '203.0.113.20' } };
-  const addresses = { ...reachOf(manifest), ...reach };
+  const addresses = { ...zoneEndpoints(manifest), ...reach };
   const service = (name: string, instances: string, count: number, url: string) => ({
     service: name,
     instances,

@@ -18,7 +18,7 @@ export function ecrRegistry(image: string): EcrRegistry | undefined {
 }
 
 /** The IAM actions needed to log in to ECR and pull an image. */
-export const PULLING = [
+export const ECR_PULL_ACTIONS = [
   'ecr:GetAuthorizationToken',
   'ecr:BatchGetImage',
   'ecr:GetDownloadUrlForLayer',

@@ -6,7 +6,7 @@
 import type { Definition, ServiceView } from './values.ts';
 
 /** The names and ports that a service claims besides its own name. Part of its definition. */
-export interface Reach {
+export interface RoutingClaims {
   /** Either all full host names, or all labels without the zone's domain. */
   readonly publicNames: readonly string[];
   /** TCP port on the borders. */
@@ -16,7 +16,7 @@ export interface Reach {
 }
 
 /** A name or port that a service claims, and that is already in use. */
-export interface Clash {
+export interface ClaimConflict {
   /** `service` is the service's own name, which cannot be dropped. */
   readonly of: 'service' | 'name' | 'port' | 'host_port';
   readonly value: string | number;
@@ -56,21 +56,24 @@ const labelOf = (host: string): string => host.split('.')[0] ?? '';
  *
  * @param held the claims of all services; the entry for this service is ignored
  */
-export function clashes(
+export function findClaimConflicts(
   service: string,
-  { publicNames, hostPort, workerPort }: Reach,
-  held: ReadonlyMap<string, Reach>,
-): Clash[] {
+  { publicNames, hostPort, workerPort }: RoutingClaims,
+  held: ReadonlyMap<string, RoutingClaims>,
+): ClaimConflict[] {
   const others = [...held].filter(([other]) => other !== service);
-  const holderOf = (has: (reach: Reach, other: string) => boolean): string | undefined => {
+  const holderOf = (has: (reach: RoutingClaims, other: string) => boolean): string | undefined => {
     const found = others.find(([other, reach]) => has(reach, other));
     return found && `that of service "${found[0]}"`;
   };
   const holderOfPort = (port: number) =>
     PORTS[port] ?? holderOf(({ hostPort: routed, workerPort: opened }) => [routed, opened].includes(port));
   const borderOf = (label: string) => (BORDER.test(label) ? 'that of the zone’s borders' : undefined);
-  const clash = (of: Clash['of'], value: string | number, holder: string | undefined): Clash[] =>
-    holder === undefined ? [] : [{ of, value, holder }];
+  const clash = (
+    of: ClaimConflict['of'],
+    value: string | number,
+    holder: string | undefined,
+  ): ClaimConflict[] => (holder === undefined ? [] : [{ of, value, holder }]);
   return [
     ...clash(
       'service',
@@ -88,14 +91,20 @@ export function clashes(
 }
 
 /** A service's claims without those that conflict. */
-export const without = ({ publicNames, hostPort, workerPort }: Reach, lost: readonly Clash[]): Reach => ({
+export const withoutConflicts = (
+  { publicNames, hostPort, workerPort }: RoutingClaims,
+  lost: readonly ClaimConflict[],
+): RoutingClaims => ({
   publicNames: publicNames.filter((name) => !lost.some(({ of, value }) => of === 'name' && value === name)),
   ...(hostPort === undefined || lost.some(({ of }) => of === 'port') ? {} : { hostPort }),
   ...(workerPort === undefined || lost.some(({ of }) => of === 'host_port') ? {} : { workerPort }),
 });
 
 /** True if the routing entry of a service matches its definition. */
-export const isReached = (definition: Definition | undefined, view: ServiceView | undefined): boolean =>
+export const matchesDefinition = (
+  definition: Definition | undefined,
+  view: ServiceView | undefined,
+): boolean =>
   definition?.scheme === view?.scheme &&
   definition?.hostPort === view?.hostPort &&
   definition?.signIn === view?.signIn &&

@@ -1,6 +1,6 @@
 /** HAProxy's HTTP frontend: routing by host name and path, and the TLS settings. */
-import { ANONYMOUS, guards, type RouterSignIn } from './haproxy-sign-in.ts';
-import type { Named } from './values.ts';
+import { STRIP_IDENTITY_HEADERS, signInRules, type RouterSignIn } from './haproxy-sign-in.ts';
+import type { NamedServiceView } from './values.ts';
 
 /** A router's settings in a zone with HTTPS. */
 export interface RouterHttps {
@@ -20,10 +20,10 @@ export interface RouterHttps {
 }
 
 /** Replaces the forwarding headers that a client sent, so that services can trust them. */
-export const FORWARDED = [
+export const FORWARDING_HEADER_RULES = [
   'http-request del-header X-Forwarded-For',
   'http-request del-header Forwarded',
-  ANONYMOUS,
+  STRIP_IDENTITY_HEADERS,
   'http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]',
   'option forwardfor',
 ];
@@ -64,8 +64,8 @@ const httpsRules = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] =
 ];
 
 /** Routes by public name, then by the first label of the host name under any domain, then by the first path segment. */
-export function httpLines(
-  services: readonly Named[],
+export function httpFrontendLines(
+  services: readonly NamedServiceView[],
   {
     bind,
     port,
@@ -88,12 +88,12 @@ export function httpLines(
     `http-request set-header X-Forwarded-Prefix /${name} if { var(txn.path) -m str ${name} }`,
     `http-request set-path %[path,regsub(^/${name}/*,/)] if { var(txn.path) -m str ${name} }`,
   ]);
-  const { rules, backend } = guards(http);
+  const { rules, backend } = signInRules(http);
   return [
     `bind ${bind}:${port}`,
     ...(https === undefined ? [] : bindTls(bind, https)),
     'option httplog',
-    ...FORWARDED,
+    ...FORWARDING_HEADER_RULES,
     'http-request del-header X-Forwarded-Prefix',
     // `Shop.Example.com.:80` is `shop.example.com`.
     'http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)',

@@ -3,7 +3,7 @@
  */
 
 /** The health check options of every server. */
-export const CHECKS = 'check inter 2s fastinter 500ms fall 2 rise 1';
+export const SERVER_CHECK_OPTIONS = 'check inter 2s fastinter 500ms fall 2 rise 1';
 
 export interface RoutedServer {
   readonly address: string;
@@ -18,15 +18,15 @@ const DEFAULTS = /^ {2}default-server (.+)$/;
 export function serversIn(config: string): ReadonlyMap<string, RoutedServer> {
   const servers = new Map<string, RoutedServer>();
   let backend = '';
-  let options = CHECKS;
+  let options = SERVER_CHECK_OPTIONS;
   for (const line of config.split('\n')) {
     const [, head] = /^backend (\S+)$/.exec(line) ?? [];
     if (head !== undefined) {
       backend = head;
-      options = CHECKS;
+      options = SERVER_CHECK_OPTIONS;
     }
     const [, more] = DEFAULTS.exec(line) ?? [];
-    if (more !== undefined && backend !== '') options = `${CHECKS} ${more}`;
+    if (more !== undefined && backend !== '') options = `${SERVER_CHECK_OPTIONS} ${more}`;
     const [, name, address] = SERVER.exec(line) ?? [];
     if (name !== undefined && address !== undefined) servers.set(`${backend}/${name}`, { address, options });
   }

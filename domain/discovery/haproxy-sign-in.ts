@@ -2,7 +2,7 @@
  * HAProxy's configuration for services that require sign-in. Requests go to an authenticating proxy, which uses an
  * OpenID provider. The proxy sends authenticated requests back to HAProxy on a Unix socket that only it can open.
  */
-import type { Named } from './values.ts';
+import type { NamedServiceView } from './values.ts';
 
 export interface RouterSignIn {
   /** Socket of the proxy. */
@@ -22,13 +22,16 @@ const SERVICE_HEADER = 'X-Zonewright-Service';
 const NEEDS_SIGN_IN = `{ req.hdr(${SERVICE_HEADER}) -m found }`;
 
 /** Only the proxy may set identity headers. The pattern covers "_" too, which CGI-style programs treat as "-". */
-export const ANONYMOUS =
+export const STRIP_IDENTITY_HEADERS =
   'http-request del-header ^x.forwarded.(user|email|groups|preferred.username|access.token)$ -m reg';
 
 /**
  * Sign-in rules for the public frontend. `rules` follow the choice of service; `backend` precedes other `use_backend`s.
  */
-export function guards(services: readonly Named[]): { readonly rules: string[]; readonly backend: string[] } {
+export function signInRules(services: readonly NamedServiceView[]): {
+  readonly rules: string[];
+  readonly backend: string[];
+} {
   const wanted = services.filter(([, { signIn }]) => signIn).map(([name]) => name);
   if (wanted.length === 0) return { rules: [], backend: [] };
   return {
@@ -53,7 +56,7 @@ const UNAVAILABLE = 'nobody can sign in at the moment';
 
 /** The backend for the proxy and the frontend for authenticated requests. Empty if no service requires sign-in. */
 export function signInSections(
-  services: readonly Named[],
+  services: readonly NamedServiceView[],
   signIn: RouterSignIn | undefined,
 ): (readonly [head: string, lines: readonly string[]])[] {
   if (!services.some(([, view]) => view.signIn)) return [];

@@ -1,8 +1,8 @@
 import { sha256Hex } from '../hash.ts';
-import { FORWARDED, httpLines, type RouterHttps } from './haproxy-http.ts';
-import { CHECKS, withoutServers } from './haproxy-servers.ts';
+import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
+import { SERVER_CHECK_OPTIONS, withoutServers } from './haproxy-servers.ts';
 import { signInSections } from './haproxy-sign-in.ts';
-import { numbersOf } from './layout.ts';
+import { routedInstanceNumbers } from './layout.ts';
 import type { ServiceView, ServiceViews } from './values.ts';
 
 /** The port on which services are routed by host name and path. */
@@ -34,7 +34,7 @@ export function renderHaproxy(services: ServiceViews, settings: RouterSettings):
   const { bind = '', httpPort = HTTP_PORT, https } = settings;
   const body = [
     DEFAULTS,
-    section('frontend http', httpLines(named, { bind, port: httpPort, https })),
+    section('frontend http', httpFrontendLines(named, { bind, port: httpPort, https })),
     ...metricsFrontend(settings),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...signInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
@@ -44,7 +44,7 @@ export function renderHaproxy(services: ServiceViews, settings: RouterSettings):
 }
 
 /** The digest in a configuration's `description`, as `show info` reports it. */
-export const describedIn = (config: string): string => /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
+export const digestInConfig = (config: string): string => /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
 
 const configDigest = (body: string, settings: RouterSettings): string =>
   `zonewright-${sha256Hex(`${global(settings)}\n${withoutServers(body)}`).slice(0, 32)}`;
@@ -93,7 +93,7 @@ defaults
   timeout http-keep-alive 10s
   timeout tunnel 1h
   timeout client-fin 10s
-  default-server ${CHECKS}
+  default-server ${SERVER_CHECK_OPTIONS}
 `;
 
 /** Infrequent health checks. A failed connection counts as a failed check, and the next check follows soon. */
@@ -115,7 +115,7 @@ function portFrontend(
       `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
       `bind ${bind}:${hostPort}`,
       scheme === 'tcp' ? 'option tcplog' : 'option httplog',
-      ...(scheme === 'tcp' ? [] : FORWARDED),
+      ...(scheme === 'tcp' ? [] : FORWARDING_HEADER_RULES),
       `default_backend service_${name}`,
     ]),
   ];
@@ -129,7 +129,7 @@ function backend(name: string, view: ServiceView, settings: RouterSettings): str
     ...(authority === undefined ? [] : [tlsTo(`${name}.zone.local`, authority)]),
   ];
   // A service whose certificate cannot be verified gets no traffic.
-  const numbers = scheme === 'https' && authority === undefined ? [] : numbersOf(view);
+  const numbers = scheme === 'https' && authority === undefined ? [] : routedInstanceNumbers(view);
   return section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
     `balance ${scheme === 'tcp' ? 'leastconn' : 'roundrobin'}`,

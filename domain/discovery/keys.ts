@@ -19,7 +19,7 @@ export const HTTPS_RENEWED = `${HTTPS}renewed/`;
 /** The key thumbprint of the ACME account, with which any router can answer any challenge. */
 export const HTTPS_ACCOUNT = `${HTTPS}account`;
 /** The lock of the border that is ordering certificates. It has a lease. */
-export const HTTPS_TURN = `${HTTPS}turn`;
+export const HTTPS_ORDER_LOCK = `${HTTPS}turn`;
 /** The services' own data: locks, elections and small values. */
 const COORDINATION = '/coordination/';
 /** Services that are over their storage quota and cannot write. */
@@ -31,7 +31,7 @@ export const PROBLEMS_KEY = '/projector/problems';
 export const CHANGED_KEY = '/projector/changed';
 
 /** The exclusive `range_end` for a prefix that ends with a slash. */
-export const endOf = (prefix: string): string => `${prefix.slice(0, -1)}0`;
+export const prefixRangeEnd = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 
 export const memberKey = (node: string): string => `${MEMBERS}${node}`;
 export const borderKey = (instanceId: string): string => `${BORDERS}${instanceId}`;
@@ -43,7 +43,7 @@ export const frozenKey = (service: string): string => `${FROZEN}${service}`;
 export const nodePrefix = (node: string): string => `${NODES}${node}/`;
 /** Exists while the node's agent holds its lease. A missing instance was deregistered only if this key exists. */
 export const agentKey = (node: string): string => `${nodePrefix(node)}agent`;
-export const presenceKey = (node: string, service: string, number: number): string =>
+export const instanceRegistrationKey = (node: string, service: string, number: number): string =>
   `${nodePrefix(node)}${service}/${number}`;
 export const coordinationPrefix = (service: string): string => `${COORDINATION}${service}/`;
 export const servicePrefix = (service: string): string => `${SERVICES}${service}/`;

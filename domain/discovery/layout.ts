@@ -2,7 +2,7 @@ import { INSTANCE_NUMBER, SERVICE_NAME, servicePrefix, SERVICES } from './keys.t
 import {
   address,
   definitionSchema,
-  type Entry,
+  type EtcdEntry,
   type Problem,
   type ServiceView,
   type ServiceViews,
@@ -14,13 +14,14 @@ export function serviceKeys(name: string, view: ServiceView): ReadonlyMap<string
   const keys = new Map([[`${prefix}scheme`, view.scheme as string]]);
   if (view.hostPort !== undefined) keys.set(`${prefix}host_port`, String(view.hostPort));
   if (view.signIn) keys.set(`${prefix}sign_in`, 'true');
-  for (const number of numbersOf(view)) keys.set(`${prefix}hosts/${number}`, view.hosts[number] ?? '');
+  for (const number of routedInstanceNumbers(view))
+    keys.set(`${prefix}hosts/${number}`, view.hosts[number] ?? '');
   for (const [at, each] of view.names.entries()) keys.set(`${prefix}names/${at}`, each);
   return keys;
 }
 
 /** Numbers of a service's instances, ascending. */
-export const numbersOf = ({ hosts }: Pick<ServiceView, 'hosts'>): readonly number[] =>
+export const routedInstanceNumbers = ({ hosts }: Pick<ServiceView, 'hosts'>): readonly number[] =>
   Object.keys(hosts)
     .map(Number)
     .toSorted((a, b) => a - b);
@@ -34,7 +35,7 @@ interface Draft {
 }
 
 /** Parses the keys below `/services/`. Keys that do not fit the layout are skipped and reported as problems. */
-export function readServices(entries: readonly Pick<Entry, 'key' | 'value'>[]): {
+export function readServices(entries: readonly Pick<EtcdEntry, 'key' | 'value'>[]): {
   readonly services: ServiceViews;
   readonly problems: readonly Problem[];
 } {

@@ -4,13 +4,13 @@
  */
 import { ROLES } from '../pki/facts.ts';
 import { NAMES } from './keys.ts';
-import { numbersOf } from './layout.ts';
+import { routedInstanceNumbers } from './layout.ts';
 import type { Definition, ServiceViews } from './values.ts';
 
 const ZONE = `${NAMES}local/zone/`;
 
 /** The TTL of the records, which bounds how long a removed instance is still resolved. */
-export const NAME_SECONDS = 5;
+export const DNS_TTL_SECONDS = 5;
 
 export interface NamedMachine {
   /** `worker-2` */
@@ -21,14 +21,14 @@ export interface NamedMachine {
 
 const ROUTER = 'router';
 /** The label for the caller's own node. It has no record, because each node's DNS server answers it. */
-export const OWN_NODE = 'node';
+export const LOCAL_NODE_LABEL = 'node';
 
 /** True for a label that is reserved for machines. A service with such a name gets no DNS record. */
 export const isMachineName = (label: string): boolean => MACHINE.test(label);
-const MACHINE = new RegExp(`^((${ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${OWN_NODE})$`);
+const MACHINE = new RegExp(`^((${ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${LOCAL_NODE_LABEL})$`);
 
 /** The DNS labels of a machine besides its instance id: its role (`worker`) and its name (`worker-2`). */
-export function groupsOf(machine: string): string[] {
+export function machineDnsLabels(machine: string): string[] {
   const role = machine.replace(/-\d+$/, '');
   return [role, machine, ...(role === 'border' ? [ROUTER] : [])];
 }
@@ -45,11 +45,11 @@ export function nameRecords(
 ): ReadonlyMap<string, string> {
   const records = new Map<string, string>();
   const record = (path: string, host: string, port?: number): void => {
-    records.set(ZONE + path, JSON.stringify({ host, ...(port && { port }), ttl: NAME_SECONDS }));
+    records.set(ZONE + path, JSON.stringify({ host, ...(port && { port }), ttl: DNS_TTL_SECONDS }));
   };
   for (const { name, instanceId, privateIp } of machines) {
     record(instanceId, privateIp);
-    for (const group of groupsOf(name)) record(`${group}/${instanceId}`, privateIp);
+    for (const group of machineDnsLabels(name)) record(`${group}/${instanceId}`, privateIp);
   }
   const taken = new Set(services.keys());
   for (const [service, view] of services) {
@@ -57,7 +57,7 @@ export function nameRecords(
       .map(([container, port]) => [`${service}-${container}`, port] as const)
       .filter(([name]) => !taken.has(name) && !isMachineName(name));
     for (const [name] of containers) taken.add(name);
-    for (const number of numbersOf(view)) {
+    for (const number of routedInstanceNumbers(view)) {
       const [host = '', port] = (view.hosts[number] ?? '').split(':');
       if (!isMachineName(service)) record(`${service}/${number}`, host, Number(port));
       for (const [name, own] of containers) record(`${name}/${number}`, host, own);

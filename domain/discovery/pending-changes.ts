@@ -1,4 +1,4 @@
-import { contains, parseAddress, parseCidr } from '../network/cidr.ts';
+import { cidrContains, parseAddress, parseCidr } from '../network/cidr.ts';
 import type { Projection } from './projection.ts';
 import type { Member, ServiceView, ServiceViews } from './values.ts';
 
@@ -6,9 +6,9 @@ import type { Member, ServiceView, ServiceViews } from './values.ts';
  * How long a node's instances stay routed after its lease expires. Leases are refreshed every third of their TTL, so
  * this is long enough to see whether the other nodes lost theirs too.
  */
-export const SILENCE_MS = 30_000;
+export const SILENT_NODE_GRACE_MS = 30_000;
 
-export interface SettleInput extends Omit<Projection, 'definitions'> {
+export interface RoutingTableInput extends Omit<Projection, 'definitions'> {
   /** The current routing table. */
   readonly current: ServiceViews;
   /** When each node's lease expired, in milliseconds since the epoch. */
@@ -16,7 +16,7 @@ export interface SettleInput extends Omit<Projection, 'definitions'> {
   readonly now: number;
 }
 
-export interface Settled {
+export interface NextRoutingTable {
   readonly services: ServiceViews;
   /** Services that keep their previous routes, because all registrations are lost or the definition is unreadable. */
   readonly frozen: ReadonlySet<string>;
@@ -31,7 +31,7 @@ export interface Settled {
  * definition is removed. A service with an unreadable definition, and the instances of an unreadable member, stay as
  * they are.
  */
-export function settle(input: SettleInput): Settled {
+export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
   const { current, services, members, unread, live, silentSince, now } = input;
   const holders = holdersOf(current, members);
   const allSilent = holders.size > 0 && [...holders].every((node) => !live.has(node));
@@ -42,7 +42,7 @@ export function settle(input: SettleInput): Settled {
     const node = nodeOf(address, members);
     if (node === undefined) return unread.members.size > 0;
     if (live.has(node)) return false;
-    const until = (silentSince.get(node) ?? now) + SILENCE_MS;
+    const until = (silentSince.get(node) ?? now) + SILENT_NODE_GRACE_MS;
     if (!allSilent && until > now) recheckTimes.push(until);
     return allSilent || until > now;
   };
@@ -79,5 +79,5 @@ const holdersOf = (current: ServiceViews, members: ReadonlyMap<string, Member>):
 
 const nodeOf = (address: string, members: ReadonlyMap<string, Member>): string | undefined => {
   const ip = { first: parseAddress(address.split(':')[0] ?? ''), prefix: 32 };
-  return [...members].find(([, { podCidr }]) => contains(parseCidr(podCidr), ip))?.[0];
+  return [...members].find(([, { podCidr }]) => cidrContains(parseCidr(podCidr), ip))?.[0];
 };

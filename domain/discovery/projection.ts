@@ -1,14 +1,14 @@
 import type { z } from 'zod';
-import { contains, parseAddress, parseCidr } from '../network/cidr.ts';
+import { cidrContains, parseAddress, parseCidr } from '../network/cidr.ts';
 import { newerFormatIssue } from '../store/formats.ts';
-import { clashes, without, type Reach } from './claims.ts';
+import { findClaimConflicts, withoutConflicts, type RoutingClaims } from './claims.ts';
 import { DEFINITIONS, MEMBERS, parseNodeKey, SERVICE_NAME } from './keys.ts';
 import {
   definitionSchema,
   memberSchema,
-  presenceSchema,
+  instanceRegistrationSchema,
   type Definition,
-  type Entry,
+  type EtcdEntry,
   type Member,
   type Problem,
   type ServiceView,
@@ -33,15 +33,15 @@ export interface Projection {
  *
  * @param current the current routing table; a contested name or port stays with the service that has it
  */
-export function project(
-  presence: readonly Entry[],
-  members: readonly Entry[],
-  definitions: readonly Entry[],
+export function projectRegistrations(
+  presence: readonly EtcdEntry[],
+  members: readonly EtcdEntry[],
+  definitions: readonly EtcdEntry[],
   current: ServiceViews,
 ): Projection {
   const problems: Problem[] = [];
-  const nodes = readAll(members, MEMBERS, memberSchema, problems);
-  const defined = readAll(definitions, DEFINITIONS, definitionSchema, problems, SERVICE_NAME);
+  const nodes = parseEntries(members, MEMBERS, memberSchema, problems);
+  const defined = parseEntries(definitions, DEFINITIONS, definitionSchema, problems, SERVICE_NAME);
   const hosts = new Map<string, Map<number, Claim>>([...defined.keys()].map((name) => [name, new Map()]));
   const live = new Set<string>();
   for (const entry of presence) {
@@ -66,13 +66,13 @@ export function project(
 
 const unparsedNames = (
   read: ReadonlyMap<string, unknown>,
-  entries: readonly Entry[],
+  entries: readonly EtcdEntry[],
   prefix: string,
 ): ReadonlySet<string> =>
   new Set(entries.map(({ key }) => key.slice(prefix.length)).filter((name) => !read.has(name)));
 
 /** A node's registration of an instance. */
-interface Claim extends Entry {
+interface Claim extends EtcdEntry {
   readonly address: string;
 }
 
@@ -87,7 +87,7 @@ interface Places {
 
 /** Adds a registered instance to the hosts of its service. Returns the reason if it is rejected. */
 function addRegistration(
-  entry: Entry,
+  entry: EtcdEntry,
   key: NodeKey,
   { nodes, hosts, current, problems }: Places,
 ): string | undefined {
@@ -96,7 +96,7 @@ function addRegistration(
   if (key.kind === 'agent') return undefined;
   const claims = hosts.get(key.service);
   if (claims === undefined) return `service "${key.service}" is not defined`;
-  const value = readValue(presenceSchema, entry.value);
+  const value = readValue(instanceRegistrationSchema, entry.value);
   if (typeof value === 'string') return value;
   const reason = addressProblem(value.address, member.podCidr);
   if (reason !== undefined) return reason;
@@ -124,7 +124,7 @@ function addressProblem(address: string, podCidr: string): string | undefined {
   const [ip = '', port] = address.split(':');
   try {
     if (Number(port) < 1 || Number(port) > 65_535) return `"${address}" has no port`;
-    if (contains(parseCidr(podCidr), { first: parseAddress(ip), prefix: 32 })) return undefined;
+    if (cidrContains(parseCidr(podCidr), { first: parseAddress(ip), prefix: 32 })) return undefined;
   } catch {
     return `"${address}" is not an address and port`;
   }
@@ -133,7 +133,7 @@ function addressProblem(address: string, podCidr: string): string | undefined {
 
 function viewOf(
   { scheme, signIn }: Definition,
-  { publicNames, hostPort }: Reach = { publicNames: [] },
+  { publicNames, hostPort }: RoutingClaims = { publicNames: [] },
   claims: ReadonlyMap<number, Claim> = new Map(),
 ): ServiceView {
   const hosts = Object.fromEntries([...claims].map(([number, { address }]) => [number, address]));
@@ -147,8 +147,8 @@ function viewOf(
 }
 
 /** Parses entries into a map by the last segment of their keys, in key order. Adds unreadable ones to `problems`. */
-export function readAll<S extends z.ZodType>(
-  entries: readonly Entry[],
+export function parseEntries<S extends z.ZodType>(
+  entries: readonly EtcdEntry[],
   prefix: string,
   schema: S,
   problems: Problem[],
@@ -186,8 +186,8 @@ function assignClaims(
   unread: ReadonlySet<string>,
   current: ServiceViews,
   problems: Problem[],
-): ReadonlyMap<string, Reach> {
-  const held = new Map<string, Reach>();
+): ReadonlyMap<string, RoutingClaims> {
+  const held = new Map<string, RoutingClaims>();
   for (const name of [...unread, ...defined.keys()]) {
     const { names = [], hostPort } = current.get(name) ?? {};
     const wanted = defined.get(name) ?? { publicNames: names, hostPort };
@@ -196,8 +196,8 @@ function assignClaims(
   }
   for (const [name, wanted] of defined) {
     // A service always keeps its own name.
-    const lost = clashes(name, wanted, held).filter(({ of }) => of !== 'service');
-    held.set(name, without(wanted, lost));
+    const lost = findClaimConflicts(name, wanted, held).filter(({ of }) => of !== 'service');
+    held.set(name, withoutConflicts(wanted, lost));
     for (const { of, value, holder } of lost)
       problems.push({ key: `${DEFINITIONS}${name}`, reason: `${of} ${value} is ${holder}` });
   }

@@ -3,20 +3,20 @@
  * it is full.
  */
 import { z } from 'zod';
-import { moment } from '../text/time.ts';
+import { formatTime } from '../text/time.ts';
 import { OVERFULL } from './keys.ts';
-import type { Entry } from './values.ts';
+import type { EtcdEntry } from './values.ts';
 
 /** The quota of a service below `/coordination/<service>/`, in bytes of keys and values. */
 export const COORDINATION_BYTES = 64 * 2 ** 20;
 /** A service can write again at this size. The gap keeps it from flapping around the quota. */
-export const SMALL_AGAIN_BYTES = COORDINATION_BYTES / 2;
+export const WRITABLE_AGAIN_BYTES = COORDINATION_BYTES / 2;
 
 /** `/overfull/<service>` marks a service that is over its quota. It can still read. */
 export const overfullSchema = z.object({ since: z.iso.datetime() });
 
 /** When each service exceeded its quota. */
-export const readOverfull = (entries: readonly Pick<Entry, 'key' | 'value'>[]): Record<string, string> =>
+export const readOverfull = (entries: readonly Pick<EtcdEntry, 'key' | 'value'>[]): Record<string, string> =>
   Object.fromEntries(
     entries.map(({ key, value }) => [
       key.slice(OVERFULL.length),
@@ -25,4 +25,4 @@ export const readOverfull = (entries: readonly Pick<Entry, 'key' | 'value'>[]): 
   );
 
 export const overfullText = (service: string, since: string): string =>
-  `"${service}" stores more than ${COORDINATION_BYTES / 2 ** 20} MB in the zone's etcd, and has been read-only there since ${moment(since)}`;
+  `"${service}" stores more than ${COORDINATION_BYTES / 2 ** 20} MB in the zone's etcd, and has been read-only there since ${formatTime(since)}`;

@@ -4,7 +4,7 @@ import { LEASE_SECONDS, type DiscoveryState, type RouterReport } from './values.
 /** The maximum duration of a reload. */
 export const RELOAD_MS = 10_000;
 
-export interface Behind {
+export interface LaggingRouters {
   readonly waiting: readonly { readonly router: string; readonly why: string }[];
   /** Routers that have not reported for so long that they are no longer waited for. */
   readonly silent: readonly string[];
@@ -15,7 +15,7 @@ export interface Behind {
  *
  * @param reports by the instance id of each border; null if its router does not report
  */
-export function behind(
+export function laggingRouters(
   reports: Readonly<Record<string, RouterReport | null>>,
   asked: {
     readonly revision: number;
@@ -23,7 +23,7 @@ export function behind(
     /** How long the caller has waited so far. */
     readonly waitedMs: number;
   },
-): Behind {
+): LaggingRouters {
   const all = Object.entries(reports);
   if (all.length === 0) return { waiting: [{ router: '', why: 'the zone has no router' }], silent: [] };
   const isGivenUp = asked.waitedMs > LEASE_SECONDS * 1_000 + RELOAD_MS;
@@ -46,7 +46,7 @@ export const routingProblems = ({
   frozen,
   overfull = {},
 }: DiscoveryState): string[] => [
-  ...behind(routers, { revision: 0, waitedMs: 0 }).waiting.map(({ why }) => `routing: ${why}`),
+  ...laggingRouters(routers, { revision: 0, waitedMs: 0 }).waiting.map(({ why }) => `routing: ${why}`),
   ...Object.entries({ ...routers, ...nodeRouters?.late }).flatMap(([router, report]) =>
     report?.error === undefined
       ? []

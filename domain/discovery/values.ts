@@ -73,8 +73,8 @@ export const definitionSchema = z.object({
 export type Definition = z.output<typeof definitionSchema>;
 
 /** `/nodes/<node>/<service>/<number>`: the registration of a serving instance. */
-export const presenceSchema = z.object({ address, pod: z.string(), uid: z.string() });
-export type Presence = z.infer<typeof presenceSchema>;
+export const instanceRegistrationSchema = z.object({ address, pod: z.string(), uid: z.string() });
+export type InstanceRegistration = z.infer<typeof instanceRegistrationSchema>;
 
 /** `/nodes/<node>/agent` */
 export const agentSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
@@ -126,7 +126,7 @@ export interface ServiceView {
   readonly hosts: Readonly<Record<number, string>>;
 }
 export type ServiceViews = ReadonlyMap<string, ServiceView>;
-export type Named = readonly [name: string, view: ServiceView];
+export type NamedServiceView = readonly [name: string, view: ServiceView];
 
 /** The routing table, and which revision of it each router has loaded. */
 export interface DiscoveryState {
@@ -151,7 +151,7 @@ export interface DiscoveryState {
 }
 
 /** An etcd key and its value. */
-export interface Entry {
+export interface EtcdEntry {
   readonly key: string;
   readonly value: string;
   /** The revision at which the key was created. */

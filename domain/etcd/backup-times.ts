@@ -20,7 +20,7 @@ export interface BackupDates {
  *
  * @param all the backups of the same zone
  */
-export function startOf(backup: BackupDates, all: readonly BackupDates[]): string {
+export function backupStartTime(backup: BackupDates, all: readonly BackupDates[]): string {
   const { claim } = backup;
   const voted = votedStart(backup);
   const start = voted < backup.storedAt && isBackdated(backup, all) ? backup.storedAt : voted;

@@ -20,7 +20,7 @@ export const backupFolder = (zone: string, backup: string, storePrefix = ''): st
   `${backupsPrefix(zone, storePrefix)}${backup}/`;
 
 /** The folder of the backup that an object belongs to. */
-export const folderOf = (key: string): string => key.replace(/(\/backups\/[^/]+\/).*$/, '$1');
+export const backupFolderOfKey = (key: string): string => key.replace(/(\/backups\/[^/]+\/).*$/, '$1');
 
 /** The object keys of a backup. `folder` ends with a slash. */
 export const backupKeys = (folder: string) =>
@@ -33,7 +33,7 @@ export const backupKeys = (folder: string) =>
   }) as const;
 
 /** True for any key in the backups folder of any zone. */
-export const isOfBackup = (key: string): boolean => /(^|\/)zones\/[^/]+\/backups\//.test(key);
+export const isBackupKey = (key: string): boolean => /(^|\/)zones\/[^/]+\/backups\//.test(key);
 
 /** Identifies the source zone of a backup. A later zone with the same name is a different zone. */
 export const backupOriginSchema = z.object({

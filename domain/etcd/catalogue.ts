@@ -5,14 +5,14 @@ import {
   backupFolder,
   backupKeys,
   backupsPrefix,
-  folderOf,
+  backupFolderOfKey,
   proofRecordSchema,
   snapshotRecordSchema,
   type BackupClaim,
   type ProofRecord,
   type SnapshotRecord,
 } from './backup.ts';
-import { latestProofFirst, startOf, type BackupDates, type StoredProof } from './backup-times.ts';
+import { latestProofFirst, backupStartTime, type BackupDates, type StoredProof } from './backup-times.ts';
 
 /** The zone store methods that the backup catalogue needs. */
 export interface BackupStore {
@@ -69,7 +69,7 @@ export async function readBackups(store: BackupStore, zone: string, now: number)
   const all = await Promise.all(
     [...folders].map(([name, inside]) => readFolder(store, `${prefix}${name}/`, name, inside)),
   );
-  return all.map((one) => backupOf(one, startOf(one, all), now)).toSorted(latestBackupFirst);
+  return all.map((one) => backupOf(one, backupStartTime(one, all), now)).toSorted(latestBackupFirst);
 }
 
 type Ordered = Pick<Backup, 'backup' | 'startedAt'> & { readonly snapshot?: { readonly revision: string } };
@@ -151,7 +151,7 @@ function stateOf(
   if (
     claim === undefined ||
     backupFolder(claim.zone, claim.backup) !== folder ||
-    folderOf(snapshot.key) !== folder
+    backupFolderOfKey(snapshot.key) !== folder
   )
     return 'damaged';
   const latest = proofs.find((proof) => coversSnapshot(proof, snapshot));

@@ -20,7 +20,10 @@ export interface ProofEvidence {
 }
 
 /** Compares a snapshot's record with the results of restoring it. */
-export function checksOf(record: SnapshotRecord, { object, refused, restored }: ProofEvidence): ProofCheck[] {
+export function proofChecks(
+  record: SnapshotRecord,
+  { object, refused, restored }: ProofEvidence,
+): ProofCheck[] {
   if (object === undefined) {
     const text = `version ${record.versionId} of "${record.key}" does not exist`;
     return [{ check: 'object', outcome: 'differs', text }];
@@ -91,7 +94,7 @@ const uncompared = (check: string, because: string): ProofCheck => ({
  * A backup is proven if it was restored and every check matches. It is partly proven if no check differs, but some
  * could not be compared.
  */
-export function verdictOf(checks: readonly ProofCheck[]): ProofRecord['verdict'] {
+export function proofVerdict(checks: readonly ProofCheck[]): ProofRecord['verdict'] {
   const wasRestored = checks.some(({ check }) => check === 'nonce');
   if (!wasRestored || checks.some(({ outcome }) => outcome === 'differs')) return 'not proven';
   return checks.every(({ outcome }) => outcome === 'same') ? 'proven' : 'partly proven';
@@ -103,5 +106,5 @@ const textOf = (outcome: ProofCheck['outcome']) => (checks: readonly ProofCheck[
     .filter((one) => one.outcome === outcome)
     .map(({ check, text }) => `${check}: ${text}`)
     .join('; ');
-export const differencesOf = textOf('differs');
-export const uncomparedOf = textOf('not compared');
+export const failedChecksText = textOf('differs');
+export const skippedChecksText = textOf('not compared');

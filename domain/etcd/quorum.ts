@@ -29,7 +29,7 @@ export interface Quorum {
   readonly tolerates: number;
 }
 
-export interface Projection {
+export interface QuorumProjection {
   readonly allowed: boolean;
   /** Why the change is refused; empty if it is allowed. */
   readonly reasons: readonly string[];
@@ -45,10 +45,13 @@ export interface Projection {
 }
 
 /** The maximum that etcd's documentation recommends. More voters only slow down writes. */
-export const MOST_VOTERS = 7;
+export const MAX_VOTERS = 7;
 
 /** Computes the effect of a membership change on quorum, without contacting etcd. */
-export function projectChange(members: readonly EtcdMember[], change: MembershipChange): Projection {
+export function projectMembershipChange(
+  members: readonly EtcdMember[],
+  change: MembershipChange,
+): QuorumProjection {
   const projected = project(members, change);
   const allowed = projected.reasons.length === 0;
   return { ...projected, allowed, first: allowed ? [] : obstacles(members, change) };
@@ -108,7 +111,7 @@ function projectLearner(
     ...(named && named !== at
       ? [`there is a member "${name}" already, at ${named.peerUrls.join(', ')}`]
       : []),
-    ...(voters.length >= MOST_VOTERS
+    ...(voters.length >= MAX_VOTERS
       ? [`there are ${voters.length} voters already, the most there may be`]
       : []),
     ...unfinished(members.filter((member) => member !== at)),
@@ -132,7 +135,7 @@ function projectPromotion(members: readonly EtcdMember[], { id }: ChangeOf<'prom
   const refusals = [
     ...(learner.started ? [] : [`${memberLabel(learner)} has not started`]),
     ...(learner.started && !learner.healthy ? [`${memberLabel(learner)} is not healthy`] : []),
-    ...(voters.length >= MOST_VOTERS
+    ...(voters.length >= MAX_VOTERS
       ? [`there are ${voters.length} voters already, the most there may be`]
       : []),
     ...(after.kept ? [] : [`with ${memberLabel(learner)} quorum would be lost: ${quorumText(after)}`]),
@@ -193,7 +196,7 @@ const memberLabel = ({ id, name, peerUrls }: EtcdMember): string =>
  * Why quorum would be lost while a member is temporarily down; `undefined` if it would not. A single voter is allowed
  * to go down, and the cluster is unavailable until it returns.
  */
-export function missedWhileAway(members: readonly EtcdMember[], id: string): string | undefined {
+export function quorumLossWhileDown(members: readonly EtcdMember[], id: string): string | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const away = voters.find((member) => member.id === id);
   if (away === undefined || voters.length === 1) return undefined;

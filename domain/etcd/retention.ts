@@ -26,14 +26,14 @@ interface RetentionPolicy {
   readonly pins: Readonly<Record<string, { readonly actor: string }>>;
 }
 
-export interface Kept {
+export interface KeptBackup {
   readonly backup: string;
   /** The reasons for keeping it: `pinned by alice`, `newest proven`, `last`, `hourly 2026-01-31T12` … */
   readonly because: readonly string[];
 }
 
 export interface RetentionPlan {
-  readonly keep: readonly Kept[];
+  readonly keep: readonly KeptBackup[];
   /** The oldest first. */
   readonly remove: readonly string[];
 }

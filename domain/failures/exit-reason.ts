@@ -20,7 +20,7 @@ export function exitText(code: number): string {
 const LINES = 3;
 
 /** The last lines of a program's output, joined into one; empty if there was no output. */
-export const lastWords = (said: string | readonly string[]): string =>
+export const lastOutputLines = (said: string | readonly string[]): string =>
   (typeof said === 'string' ? said.split('\n') : said)
     .map((line) => line.trim())
     .filter((line) => line !== '')
@@ -28,17 +28,17 @@ export const lastWords = (said: string | readonly string[]): string =>
     .join(' / ');
 
 /** The complete output on further lines, if it is longer than the last lines that are already shown. */
-export const evidence = (said: string): string =>
+export const outputAppendix = (said: string): string =>
   said.trim().split('\n').length > LINES ? `\n${said.trim()}` : '';
 
-export interface EndedProgram {
+export interface ExitedProgram {
   readonly command: string;
   readonly code: number;
   readonly said: string | readonly string[];
 }
 
 /** `"install.sh" ended with 100: E: Unable to locate package x`. */
-export function endedText({ command, code, said }: EndedProgram): string {
-  const words = lastWords(said);
+export function programExitText({ command, code, said }: ExitedProgram): string {
+  const words = lastOutputLines(said);
   return `"${command}" ended with ${exitText(code)}${words === '' ? ' and no output' : `: ${words}`}`;
 }

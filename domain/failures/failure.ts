@@ -94,7 +94,7 @@ function awsMessage({ name, message, $metadata }: Thrown): string | undefined {
 /** The status code, reason and message of an API server error, whose body is a JSON `Status`. */
 function kubernetesReason({ code, body, headers }: Thrown): string | undefined {
   if (typeof code !== 'number' || body === undefined || headers === undefined) return undefined;
-  const { reason, message } = statusIn(body);
+  const { reason, message } = parseKubernetesStatus(body);
   return `${code}${reason === '' ? '' : ` ${reason}`}: ${message}`;
 }
 
@@ -104,7 +104,7 @@ interface Status {
   readonly details?: { readonly causes?: readonly { readonly message?: string }[] };
 }
 
-export interface StatusWords {
+export interface KubernetesStatus {
   readonly reason: string;
   readonly message: string;
   /** Details beyond the message, such as the disruption budget that blocks an eviction. */
@@ -112,7 +112,7 @@ export interface StatusWords {
 }
 
 /** Parses an API server's error body. A body that is not a `Status`, such as a proxy's, becomes the message. */
-export function statusIn(body: unknown): StatusWords {
+export function parseKubernetesStatus(body: unknown): KubernetesStatus {
   try {
     const { reason = '', message = '', details } = JSON.parse(String(body)) as Status;
     return { reason, message, causes: (details?.causes ?? []).flatMap((cause) => cause.message ?? []) };
@@ -130,11 +130,11 @@ function grpcReason({ code, details, message }: Thrown): string | undefined {
 }
 
 /** Appends a remark in parentheses to the first line of a reason. */
-export const remarked = (reason: string, remark: string): string =>
+export const withRemark = (reason: string, remark: string): string =>
   reason.replace(/\n|$/, (end) => ` (${remark})${end}`);
 
 /** Truncates text in the middle, because a message begins with what failed and ends with the cause. */
-export function shortened(text: string, maxLength: number): string {
+export function truncateMiddle(text: string, maxLength: number): string {
   if (text.length <= maxLength) return text;
   const half = Math.floor((maxLength - 3) / 2);
   return `${text.slice(0, half)} … ${text.slice(text.length - half)}`;

@@ -1,7 +1,7 @@
 /** Explains why a pod is not ready, from its status and events. */
 import { CREDENTIALS } from '../services/spec/credentials.ts';
 import { SECRETS } from '../services/spec/secrets.ts';
-import { evidence, exitText, lastWords } from './exit-reason.ts';
+import { outputAppendix, exitText, lastOutputLines } from './exit-reason.ts';
 
 interface Ended {
   readonly exitCode: number;
@@ -11,7 +11,7 @@ interface Ended {
 }
 
 /** The fields of Kubernetes' `ContainerStatus` that are used here. */
-export interface ContainerSeen {
+export interface ContainerStatusView {
   readonly name: string;
   readonly ready: boolean;
   readonly restartCount: number;
@@ -24,7 +24,7 @@ export interface ContainerSeen {
   readonly lastState?: { readonly terminated?: Ended };
 }
 
-export interface PodSeen {
+export interface PodStatusView {
   readonly phase?: string;
   readonly reason?: string;
   readonly message?: string;
@@ -33,8 +33,8 @@ export interface PodSeen {
     readonly status: string;
     readonly message?: string;
   }>;
-  readonly initContainerStatuses?: readonly ContainerSeen[];
-  readonly containerStatuses?: readonly ContainerSeen[];
+  readonly initContainerStatuses?: readonly ContainerStatusView[];
+  readonly containerStatuses?: readonly ContainerStatusView[];
 }
 
 /** An event of a pod. Lists of these are ordered oldest first. */
@@ -45,7 +45,7 @@ export interface PodEvent {
 }
 
 /** The kubelet's waiting reasons for an image that it cannot pull. */
-export const NO_IMAGE: readonly string[] = [
+export const IMAGE_PULL_FAILURES: readonly string[] = [
   'ErrImagePull',
   'ImagePullBackOff',
   'ErrImageNeverPull',
@@ -55,7 +55,7 @@ export const NO_IMAGE: readonly string[] = [
 ];
 
 /** Returns one sentence, followed by the end of the container's log if there is one. */
-export function whyNotUp(pod: PodSeen, events: readonly PodEvent[] = []): string {
+export function whyPodIsNotReady(pod: PodStatusView, events: readonly PodEvent[] = []): string {
   if (pod.reason) return `${pod.reason}: ${pod.message ?? 'no reason given'}`;
   const unplaced = pod.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
   if (unplaced) return `it cannot be scheduled: ${unplaced.message ?? 'no reason given'}`;
@@ -69,11 +69,11 @@ export function whyNotUp(pod: PodSeen, events: readonly PodEvent[] = []): string
   );
 }
 
-function whyNotReady(container: ContainerSeen, events: readonly PodEvent[]): string {
+function whyNotReady(container: ContainerStatusView, events: readonly PodEvent[]): string {
   const { name, state, lastState, restartCount } = container;
   const { waiting, terminated } = state ?? {};
   const reason = waiting?.reason ?? '';
-  if (NO_IMAGE.includes(reason)) return noImage(container, events);
+  if (IMAGE_PULL_FAILURES.includes(reason)) return noImage(container, events);
   const ended = terminated ?? lastState?.terminated;
   if (ended) return endedText(name, ended, restartCount, events);
   const warning = lastWarning(events);
@@ -91,7 +91,7 @@ function beingPulled(events: readonly PodEvent[]): string | undefined {
 }
 
 /** During the kubelet's back-off, only the event still has the registry's error message. */
-function noImage({ image, state }: ContainerSeen, events: readonly PodEvent[]): string {
+function noImage({ image, state }: ContainerStatusView, events: readonly PodEvent[]): string {
   const event = events.findLast(({ message = '' }) => /^Failed to pull image/.test(message));
   const { reason = '', message } = state?.waiting ?? {};
   const words = event?.message ?? (message ? `${reason}: ${message}` : reason);
@@ -106,12 +106,12 @@ function endedText(
 ): string {
   const how = reason === 'OOMKilled' ? `${exitCode} (it exceeded its memory limit)` : exitText(exitCode);
   const times = restarts > 1 ? `, ${restarts} times` : '';
-  const words = lastWords(message);
+  const words = lastOutputLines(message);
   // A container that the kubelet kills for a failed liveness probe logs no reason.
   const killed = events.findLast(({ reason: what }) => what === 'Killing' || what === 'Unhealthy');
   const because = words === '' ? killed?.message : words;
   const fallback = exitCode === 0 ? 'it exited, but a service must keep running' : 'it wrote no output';
-  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${evidence(message)}`;
+  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${outputAppendix(message)}`;
 }
 
 function lastWarning(events: readonly PodEvent[]): string | undefined {

@@ -4,7 +4,7 @@
 const SUFFIX = /Exception$/;
 
 /** The error code as AWS writes it: `DeleteConflict`, even if the SDK says `DeleteConflictException`. */
-export const answerCode = (name: string): string => name.replace(SUFFIX, '');
+export const awsErrorCode = (name: string): string => name.replace(SUFFIX, '');
 
 /** The first match applies. A code with several meanings is distinguished by its message. */
 const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp])[] = [
@@ -52,7 +52,7 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
 
 /** Returns one sentence without a full stop, or `undefined` if the user can do nothing. */
 export const remedyOf = (code: string, message = ''): string | undefined =>
-  REMEDIES.find(([codes, , words]) => codes.test(answerCode(code)) && (words?.test(message) ?? true))?.[1];
+  REMEDIES.find(([codes, , words]) => codes.test(awsErrorCode(code)) && (words?.test(message) ?? true))?.[1];
 
 /** Appends the remedy, if there is one, to an error message. */
 export function withRemedy(errorText: string, code: string): string {

@@ -7,20 +7,20 @@ import { workerRole } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
 import { POLICY_HOSTS, WORKER_ROLES } from '../aws/worker-roles.ts';
 import { SEALING_KEY } from '../store/keys.ts';
-import { managedPolicies, type PolicyPlace } from './worker-policies.ts';
+import { managedPolicies, type PolicyTarget } from './worker-policies.ts';
 
 /** The stack's name. An account has only one stack, because IAM names are global across regions. */
-export const STACK = 'zonewright';
+export const STACK_NAME = 'zonewright';
 
 /** Resources that are retained when the stack is deleted, and that may exist before it is created. */
-export const LASTING = ['Store', 'SealingKey', 'Domain'] as const;
-export type Lasting = (typeof LASTING)[number];
+export const RETAINED_RESOURCES = ['Store', 'SealingKey', 'Domain'] as const;
+export type RetainedResource = (typeof RETAINED_RESOURCES)[number];
 
-export interface AccountSpec extends PolicyPlace {
+export interface AccountSpec extends PolicyTarget {
   /** The environment's domain. */
   readonly domain: string;
   /** Resources that already exist outside the stack. The template leaves them out. */
-  readonly present: readonly Lasting[];
+  readonly present: readonly RetainedResource[];
 }
 
 export interface StackResource {
@@ -40,23 +40,25 @@ export interface StackTemplate {
 }
 
 /** The stack parameter that lists the ARNs that may assume the worker roles. Updates keep its value. */
-export const TRUSTED = 'Trusted';
+export const TRUSTED_PARAMETER = 'Trusted';
 
 export function accountStack(spec: AccountSpec): StackTemplate {
   const parts = { Store: store(spec), SealingKey: sealingKey(), Domain: hostedZone(spec) };
-  const retained = LASTING.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
+  const retained = RETAINED_RESOURCES.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
   return {
     AWSTemplateFormatVersion: '2010-09-09',
     Description: `What zonewright needs for the environment ${spec.domain}`,
     Parameters: {
-      [TRUSTED]: {
+      [TRUSTED_PARAMETER]: {
         Type: 'CommaDelimitedList',
         Default: '',
         Description: 'ARNs of who may take on the roles of workers, beside EC2 instances',
       },
     },
     Conditions: {
-      OthersAreTrusted: { 'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED }] }, ''] }] },
+      OthersAreTrusted: {
+        'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED_PARAMETER }] }, ''] }],
+      },
     },
     Resources: Object.assign({}, ...retained, policies(spec), roles(spec)) as StackTemplate['Resources'],
     Outputs: {
@@ -154,7 +156,7 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
     WORKER_ROLES.flatMap((host): [string, StackResource][] => {
       const name = logicalName(host);
       const trust = (Principal: object) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' });
-      const others = trust({ AWS: { Ref: TRUSTED } });
+      const others = trust({ AWS: { Ref: TRUSTED_PARAMETER } });
       const Statement = [
         trust({ Service: ec2Principal(spec.region) }),
         { 'Fn::If': ['OthersAreTrusted', others, { Ref: 'AWS::NoValue' }] },

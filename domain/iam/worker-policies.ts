@@ -1,15 +1,15 @@
 /** The IAM policies of the workers, built from the actions that each resource kind declares. */
 import { boundaryArn } from '../aws/account-names.ts';
-import { PULLING } from '../aws/ecr.ts';
+import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { NEEDS_OUR_TAG, type PolicyHost } from '../aws/worker-roles.ts';
 import { kinds, PKI_KINDS, resources, ZONE_KINDS, type Kind } from '../resources/index.ts';
 import { BALANCER_PREFIX } from '../resources/load-balancer.ts';
-import { SEALING_KEY, storeKeys } from '../store/keys.ts';
-import { volumeKeys } from '../aws/volume-keys.ts';
+import { SEALING_KEY, storeKeyStatement } from '../store/keys.ts';
+import { volumeKeyStatement } from '../aws/volume-keys.ts';
 import { CLOUD_ROLES, cloudStatements } from '../zone/spec/cloud-roles.ts';
 
-export interface PolicyStatement extends Reach {
+export interface PolicyStatement extends ResourceScope {
   readonly Effect: 'Allow' | 'Deny';
   readonly Action: readonly string[];
 }
@@ -19,7 +19,7 @@ export interface Policy {
   readonly Statement: readonly PolicyStatement[];
 }
 
-export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
+export function workerPolicy(host: PolicyHost, place: PolicyTarget): Policy {
   const actions = kinds
     .filter((kind) => hostOf(kind) === host)
     .flatMap((kind): readonly string[] => resources[kind].actions);
@@ -29,15 +29,15 @@ export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
   const allowed = [...actionsByScope].map(([scope, Action]): PolicyStatement => ({
     Effect: 'Allow',
     Action: Action.toSorted(),
-    ...(JSON.parse(scope) as Reach),
+    ...(JSON.parse(scope) as ResourceScope),
   }));
   return {
     Version: '2012-10-17',
     Statement: [
       ...allowed,
-      storeKeys(place),
+      storeKeyStatement(place),
       ...(host === 'zone' ? [...cloudStatements(CLOUD_ROLES, place), machineDenyStatement(place)] : []),
-      ...(host === 'aws' ? [tagsAtCreation(place), volumeKeys(place)] : []),
+      ...(host === 'aws' ? [tagsAtCreation(place), volumeKeyStatement(place)] : []),
     ],
   };
 }
@@ -46,7 +46,7 @@ export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
 const MANAGED_POLICY_LIMIT = 6_144;
 
 /** A host's policy as managed policies, by name: `aws`, and `aws-2` for the statements that do not fit into it. */
-export function managedPolicies(host: PolicyHost, place: PolicyPlace): Record<string, Policy> {
+export function managedPolicies(host: PolicyHost, place: PolicyTarget): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
   for (const statement of Statement) {
@@ -66,7 +66,7 @@ const hostOf = (kind: Kind): PolicyHost | undefined => {
 };
 
 /** No machine, whatever its role, may overwrite a zone's CAs, fence or manifest. */
-const machineDenyStatement = ({ region, bucket }: PolicyPlace): PolicyStatement => ({
+const machineDenyStatement = ({ region, bucket }: PolicyTarget): PolicyStatement => ({
   Effect: 'Deny',
   Action: ['s3:PutObject'],
   Resource: ['pki/*', 'fence.json', 'manifest.json'].map(
@@ -74,7 +74,7 @@ const machineDenyStatement = ({ region, bucket }: PolicyPlace): PolicyStatement 
   ),
 });
 
-const tagsAtCreation = (place: PolicyPlace): PolicyStatement => ({
+const tagsAtCreation = (place: PolicyTarget): PolicyStatement => ({
   Effect: 'Allow',
   Action: ['ec2:CreateTags'],
   ...EC2_RESOURCES(place),
@@ -110,7 +110,7 @@ const EXTRA_ACTIONS: Readonly<Record<PolicyHost, readonly string[]>> = {
     's3:GetObjectVersion',
     's3:PutObject',
     's3:AbortMultipartUpload',
-    ...PULLING,
+    ...ECR_PULL_ACTIONS,
     // For DNS-01 certificate challenges.
     'route53:ListHostedZonesByName',
     'route53:ListResourceRecordSets',
@@ -120,26 +120,26 @@ const EXTRA_ACTIONS: Readonly<Record<PolicyHost, readonly string[]>> = {
 };
 
 /** The region, account and zone store that a policy is for. */
-export interface PolicyPlace {
+export interface PolicyTarget {
   readonly region: string;
   readonly accountId: string;
   readonly bucket: string;
 }
 
-export interface Reach {
+export interface ResourceScope {
   readonly Resource: readonly string[];
   readonly Condition?: Readonly<Record<string, Readonly<Record<string, readonly string[] | string>>>>;
 }
 
-type Rule = readonly [actions: RegExp, reach: (place: PolicyPlace, host: PolicyHost) => Reach];
+type Rule = readonly [actions: RegExp, reach: (place: PolicyTarget, host: PolicyHost) => ResourceScope];
 
-const arn = (service: string, path: string) => (place: PolicyPlace) =>
+const arn = (service: string, path: string) => (place: PolicyTarget) =>
   `arn:${partitionOf(place.region)}:${service}:${path.replace('REGION', place.region).replace('ACCOUNT', place.accountId)}`;
 const to =
-  (...names: readonly ((place: PolicyPlace) => string)[]) =>
-  (place: PolicyPlace): Reach => ({ Resource: names.map((name) => name(place)) });
+  (...names: readonly ((place: PolicyTarget) => string)[]) =>
+  (place: PolicyTarget): ResourceScope => ({ Resource: names.map((name) => name(place)) });
 /** For actions that do not support resource-level permissions. */
-const ANYWHERE = (): Reach => ({ Resource: ['*'] });
+const ANYWHERE = (): ResourceScope => ({ Resource: ['*'] });
 
 // An action applies only to resources of its own types, so actions share statements: a managed policy has little room.
 const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
@@ -150,7 +150,7 @@ const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn(
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
 const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
 
-const below = ({ region, bucket }: PolicyPlace, folders: readonly string[]): Reach => ({
+const below = ({ region, bucket }: PolicyTarget, folders: readonly string[]): ResourceScope => ({
   Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
 });
 
@@ -225,7 +225,7 @@ const RULES: readonly Rule[] = [
   ],
 ];
 
-function scopeOfAction(action: string, host: PolicyHost, place: PolicyPlace): Reach {
+function scopeOfAction(action: string, host: PolicyHost, place: PolicyTarget): ResourceScope {
   const [, scope] = RULES.find(([actions]) => actions.test(action)) ?? [];
   if (scope === undefined) throw new Error(`No policy rule defines the resources for the action "${action}"`);
   return scope(place, host);

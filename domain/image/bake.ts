@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { canonicalJson, sha256Hex } from '../hash.ts';
-import { EXTRAS } from '../recipe.ts';
+import { IMAGE_FEATURES } from '../recipe.ts';
 import { rootVolume } from '../volume.ts';
 
 /**
@@ -25,7 +25,7 @@ export const bakeContentSchema = z.strictObject({
     rootVolume: rootVolume.optional(),
     options: z.strictObject({ encrypted: z.boolean(), imdsV2Only: z.boolean() }),
     /** Optional features of the recipe that were left out of the image. Default: none. */
-    lacks: z.array(z.enum(EXTRAS)).optional(),
+    lacks: z.array(z.enum(IMAGE_FEATURES)).optional(),
     /** The Kubernetes minor version, such as `1.36`, if the recipe tests for one. */
     kubernetes: z.string().optional(),
     /** The release of the client that packed the agents, which can differ from that of the Temporal workers. */

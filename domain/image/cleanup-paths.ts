@@ -2,7 +2,7 @@
 export const INSTALL_FOLDER = '/var/lib/zonewright-install';
 
 /** Shell patterns of the files that are deleted from the builder, so that machines of one image share no identity. */
-export const CLEANED = [
+export const CLEANED_PATHS = [
   '/etc/ssh/ssh_host_*',
   '/root/.ssh/authorized_keys',
   '/home/*/.ssh/authorized_keys',
@@ -35,11 +35,11 @@ const RECREATED = [
   '/var/run',
 ];
 
-const REMOVED = new RegExp(`^(${[...CLEANED, ...RECREATED].map(asExpression).join('|')})(/|$)`);
+const REMOVED = new RegExp(`^(${[...CLEANED_PATHS, ...RECREATED].map(asExpression).join('|')})(/|$)`);
 
 function asExpression(pattern: string): string {
   return pattern.replaceAll('.', '\\.').replaceAll('*', '[^/]*');
 }
 
 /** True if a file that a recipe puts at this path still exists on a machine booted from the image. */
-export const isKept = (path: string): boolean => !REMOVED.test(path);
+export const survivesBake = (path: string): boolean => !REMOVED.test(path);

@@ -2,9 +2,9 @@ import { AGENTS } from '../agents.ts';
 import { LOG_AGENTS } from '../machines/kept-logs.ts';
 import { MONITORS } from '../machines/monitoring.ts';
 import { partitionOf } from '../aws/partitions.ts';
-import { mustFit, output, type Output, type PlannedStep, type StepName } from '../plan.ts';
-import type { Extra } from '../recipe.ts';
-import { storeKeys } from '../store/keys.ts';
+import { validateSteps, output, type Output, type PlannedStep, type StepName } from '../plan.ts';
+import type { ImageFeature } from '../recipe.ts';
+import { storeKeyStatement } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
 import type { BakeContent } from './bake.ts';
 
@@ -33,7 +33,7 @@ export interface BakePlan {
   readonly verification: readonly PlannedStep[];
 }
 
-export interface BakePlanInput extends Omit<Surroundings, 'region'> {
+export interface BakePlanInput extends Omit<BakeInfrastructure, 'region'> {
   readonly id: string;
   readonly content: BakeContent;
   /** User data of builder and tester, from `machine/`. */
@@ -47,7 +47,7 @@ export function planBake(input: BakePlanInput): BakePlan {
   const machine = machinePlanner(name, content.recipe.instanceType);
   const { options, rootVolume: volume } = content.recipe;
   const plan: BakePlan = {
-    surroundings: surroundings({ ...input, region: content.region }, name),
+    surroundings: bakeInfrastructureSteps({ ...input, region: content.region }, name),
     builder: [
       machine(BUILDER, `starting the builder of ${name}`, {
         imageId: content.sourceImageId,
@@ -86,7 +86,7 @@ export function planBake(input: BakePlanInput): BakePlan {
       },
     ],
   };
-  mustFit(Object.values(plan).flat());
+  validateSteps(Object.values(plan).flat());
   return plan;
 }
 
@@ -108,7 +108,7 @@ const agentsIn = ({ lacks = [] }: BakeContent['recipe']): readonly string[] => {
 };
 
 /** The agents that each optional feature adds. */
-const AGENTS_FOR: Readonly<Record<Extra, readonly string[]>> = {
+const AGENTS_FOR: Readonly<Record<ImageFeature, readonly string[]>> = {
   monitoring: Object.keys({ ...MONITORS, ...LOG_AGENTS }),
   signIn: ['sign-in'],
 };
@@ -153,7 +153,7 @@ export const RULES: StepName<'security-group-rules'> = 'network/security-group-r
 const ROLE: StepName<'role'> = 'access/role';
 const PROFILE: StepName<'instance-profile'> = 'access/profile';
 
-export interface Surroundings {
+export interface BakeInfrastructure {
   readonly region: string;
   readonly bucket: string;
   readonly availabilityZone: string;
@@ -161,12 +161,12 @@ export interface Surroundings {
   readonly access: { readonly read: readonly string[]; readonly write: readonly string[] };
 }
 
-export const surroundings = (where: Surroundings, name: string): readonly PlannedStep[] => [
+export const bakeInfrastructureSteps = (where: BakeInfrastructure, name: string): readonly PlannedStep[] => [
   ...network(where, name),
   ...access(where, name),
 ];
 
-function network({ availabilityZone }: Surroundings, name: string): PlannedStep[] {
+function network({ availabilityZone }: BakeInfrastructure, name: string): PlannedStep[] {
   const vpcId = output(VPC);
   return [
     { step: VPC, kind: 'vpc', name, plan: { cidr: VPC_CIDR }, summary: `creating VPC ${VPC_CIDR}` },
@@ -223,7 +223,10 @@ function network({ availabilityZone }: Surroundings, name: string): PlannedStep[
   ];
 }
 
-function access({ region, bucket, access: { read, write } }: Surroundings, name: string): PlannedStep[] {
+function access(
+  { region, bucket, access: { read, write } }: BakeInfrastructure,
+  name: string,
+): PlannedStep[] {
   const objects = (keys: readonly string[]) =>
     keys.map((key) => `arn:${partitionOf(region)}:s3:::${bucket}/${key}`);
   return [
@@ -236,7 +239,7 @@ function access({ region, bucket, access: { read, write } }: Surroundings, name:
         statements: [
           { Effect: 'Allow', Action: ['s3:GetObject'], Resource: objects(read) },
           { Effect: 'Allow', Action: ['s3:PutObject'], Resource: objects(write) },
-          storeKeys({ region, bucket }),
+          storeKeyStatement({ region, bucket }),
         ],
       },
       summary: `creating role ${name}`,

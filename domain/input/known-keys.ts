@@ -6,7 +6,7 @@ type AnySchema = z.core.$ZodTypes;
 
 /** The keys that a schema allows at a path, across all options of a union. */
 export function knownKeys(schema: Schema, path: readonly PropertyKey[]): string[] {
-  const at = path.reduce<Schema[]>(schemasAt, [schema]).flatMap(alternatives);
+  const at = path.reduce<Schema[]>(schemasAt, [schema]).flatMap(unwrapSchema);
   return [
     ...new Set(at.flatMap(({ _zod: { def } }) => (def.type === 'object' ? Object.keys(def.shape) : []))),
   ];
@@ -14,17 +14,17 @@ export function knownKeys(schema: Schema, path: readonly PropertyKey[]): string[
 
 /** The schemas of a field, of a record's value or, for a number, of a list's entry. */
 export const schemasAt = (schemas: readonly Schema[], key: PropertyKey): Schema[] =>
-  schemas.flatMap(alternatives).flatMap(({ _zod: { def } }) => {
+  schemas.flatMap(unwrapSchema).flatMap(({ _zod: { def } }) => {
     if (typeof key === 'number') return def.type === 'array' ? [def.element] : [];
     if (def.type === 'record') return [def.valueType];
     return def.type === 'object' && Object.hasOwn(def.shape, key) ? (def.shape[String(key)] ?? []) : [];
   });
 
 /** Unwraps `optional`, `default` and similar wrappers, and expands a union into its options. */
-export function alternatives(schema: Schema): AnySchema[] {
+export function unwrapSchema(schema: Schema): AnySchema[] {
   const { def } = (schema as AnySchema)._zod;
-  if (def.type === 'union') return def.options.flatMap(alternatives);
-  if (def.type === 'pipe') return alternatives(def.in._zod.def.type === 'transform' ? def.out : def.in);
-  if ('innerType' in def) return alternatives(def.innerType);
+  if (def.type === 'union') return def.options.flatMap(unwrapSchema);
+  if (def.type === 'pipe') return unwrapSchema(def.in._zod.def.type === 'transform' ? def.out : def.in);
+  if ('innerType' in def) return unwrapSchema(def.innerType);
   return [schema as AnySchema];
 }

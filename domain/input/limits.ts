@@ -25,7 +25,7 @@ export const LIMITS = {
 const count = (limit: number): string => String(limit).replaceAll(/\B(?=(\d{3})+$)/g, ',');
 
 /** The "expected" text of an error, by the limit that was exceeded. */
-export const WITHIN: Readonly<Record<keyof typeof LIMITS, string>> = {
+export const LIMIT_MESSAGES: Readonly<Record<keyof typeof LIMITS, string>> = {
   fileBytes: `a file within the limit of ${LIMITS.fileBytes / 2 ** 20} MiB`,
   tokens: `a file within the limit of ${count(LIMITS.tokens)} YAML tokens (keys, values, punctuation, comments and line ends)`,
   documents: `a file within the limit of ${count(LIMITS.documents)} documents (separated by "---")`,
@@ -63,7 +63,7 @@ function limitIssue(
     path,
     value: size,
     source: size,
-    expected: WITHIN[limit],
+    expected: LIMIT_MESSAGES[limit],
   });
   if (typeof value === 'string')
     return value.length > LIMITS[textLimit]

@@ -20,14 +20,14 @@ export function parse<S extends z.ZodType>(schema: S, value: unknown, what: stri
 }
 
 /** The top-level keys that already have an issue. Cross-field rules skip them. */
-export const wrongKeys = (issues: readonly { readonly path?: PropertyKey[] | undefined }[]) =>
+export const invalidKeys = (issues: readonly { readonly path?: PropertyKey[] | undefined }[]) =>
   new Set(issues.flatMap(({ path = [] }) => path.slice(0, 1)));
 
 /**
  * Refinement options that run a cross-field rule even if some fields are invalid, so the user sees all problems at
  * once.
  */
-export const EVEN_IF_WRONG = {
+export const EVEN_IF_INVALID = {
   when: ({ value }: { readonly value: unknown }) =>
     typeof value === 'object' && value !== null && !Array.isArray(value),
 };

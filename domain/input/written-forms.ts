@@ -3,7 +3,7 @@
  * them. The schemas themselves stay strict, because they also read workflow inputs and stored documents.
  */
 import { z } from 'zod';
-import { alternatives } from './known-keys.ts';
+import { unwrapSchema } from './known-keys.ts';
 
 type Schema = z.core.$ZodType;
 
@@ -29,7 +29,7 @@ export const sourceTextOf = (holder: unknown, key: PropertyKey): string | undefi
   sourceTexts.get(holder as object)?.get(key);
 
 const expects = (schemas: readonly Schema[], ...types: readonly string[]): boolean =>
-  schemas.flatMap(alternatives).some(({ _zod: { def } }) => types.includes(def.type));
+  schemas.flatMap(unwrapSchema).some(({ _zod: { def } }) => types.includes(def.type));
 
 const parsedBy = (schemas: readonly Schema[], value: unknown): { readonly data: unknown } | undefined =>
   schemas.map((schema) => z.safeParse(schema, value)).find(({ success }) => success) as { data: unknown };
@@ -72,7 +72,7 @@ function otherMeaning(schemas: readonly Schema[], text: string): number | boolea
 }
 
 export const isZoneNumber = (schema: Schema): boolean =>
-  alternatives(schema).some((one) => zoneNumbers.get(one)?.isZoneNumber);
+  unwrapSchema(schema).some((one) => zoneNumbers.get(one)?.isZoneNumber);
 
 /** The value of a map's key, or `undefined` where an empty section or `false` means the same as leaving the key out. */
 export function fieldFor(schemas: readonly Schema[], key: string, value: unknown): unknown {

@@ -18,7 +18,7 @@ import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { invisibleCharacterIn } from '../text/spelling.ts';
 import { schemasAt } from './known-keys.ts';
-import { LIMITS, RESERVED_KEY, WITHIN } from './limits.ts';
+import { LIMITS, RESERVED_KEY, LIMIT_MESSAGES } from './limits.ts';
 import { fieldFor, keepSourceText, scalarFor } from './written-forms.ts';
 import { lexemesWithinLimits, type Size } from './yaml-limits.ts';
 
@@ -57,7 +57,7 @@ function read(
   maxDocuments: number,
 ): unknown[] {
   if (source.length > LIMITS.fileBytes)
-    throw new InvalidInput(where, [{ path: 'file', value: where, expected: WITHIN.fileBytes }]);
+    throw new InvalidInput(where, [{ path: 'file', value: where, expected: LIMIT_MESSAGES.fileBytes }]);
   // YAML allows a lone carriage return as a line end; the parser does not.
   const text = (typeof source === 'string' ? source : decoded(source, where)).replaceAll(/\r(?!\n)/g, '\n');
   const refuse: Refuse = (problems) => new InvalidInput(where, issuesOf(problems, text));
@@ -102,7 +102,7 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
   const parser = new Parser();
   const tokens: CST.Token[] = [];
   let errors = 0;
-  const lexemes = lexemesWithinLimits(text, (limit, at) => refuse([{ at, expected: WITHIN[limit] }]));
+  const lexemes = lexemesWithinLimits(text, (limit, at) => refuse([{ at, expected: LIMIT_MESSAGES[limit] }]));
   for (const lexeme of lexemes) {
     const at = parser.offset;
     for (const token of parser.next(lexeme)) {
@@ -110,7 +110,7 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
       if (token.type === 'error' && ++errors > MAX_ERRORS) return tokens;
     }
     // The stack also holds the document and a scalar. `Tree` checks the limit exactly.
-    if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
+    if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: LIMIT_MESSAGES.nesting }]);
   }
   return [...tokens, ...parser.end()];
 }
@@ -289,7 +289,7 @@ class Tree {
   }
 
   #within(node: unknown, limit: keyof typeof LIMITS, amount: number): void {
-    if (amount > LIMITS[limit]) throw this.#refuse([{ at: offsetOf(node), expected: WITHIN[limit] }]);
+    if (amount > LIMITS[limit]) throw this.#refuse([{ at: offsetOf(node), expected: LIMIT_MESSAGES[limit] }]);
   }
 }
 

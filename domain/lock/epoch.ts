@@ -28,7 +28,11 @@ export const isAdoption = ({ type }: Pick<EpochRequest, 'type'>): boolean => typ
  *
  * @param namespace the id of the Temporal namespace in which the operation runs
  */
-export function notOfNow(zone: ZoneOwnership, request: EpochRequest, namespace: string): string | undefined {
+export function staleEpochReason(
+  zone: ZoneOwnership,
+  request: EpochRequest,
+  namespace: string,
+): string | undefined {
   if (isAdoption(request)) return undefined;
   if (zone.namespace !== undefined && zone.namespace !== namespace)
     return `another Temporal namespace manages it; if that namespace is permanently gone, "zonewright zone adopt ${zone.zone}" takes the zone over`;
@@ -43,7 +47,7 @@ export function notOfNow(zone: ZoneOwnership, request: EpochRequest, namespace: 
  *
  * @param own the id of the namespace that writes the state
  */
-export const keptBy = (
+export const owningNamespace = (
   before: { readonly epoch: number; readonly namespace?: string | undefined },
   then: { readonly epoch: number },
   own: string,

@@ -1,13 +1,13 @@
 import { z } from 'zod';
 
 /** A lock on some services. Operations on different services share one lease on the zone, and each has its own turn. */
-export const turnSchema = z.object({
+export const serviceLockSchema = z.object({
   /** Increases within a lease each time a turn is granted or ends. */
   number: z.number().int().min(1),
   /** The operation that holds the turn, together with its child operations. */
   operation: z.string().min(1),
 });
-export type Turn = z.output<typeof turnSchema>;
+export type ServiceLock = z.output<typeof serviceLockSchema>;
 
 /** The current lease on a zone, as recorded in the zone store. */
 export const leaseSchema = z.object({
@@ -23,7 +23,7 @@ export const leaseSchema = z.object({
 /** The fencing token of a lease. A mutation with an outdated fence is refused. */
 export type Fence = z.output<typeof leaseSchema> & {
   /** Absent if the whole zone is locked. */
-  readonly turn?: Turn | undefined;
+  readonly turn?: ServiceLock | undefined;
 };
 
 /**
@@ -43,12 +43,12 @@ export const zoneOfKey = (key: string): string | undefined =>
   /(?:^|\/)zones\/([^/]+)\/(?!backups\/)/.exec(key)?.[1];
 
 /** True for the objects that service operations write, each changing only its own service. */
-export const isOfServices = (key: string): boolean =>
+export const isServiceStateKey = (key: string): boolean =>
   /(?:^|\/)zones\/[^/]+\/(?:services\.json$|revisions\/)/.test(key);
 
 /** True if both fences belong to the same lease. The number alone could repeat after the zone store is restored. */
-export const isSame = (one: Fence, other: Fence): boolean =>
+export const isSameFence = (one: Fence, other: Fence): boolean =>
   one.epoch === other.epoch && agree(one, other) && agree(one.turn, other.turn);
 
-const agree = (one: Turn | undefined, other: Turn | undefined): boolean =>
+const agree = (one: ServiceLock | undefined, other: ServiceLock | undefined): boolean =>
   one?.number === other?.number && one?.operation === other?.operation;

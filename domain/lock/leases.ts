@@ -1,8 +1,8 @@
 /** The state machine of a zone's lock, as pure functions over the document in `fence.json`. */
 import { z } from 'zod';
 import { isAdoption } from './epoch.ts';
-import { isSame, leaseSchema, turnSchema, type Fence, type Turn } from './fence.ts';
-import { conflict, scopeSchema } from './scope.ts';
+import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
+import { scopesConflict, scopeSchema } from './scope.ts';
 import { storedFormat, type RawDocument } from '../store/formats.ts';
 
 /** An operation that uses the lock, or one of its child operations under the same lease. */
@@ -17,7 +17,7 @@ const participantSchema = scopeSchema.extend({
 
 const holderSchema = participantSchema.extend({
   /** Absent if the whole zone is locked. */
-  turn: turnSchema.optional(),
+  turn: serviceLockSchema.optional(),
   /** When its turn was granted, ISO 8601. */
   since: z.string().optional(),
   /** When its turn was revoked, ISO 8601. Its requests may still be in flight. */
@@ -49,7 +49,7 @@ export type AdmissionRequest = z.output<typeof requestSchema>;
  * Operations on different services can hold the zone together. Each has a turn, which ends like a lease: first it is
  * marked `over`, so no new mutation starts, and its services are free once its holder is removed from the list.
  */
-export const holdingSchema = leaseSchema.extend({
+export const lockStateSchema = leaseSchema.extend({
   format: z.literal(1).optional(),
   /** When the lease was granted or released, ISO 8601. */
   since: z.string(),
@@ -62,8 +62,8 @@ export const holdingSchema = leaseSchema.extend({
   /** The operation that got the lease, followed by those that joined it. They stay listed until the zone is free. */
   holders: z.array(holderSchema),
 });
-storedFormat(holdingSchema, { migrations: [{ from: 1, migrate: withHolders }] });
-export type Holding = z.output<typeof holdingSchema>;
+storedFormat(lockStateSchema, { migrations: [{ from: 1, migrate: withHolders }] });
+export type LockState = z.output<typeof lockStateSchema>;
 
 /**
  * Release 0.1.0 stored only the last lease, and did not clear it when it ended. With no holders, the next
@@ -76,7 +76,7 @@ function withHolders(fence: RawDocument): RawDocument {
 export const keeperId = (zone: string): string => `keeper-${zone}`;
 
 /** The lock state of a zone that has never been locked. */
-export const unheld = (zone: string): Holding => ({
+export const initialLockState = (zone: string): LockState => ({
   zone,
   epoch: 1,
   number: 0,
@@ -86,18 +86,18 @@ export const unheld = (zone: string): Holding => ({
   holders: [],
 });
 
-export const isHeld = ({ operation }: Pick<Holding, 'operation'>): boolean => operation !== '';
+export const isHeld = ({ operation }: Pick<LockState, 'operation'>): boolean => operation !== '';
 
 /**
  * An operation's liveness. `at work`: it is running. `ended`: it finished by itself, so none of its requests is in
  * flight. `lost`: it was terminated, reset or abandoned, and its requests may still take effect.
  */
-export type Life = 'at work' | 'ended' | 'lost';
+export type Liveness = 'at work' | 'ended' | 'lost';
 
 /** What the lock manager has observed since it read the current lock state. */
-export interface Findings {
+export interface LockObservations {
   /** The liveness of each holder and requester, by operation id. */
-  readonly lives: ReadonlyMap<string, Life>;
+  readonly lives: ReadonlyMap<string, Liveness>;
   /** The time at which the zone was released or a turn ended, if no request from before then can still be in flight. */
   readonly quiet?: string | undefined;
   /** The current time, ISO 8601. */
@@ -108,10 +108,14 @@ export interface Findings {
  * The next lock state, or the same object if nothing changes. Each state must be stored before liveness is checked
  * again, because a holder can still start requests until the release is stored.
  */
-export function next(holding: Holding, requests: readonly AdmissionRequest[], findings: Findings): Holding {
+export function nextLockState(
+  holding: LockState,
+  requests: readonly AdmissionRequest[],
+  findings: LockObservations,
+): LockState {
   const { lives, quiet, at } = findings;
   const isRunning = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
-  const queued = inOrder(requests).filter(isRunning);
+  const queued = inQueueOrder(requests).filter(isRunning);
   const number = holding.number + 1;
   if (isHeld(holding)) {
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
@@ -131,7 +135,7 @@ export function next(holding: Holding, requests: readonly AdmissionRequest[], fi
 /**
  * Ends turns in two steps: marks them `over`, and later removes their holders. Returns `undefined` if nothing changes.
  */
-function endTurns(holding: Holding, { lives, quiet, at }: Findings): Holding | undefined {
+function endTurns(holding: LockState, { lives, quiet, at }: LockObservations): LockState | undefined {
   const { holders, turns } = holding;
   const isRunning = ({ turn }: Holder) =>
     holders.some((other) => other.turn?.number === turn?.number && lives.get(other.operation) === 'at work');
@@ -153,7 +157,7 @@ const MAX_HOLDERS = 20;
  * Admits each request that conflicts with no holder and no earlier request. A child operation shares its parent's
  * lease.
  */
-function admitRequests(holding: Holding, requests: readonly AdmissionRequest[], since: string): Holding {
+function admitRequests(holding: LockState, requests: readonly AdmissionRequest[], since: string): LockState {
   const waiting: AdmissionRequest[] = [];
   let { turns } = holding;
   const holders = [...holding.holders];
@@ -165,7 +169,7 @@ function admitRequests(holding: Holding, requests: readonly AdmissionRequest[], 
     if (parent) holders.push({ ...holder, ...shareOf(parent, since) });
     else if (
       holders.length >= MAX_HOLDERS ||
-      [...holders, ...waiting].some((other) => conflict(other, request))
+      [...holders, ...waiting].some((other) => scopesConflict(other, request))
     )
       waiting.push(request);
     else if (services === undefined) holders.push(holder);
@@ -177,18 +181,18 @@ function admitRequests(holding: Holding, requests: readonly AdmissionRequest[], 
 const shareOf = ({ services, turn }: Holder, since: string) =>
   turn === undefined ? {} : { services, turn, since };
 
-export const isOver = ({ over }: Holder): boolean => over !== undefined;
+export const isTurnOver = ({ over }: Holder): boolean => over !== undefined;
 
 /** True if the operation currently holds the lock, alone or with others. */
-export const isHolder = (holding: Holding, { operation }: Pick<Holder, 'operation'>): boolean =>
+export const isHolder = (holding: LockState, { operation }: Pick<Holder, 'operation'>): boolean =>
   isHeld(holding) &&
   holding.holders.some((holder) => holder.operation === operation && holder.over === undefined);
 
-export const inOrder = (requests: readonly AdmissionRequest[]): AdmissionRequest[] =>
+export const inQueueOrder = (requests: readonly AdmissionRequest[]): AdmissionRequest[] =>
   requests.toSorted((a, b) => a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation));
 
 /** @param turn the holder's turn; omit it if the whole zone is locked */
-export const fenceOf = ({ zone, epoch, number, operation }: Holding, turn?: Turn): Fence => ({
+export const fenceOf = ({ zone, epoch, number, operation }: LockState, turn?: ServiceLock): Fence => ({
   zone,
   epoch,
   number,
@@ -197,12 +201,14 @@ export const fenceOf = ({ zone, epoch, number, operation }: Holding, turn?: Turn
 });
 
 /** The stored lock state that a mutation checks its fence against. */
-export type Open = Omit<Fence, 'turn'> & Partial<Pick<Holding, 'holders'>>;
+export type CurrentLease = Omit<Fence, 'turn'> & Partial<Pick<LockState, 'holders'>>;
 
 /** True while a fence's lease and turn are open. A fence without a turn is invalid while other holders have turns. */
-export const isOpen = (open: Open, fence: Fence): boolean => {
+export const isFenceValid = (open: CurrentLease, fence: Fence): boolean => {
   const { holders = [], ...lease } = open;
   if (fence.turn === undefined)
-    return isSame(lease, fence) && holders.every(({ turn }) => turn === undefined);
-  return holders.some(({ turn, over }) => over === undefined && turn && isSame({ ...lease, turn }, fence));
+    return isSameFence(lease, fence) && holders.every(({ turn }) => turn === undefined);
+  return holders.some(
+    ({ turn, over }) => over === undefined && turn && isSameFence({ ...lease, turn }, fence),
+  );
 };

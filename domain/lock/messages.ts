@@ -22,32 +22,32 @@ export const releaseSchema = z.object({
 export type Release = z.output<typeof releaseSchema>;
 
 /** The operation that holds the lease. */
-export interface HeldBy {
+export interface LeaseOwner {
   readonly workflowId: string;
   readonly type: string;
   readonly since: string;
 }
 
 /** The operation that blocks a request. */
-export interface InTheWay extends HeldBy {
+export interface LockBlocker extends LeaseOwner {
   /** The number of earlier requests in the queue. */
   readonly ahead: number;
 }
 
 /** The lock manager's reply to a lock request. */
-export type Answer =
+export type LockReply =
   | { readonly operation: string; readonly kind: 'granted'; readonly fence: Fence }
-  | { readonly operation: string; readonly kind: 'refused'; readonly by: InTheWay }
-  | { readonly operation: string; readonly kind: 'in line'; readonly by: InTheWay };
+  | { readonly operation: string; readonly kind: 'refused'; readonly by: LockBlocker }
+  | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker };
 
 /** The result of the `standing` query: an operation's position in the queue. */
-export interface Standing {
+export interface QueuePosition {
   readonly inLine: boolean;
   /** Absent if the operation is not queued, or the lock manager has not processed its request yet. */
-  readonly by?: InTheWay;
+  readonly by?: LockBlocker;
 }
 
-export interface Settle {
+export interface SettleLockInput {
   readonly zone: string;
   readonly requests: readonly AdmissionRequest[];
   /** Operations that have announced that they are about to end. */
@@ -60,10 +60,10 @@ export interface Settle {
   readonly last?: boolean;
 }
 
-export interface Settled {
+export interface SettleLockResult {
   readonly fence: Fence;
   /** Absent when the zone is free. */
-  readonly heldBy?: HeldBy;
+  readonly heldBy?: LeaseOwner;
   /** The holders, if they lock single services. */
   readonly turns?: readonly Holder[];
   /** The number of holders. */

@@ -11,7 +11,7 @@ export const scopeSchema = z.object({
 export type Scope = z.output<typeof scopeSchema>;
 
 /** The input fields that name an operation's target. */
-export interface About {
+export interface OperationTarget {
   readonly zone?: string | undefined;
   readonly service?: string | undefined;
   /** Names of services. */
@@ -19,11 +19,11 @@ export interface About {
 }
 
 /** The scope of an operation on services. It is the whole zone if the input names no services, or too many. */
-export function scopeOf({ service, changes = [] }: About): Scope {
+export function lockScopeOf({ service, changes = [] }: OperationTarget): Scope {
   const services = service === undefined ? changes : [service];
   return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }
 
 /** A zone lock conflicts with every other lock. Service locks conflict if they share a service. */
-export const conflict = ({ services: one }: Scope, { services: other }: Scope): boolean =>
+export const scopesConflict = ({ services: one }: Scope, { services: other }: Scope): boolean =>
   one === undefined || other === undefined || one.some((service) => other.includes(service));

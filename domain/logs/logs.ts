@@ -23,7 +23,7 @@ export interface LogFilter {
 const DEFAULT_TAIL = 100;
 
 /** @returns how many of the most recent lines to show; `undefined` for all */
-export const lastLines = ({ tail, since, grep }: LogFilter): number | undefined =>
+export const tailLength = ({ tail, since, grep }: LogFilter): number | undefined =>
   tail ?? (since === undefined && grep === undefined ? DEFAULT_TAIL : undefined);
 
 /**

@@ -112,15 +112,15 @@ export interface AgentZone {
 }
 
 /** The agents that can run on machines of a role, with their names. */
-export const agentsOn = (role: MachineRole, agents: Agents): readonly (readonly [string, Agent])[] =>
+export const agentsForRole = (role: MachineRole, agents: Agents): readonly (readonly [string, Agent])[] =>
   Object.entries(agents).filter(([, { on }]) => on !== 'every boot' && on.includes(role));
 
 /** The agents that run on a machine: those of its role, except optional ones that the zone has not enabled. */
-export const agentsOf = (
+export const enabledAgents = (
   config: { readonly role: MachineRole },
   agents: Agents,
 ): readonly (readonly [string, Agent])[] =>
-  agentsOn(config.role, agents).filter(
+  agentsForRole(config.role, agents).filter(
     ([, { onlyIfTold, settings }]) =>
       !onlyIfTold || (settings !== undefined && Object.hasOwn(config, settings.key)),
   );
@@ -130,13 +130,13 @@ export const unitName = (agent: string, { unit }: Agent): string =>
   `zonewright-${unit.name ?? agent}.service`;
 
 /** The agent sections of `machine.json` for a role. */
-export const settingsOf = (
+export const agentSettingsFor = (
   role: MachineRole,
   zone: AgentZone,
   agents: Agents,
 ): Readonly<Record<string, unknown>> =>
   Object.fromEntries(
-    agentsOn(role, agents).flatMap(([, { settings }]) => {
+    agentsForRole(role, agents).flatMap(([, { settings }]) => {
       const config = settings?.of(zone);
       return settings === undefined || config === undefined ? [] : [[settings.key, config]];
     }),
@@ -145,7 +145,7 @@ export const settingsOf = (
 /** The discovery etcd users of a machine's agents, by certificate id. */
 export const discoveryUsers = (host: AgentHost, agents: Agents): Readonly<Record<string, DiscoveryUser>> =>
   Object.fromEntries(
-    agentsOn(host.role, agents).flatMap(([, { certificates = {} }]) =>
+    agentsForRole(host.role, agents).flatMap(([, { certificates = {} }]) =>
       Object.entries(certificates).flatMap(([id, certificate]) => {
         const { user } = certificate(host);
         return user === undefined ? [] : [[id, user]];
@@ -154,5 +154,5 @@ export const discoveryUsers = (host: AgentHost, agents: Agents): Readonly<Record
   );
 
 /** The `ExecStart=` line for an agent that is a Node.js program. */
-export const node = (agent: string): string =>
+export const nodeExecStart = (agent: string): string =>
   `ExecStart=/usr/local/bin/node /usr/local/lib/zonewright/agents/${agent}.mjs`;

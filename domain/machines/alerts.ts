@@ -18,7 +18,7 @@ export const ALERTS: AgentSettings<typeof receivers> = {
   of: ({ monitoring, alerts = [] }) => (monitoring ? [...alerts] : undefined),
 };
 
-export const ALERTS_PLACE = {
+export const ALERTMANAGER_FILES = {
   /** The default configuration in the image. */
   image: '/usr/share/zonewright/monitoring/alertmanager.yml',
   /** The configuration that the join agent writes. */
@@ -29,7 +29,7 @@ export const ALERTS_PLACE = {
 export const alertmanager = {
   on: ['border'],
   onlyIfTold: true,
-  user: { name: ALERTS_PLACE.user, description: 'Alertmanager' },
+  user: { name: ALERTMANAGER_FILES.user, description: 'Alertmanager' },
   settings: ALERTS,
   unit: {
     description: 'Alertmanager of the zone',
@@ -37,7 +37,7 @@ export const alertmanager = {
     service: [
       'StateDirectory=zonewright-alertmanager',
       'ExecStart=/usr/local/bin/alertmanager \\',
-      `  --config.file=${ALERTS_PLACE.config} \\`,
+      `  --config.file=${ALERTMANAGER_FILES.config} \\`,
       '  --storage.path=/var/lib/zonewright-alertmanager --cluster.listen-address=',
       'Restart=always',
       'RestartSec=1',

@@ -1,5 +1,5 @@
 import { AGENTS } from '../agents.ts';
-import { agentsOf, type Agents } from './agent.ts';
+import { enabledAgents, type Agents } from './agent.ts';
 import type { AuthorityId } from '../pki/authorities.ts';
 import { addressInRange, nodeName, type MachineFacts } from '../pki/facts.ts';
 
@@ -53,7 +53,7 @@ export function certificateProfiles(
 
 const agentDrafts = (facts: MachineFacts, agents: Agents): Readonly<Record<string, Draft>> =>
   Object.fromEntries(
-    agentsOf(facts, agents).flatMap(([, { certificates = {}, user }]) =>
+    enabledAgents(facts, agents).flatMap(([, { certificates = {}, user }]) =>
       Object.entries(certificates).map(([id, certificate]) => {
         const { authority, commonName, organization, serves, file = id } = certificate(facts);
         const draft = clientOf(authority, commonName, `${PKI}/${file}`, user?.name ?? 'root');

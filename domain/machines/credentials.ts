@@ -1,5 +1,5 @@
 /** The agent that manages the keys and certificates of services on a worker node: `agents/credentials.ts`. */
-import { type Agent, node } from './agent.ts';
+import { type Agent, nodeExecStart } from './agent.ts';
 
 export const credentials = {
   on: ['worker'],
@@ -14,7 +14,7 @@ export const credentials = {
       'EnvironmentFile=-/etc/environment',
       'EnvironmentFile=/etc/zonewright/node.env',
       'Environment=NODE_OPTIONS=--max-old-space-size=96',
-      node('credentials'),
+      nodeExecStart('credentials'),
       'Restart=always',
       'RestartSec=1',
     ],

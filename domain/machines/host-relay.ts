@@ -1,6 +1,6 @@
 /** The border agent that gives hosts without AWS credentials access to their zone store prefix: `agents/host-relay.ts`. */
 import { z } from 'zod';
-import { type Agent, node } from './agent.ts';
+import { type Agent, nodeExecStart } from './agent.ts';
 
 export const RELAY = { name: 'border.zone.local', port: 7444 };
 /** The file in which a host keeps the secret that it generated and registered with its join token. */
@@ -25,7 +25,7 @@ export const hostRelay = {
       'NoNewPrivileges=yes',
       'EnvironmentFile=-/etc/environment',
       'Environment=NODE_OPTIONS=--max-old-space-size=96',
-      node('host-relay'),
+      nodeExecStart('host-relay'),
       'Restart=always',
       'RestartSec=2',
     ],

@@ -1,6 +1,6 @@
 /** The border agent that orders certificates for public names: `agents/https.ts`. */
 import { z } from 'zod';
-import { type Agent, type AgentSettings, node } from './agent.ts';
+import { type Agent, type AgentSettings, nodeExecStart } from './agent.ts';
 
 const settings = z.strictObject({
   contact: z.string(),
@@ -40,7 +40,7 @@ export const https = {
       'EnvironmentFile=-/etc/environment',
       'EnvironmentFile=/etc/zonewright/node.env',
       'Environment=NODE_OPTIONS=--max-old-space-size=96',
-      node('https'),
+      nodeExecStart('https'),
       'Restart=always',
       'RestartSec=5',
     ],

@@ -34,11 +34,11 @@ export const LOCAL_METRICS = {
 } as const;
 
 /** The directory where agents write metrics for the textfile collector: https://github.com/prometheus/node_exporter#textfile-collector */
-export const LEFT_METRICS = '/var/lib/zonewright-metrics';
+export const TEXTFILE_METRICS_DIR = '/var/lib/zonewright-metrics';
 /** Metric for the time at which a certificate's renewal counts as late. Renewal is due after two thirds of its lifetime. */
 export const CERTIFICATE_LATE = 'zonewright_certificate_late_timestamp_seconds';
 /** A renewal counts as late halfway between its due time and the certificate's expiry. Times are in milliseconds. */
-export const lateAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
+export const renewalLateAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
 
 /** Kubernetes lets this group read metrics and health, and nothing else. */
 const READERS = 'system:monitoring';
@@ -59,7 +59,7 @@ const nodeExporter = {
       'ExecStart=/usr/local/bin/node-exporter \\',
       `  --web.listen-address=\${ZW_PRIVATE_IP}:${MONITORED_PORTS.machine} \\`,
       `  --collector.systemd --collector.systemd.unit-include=${UNITS} \\`,
-      `  --collector.textfile.directory=${LEFT_METRICS}`,
+      `  --collector.textfile.directory=${TEXTFILE_METRICS_DIR}`,
       ...restarted,
     ],
   },

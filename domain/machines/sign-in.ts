@@ -23,7 +23,7 @@ const USER = 'zonewright-sign-in';
 const CONFIG = '/etc/zonewright/sign-in.cfg';
 
 /** The proxy's files and sockets on a border. Tests use other paths. */
-export const SIGN_IN_PLACE = {
+export const SIGN_IN_FILES = {
   /** User and group of the proxy. Only this user may pass authenticated requests to the router. */
   user: USER,
   config: CONFIG,
@@ -35,7 +35,7 @@ export const SIGN_IN_PLACE = {
   proxy: '/run/zonewright-sign-in/proxy.sock',
   router: '/run/zonewright-haproxy/signed-in.sock',
 } as const;
-export type SignInPlace = Readonly<Record<keyof typeof SIGN_IN_PLACE, string>>;
+export type SignInFiles = Readonly<Record<keyof typeof SIGN_IN_FILES, string>>;
 
 export const signIn = {
   on: ['border'],
@@ -49,7 +49,7 @@ export const signIn = {
       `RuntimeDirectory=${USER}`,
       'RuntimeDirectoryMode=0750',
       '# It ends while there is no secret or no provider, and a border is well all the same.',
-      `ExecStart=/bin/sh -c 'while :; do rm -f ${SIGN_IN_PLACE.proxy}; /usr/local/bin/oauth2-proxy --config=${CONFIG}; sleep 5; done'`,
+      `ExecStart=/bin/sh -c 'while :; do rm -f ${SIGN_IN_FILES.proxy}; /usr/local/bin/oauth2-proxy --config=${CONFIG}; sleep 5; done'`,
       'Restart=always',
       'RestartSec=1',
       'TimeoutStopSec=10',

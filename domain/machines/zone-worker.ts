@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { ROOT_USER } from '../discovery/access.ts';
 import { zoneQueue } from '../queues.ts';
-import { type Agent, type AgentHost, type AgentSettings, node } from './agent.ts';
+import { type Agent, type AgentHost, type AgentSettings, nodeExecStart } from './agent.ts';
 
 /** The group of the border's Temporal worker. The first director binds it to `cluster-admin`. */
 export const OPERATORS_GROUP = 'zonewright:operators';
@@ -17,7 +17,7 @@ const settings = z.strictObject({
   authority: z.string().min(1).optional(),
 });
 /** The Temporal connection and task queue of the worker. */
-export const WORK_SOURCE: AgentSettings<typeof settings> = {
+export const ZONE_WORKER_SETTINGS: AgentSettings<typeof settings> = {
   key: 'zoneWorker',
   schema: settings,
   of: ({ zone, temporal }) => ({
@@ -32,7 +32,7 @@ export const zoneWorker = {
   on: ['border'],
   program: 'workers/zone-main.ts',
   user: { name: 'zonewright', description: 'Zone worker' },
-  settings: WORK_SOURCE,
+  settings: ZONE_WORKER_SETTINGS,
   readsCertificatesOnce: true,
   certificates: {
     operator: (host) => ({ ...operator(host), authority: 'kubernetes', organization: OPERATORS_GROUP }),
@@ -45,7 +45,7 @@ export const zoneWorker = {
       'EnvironmentFile=-/etc/environment',
       '# A backup makes much that is soon forgotten; the less room there is for that, the less memory it takes.',
       'Environment=NODE_OPTIONS=--max-semi-space-size=4',
-      node('zone-worker'),
+      nodeExecStart('zone-worker'),
       '# Where backups are restored to prove them; nobody else may look into it.',
       'CacheDirectory=zonewright-worker',
       'CacheDirectoryMode=0700',

@@ -35,17 +35,17 @@ export const formatAddress = (address: number): string =>
 
 export const formatCidr = ({ first, prefix }: Cidr): string => `${formatAddress(first)}/${prefix}`;
 
-export const sizeOf = ({ prefix }: Cidr): number => 2 ** (32 - prefix);
+export const cidrSize = ({ prefix }: Cidr): number => 2 ** (32 - prefix);
 
 const networkOf = (address: number, prefix: number): number => {
   const size = 2 ** (32 - prefix);
   return Math.floor(address / size) * size;
 };
 
-export const overlaps = (a: Cidr, b: Cidr): boolean =>
-  a.first < b.first + sizeOf(b) && b.first < a.first + sizeOf(a);
+export const cidrsOverlap = (a: Cidr, b: Cidr): boolean =>
+  a.first < b.first + cidrSize(b) && b.first < a.first + cidrSize(a);
 
-export const contains = (outer: Cidr, inner: Cidr): boolean =>
+export const cidrContains = (outer: Cidr, inner: Cidr): boolean =>
   outer.prefix <= inner.prefix && networkOf(inner.first, outer.prefix) === outer.first;
 
 /**
@@ -53,7 +53,7 @@ export const contains = (outer: Cidr, inner: Cidr): boolean =>
  *
  * @throws {RangeError} if the range has no such subnet
  */
-export function partOf(range: Cidr, bits: number, index: number): Cidr {
+export function subnetOf(range: Cidr, bits: number, index: number): Cidr {
   const prefix = range.prefix + bits;
   if (bits < 0 || prefix > 32 || !Number.isInteger(index) || index < 0 || index >= 2 ** bits) {
     throw new RangeError(`Cannot take subnet ${index} of size /${prefix} from "${formatCidr(range)}"`);
@@ -67,7 +67,7 @@ export function partOf(range: Cidr, bits: number, index: number): Cidr {
  * @throws {RangeError} if the range has no such address
  */
 export function addressOf(range: Cidr, index: number): number {
-  if (!Number.isInteger(index) || index < 0 || index >= sizeOf(range)) {
+  if (!Number.isInteger(index) || index < 0 || index >= cidrSize(range)) {
     throw new RangeError(`Cannot take address ${index} of "${formatCidr(range)}"`);
   }
   return range.first + index;

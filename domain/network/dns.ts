@@ -57,22 +57,22 @@ export interface ServedDomain {
 }
 
 /** The domain or its closest ancestor that has working name servers; `undefined` if there is none. */
-export async function nearestServed(
+export async function closestServedDomain(
   dns: Dns,
   domain: string,
   signal: AbortSignal,
 ): Promise<ServedDomain | undefined> {
-  for (let name = plainName(domain); name !== ''; name = parentOf(name)) {
+  for (let name = normalizeDnsName(domain); name !== ''; name = parentDomain(name)) {
     const nameServers = await dns.resolve(name, 'NS', signal);
     if (nameServers.length > 0) return { name, nameServers };
   }
   return undefined;
 }
 
-export const parentOf = (name: string): string => name.split('.').slice(1).join('.');
+export const parentDomain = (name: string): string => name.split('.').slice(1).join('.');
 
 /** The name servers to which the parent delegates a domain; empty if it does not delegate it. */
-export async function delegatedTo(
+export async function delegatedNameServers(
   dns: Dns,
   parent: ServedDomain,
   domain: string,
@@ -84,7 +84,7 @@ export async function delegatedTo(
 }
 
 /** Normalizes a domain name. Route 53 returns `*` as `\052`, and servers end names with a dot. */
-export const plainName = (name: string | undefined): string =>
+export const normalizeDnsName = (name: string | undefined): string =>
   (name ?? '')
     .replaceAll(String.raw`\052`, '*')
     .replace(/\.$/, '')

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
-import { limitMs, operationInput, type OperationRow } from './row.ts';
+import { limitMs, operationInput, type OperationDefinition } from './row.ts';
 
 export const environmentOperations = {
   CleanUp: {
@@ -17,4 +17,4 @@ export const environmentOperations = {
       limitMs: limitMs.default(HOUR),
     }),
   },
-} as const satisfies Record<string, OperationRow>;
+} as const satisfies Record<string, OperationDefinition>;

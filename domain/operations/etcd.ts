@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { deprecatedBackupFields } from './deprecated-inputs.ts';
-import { limitMs, onZone, type OperationRow } from './row.ts';
+import { limitMs, zoneOperationInput, type OperationDefinition } from './row.ts';
 
 export const etcdOperations = {
   EtcdBackupRestore: {
@@ -11,7 +11,7 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
-    input: onZone.extend({ limitMs: limitMs.default(4 * HOUR), ...deprecatedBackupFields }),
+    input: zoneOperationInput.extend({ limitMs: limitMs.default(4 * HOUR), ...deprecatedBackupFields }),
   },
   ProveBackup: {
     summary: 'Prove a backup again by restoring it into a scratch etcd',
@@ -20,7 +20,7 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
-    input: onZone.extend({ backup: z.string().min(1), limitMs: limitMs.default(2 * HOUR) }),
+    input: zoneOperationInput.extend({ backup: z.string().min(1), limitMs: limitMs.default(2 * HOUR) }),
   },
   EtcdRestore: {
     summary: "Restore a zone's etcd from a proven backup onto a new director",
@@ -29,6 +29,6 @@ export const etcdOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
-    input: onZone.extend({ backup: z.string().min(1) }),
+    input: zoneOperationInput.extend({ backup: z.string().min(1) }),
   },
-} as const satisfies Record<string, OperationRow>;
+} as const satisfies Record<string, OperationDefinition>;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { bakeContentSchema } from '../image/bake.ts';
-import { operationInput, type OperationRow } from './row.ts';
+import { operationInput, type OperationDefinition } from './row.ts';
 
 export const imageOperations = {
   BakeAmi: {
@@ -16,4 +16,4 @@ export const imageOperations = {
       availabilityZone: z.string().min(1),
     }),
   },
-} as const satisfies Record<string, OperationRow>;
+} as const satisfies Record<string, OperationDefinition>;

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../zone/operations/join.ts';
-import { wantedLabels } from '../zone/operations/label.ts';
-import { onZone, type OperationRow } from './row.ts';
+import { labelChangesSchema } from '../zone/operations/label.ts';
+import { zoneOperationInput, type OperationDefinition } from './row.ts';
 import { hostSchema } from '../hosts.ts';
 
 /** How long a drain may take before the user is asked what to do. */
@@ -13,7 +13,7 @@ export const drainDeadlineMs = z
   .default(15 * MINUTE);
 
 /** The input fields that identify a machine to remove. */
-const removalInput = onZone.extend({
+const removalInput = zoneOperationInput.extend({
   machine: z.string().min(1),
   /** Absent if the machine's creation began but no instance id was recorded. */
   instanceId: z
@@ -35,7 +35,7 @@ export const nodeOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({
+    input: zoneOperationInput.extend({
       role: z.enum(JOINING_ROLES),
       /** The name, such as `worker-2`. The caller chooses it, so a repeated request means the same machine. */
       machine: z.string().min(1),
@@ -77,6 +77,6 @@ export const nodeOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({ machine: z.string().min(1), labels: wantedLabels }),
+    input: zoneOperationInput.extend({ machine: z.string().min(1), labels: labelChangesSchema }),
   },
-} as const satisfies Record<string, OperationRow>;
+} as const satisfies Record<string, OperationDefinition>;

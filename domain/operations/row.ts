@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { About } from '../lock/scope.ts';
+import type { OperationTarget } from '../lock/scope.ts';
 
 /** The input fields that all operations share. Fields may be added, but never repurposed. */
 export const operationInput = z.strictObject({
@@ -39,11 +39,11 @@ export type OperationInput = z.infer<typeof operationInput>;
 export const isSchedule = (actor: string): boolean => actor.startsWith('schedule:');
 
 /** The actor name of a zone's watch, which starts the operations that a user has authorized in advance. */
-export const watcher = (zone: string): string => `watch:${zone}`;
-export const isWatch = (actor: string): boolean => actor.startsWith(watcher(''));
+export const watchActor = (zone: string): string => `watch:${zone}`;
+export const isWatch = (actor: string): boolean => actor.startsWith(watchActor(''));
 
 /** The input fields that all operations on an existing zone share. */
-export const onZone = operationInput.extend({
+export const zoneOperationInput = operationInput.extend({
   zone: z.string().min(1),
   /** The zone store. */
   bucket: z.string().min(3),
@@ -52,10 +52,10 @@ export const onZone = operationInput.extend({
 /** The total time limit that a schedule gives its operation. It is shorter than the schedule's interval. */
 export const limitMs = z.number().int().min(60_000);
 
-export type InputSchema = z.ZodType<OperationInput & About>;
+export type InputSchema = z.ZodType<OperationInput & OperationTarget>;
 
 /** The definition of an operation. The operation runtime enforces it, and the reference page is generated from it. */
-export interface OperationRow<S extends InputSchema = InputSchema> {
+export interface OperationDefinition<S extends InputSchema = InputSchema> {
   readonly summary: string;
   /** What it locks while it runs. `services` locks the services that its input names, or the zone if it names none. */
   readonly conflicts: 'zone' | 'services' | 'nothing';

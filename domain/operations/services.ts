@@ -2,12 +2,12 @@ import { z } from 'zod';
 import { serviceName } from '../services/spec/attributes.ts';
 import { rollOptionsSchema } from '../services/plan/roll.ts';
 import { serviceSchema } from '../services/spec/service.ts';
-import { onZone, type OperationRow } from './row.ts';
+import { zoneOperationInput, type OperationDefinition } from './row.ts';
 
 /** A question about a failed roll cannot wait the usual day, because two generations are running meanwhile. */
 const QUESTION_MS = 15 * 60_000;
 
-const onServices = onZone.extend({
+const onServices = zoneOperationInput.extend({
   questionDeadlineMs: z.number().int().positive().default(QUESTION_MS),
   options: rollOptionsSchema.prefault({}),
 });
@@ -55,4 +55,4 @@ export const servicesOperations = {
       queued: z.boolean().optional(),
     }),
   },
-} as const satisfies Record<string, OperationRow>;
+} as const satisfies Record<string, OperationDefinition>;

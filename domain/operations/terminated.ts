@@ -1,7 +1,7 @@
 import { kinds, type Kind } from '../resources/index.ts';
 
 /** An operation that left resources behind, and that was terminated or is no longer known to Temporal. */
-export interface CutOff {
+export interface InterruptedOperation {
   /** The operation id, as in tags and records. */
   readonly operation: string;
   readonly workflowId: string;
@@ -17,7 +17,8 @@ export interface CutOff {
 }
 
 /** False if the leftovers may still be needed: a user chose to keep them, or the operation may be running elsewhere. */
-export const mayBeRemoved = ({ outcome }: CutOff): boolean => outcome !== 'kept' && outcome !== 'unknown';
+export const mayBeRemoved = ({ outcome }: InterruptedOperation): boolean =>
+  outcome !== 'kept' && outcome !== 'unknown';
 
 /** Resource kinds that others may use by now. `image gc` and backup retention decide when to remove them. */
 const SHARED: readonly Kind[] = [
@@ -29,4 +30,4 @@ const SHARED: readonly Kind[] = [
 ];
 
 /** The resource kinds that belong exclusively to an operation that has no zone. */
-export const OWN_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));
+export const EXCLUSIVE_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));

@@ -3,7 +3,7 @@ import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/layout/facts.ts';
 import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
-import { limitMs, onZone, operationInput, type OperationRow } from './row.ts';
+import { limitMs, zoneOperationInput, operationInput, type OperationDefinition } from './row.ts';
 
 /** DNS names that point at the promoted zone in addition to the wildcard. */
 const followingNames = z.array(z.string().min(1)).max(100).default([]);
@@ -29,7 +29,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
-    input: onZone,
+    input: zoneOperationInput,
   },
   UpdateZone: {
     summary: 'Update a zone to match its file: open and close ports; join, replace and remove machines',
@@ -38,7 +38,11 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({ spec: existingZoneSpecSchema, imageId: z.string().min(1), drainDeadlineMs }),
+    input: zoneOperationInput.extend({
+      spec: existingZoneSpecSchema,
+      imageId: z.string().min(1),
+      drainDeadlineMs,
+    }),
   },
   UpgradeZone: {
     summary:
@@ -49,7 +53,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({
+    input: zoneOperationInput.extend({
       /** The specification of the new zone. */
       spec: zoneSpecSchema,
       facts: zoneFactsSchema,
@@ -73,7 +77,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
-    input: onZone,
+    input: zoneOperationInput,
   },
   AdoptZone: {
     summary: 'Take over a zone after its Temporal state was lost, and fence off all earlier operations',
@@ -82,7 +86,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
-    input: onZone.extend({
+    input: zoneOperationInput.extend({
       /** Also remove resources that are tagged with the zone but are not in its manifest. */
       remove: z.boolean().default(false),
     }),
@@ -94,7 +98,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({
+    input: zoneOperationInput.extend({
       /** The image of the borders, and of every machine that joins later. */
       imageId: zoneFactsSchema.shape.imageId,
       /** How new borders reach Temporal. */
@@ -113,7 +117,7 @@ export const zoneOperations = {
     startedBy: ['person', 'schedule', 'watch'],
     approval: false,
     onFailure: 'keep',
-    input: onZone.extend({ limitMs: limitMs.optional() }),
+    input: zoneOperationInput.extend({ limitMs: limitMs.optional() }),
   },
   PromoteZone: {
     summary: "Point the environment's DNS records at a zone, and wait for cached answers to expire",
@@ -122,7 +126,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({
+    input: zoneOperationInput.extend({
       names: followingNames,
       /** Change the records only if they still point at this zone. */
       onlyFrom: z.string().min(1).optional(),
@@ -132,4 +136,4 @@ export const zoneOperations = {
       withdraw: z.boolean().default(false),
     }),
   },
-} as const satisfies Record<string, OperationRow>;
+} as const satisfies Record<string, OperationDefinition>;

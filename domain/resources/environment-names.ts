@@ -3,7 +3,7 @@ import { dnsRecord } from './dns-records.ts';
 import { resource } from './resource.ts';
 
 /** A DNS record that can be weighted, to receive a share of the traffic for its name. */
-export const leadingRecord = dnsRecord.extend({
+export const trafficRecordSchema = dnsRecord.extend({
   weighted: z
     .strictObject({
       /** The zone that the record points at. */
@@ -23,9 +23,9 @@ export const environmentNames = resource({
   plan: z.strictObject({
     hostedZoneId: z.string(),
     /** The desired records. */
-    records: z.array(leadingRecord),
+    records: z.array(trafficRecordSchema),
     /** The exact current records. Anything else is not overwritten, and undo restores these. */
-    before: z.array(leadingRecord),
+    before: z.array(trafficRecordSchema),
   }),
   /** `id` is the hosted zone. `changeId` is the Route 53 change to wait for. */
   ref: z.object({ id: z.string(), changeId: z.string().optional() }),

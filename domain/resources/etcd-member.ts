@@ -8,7 +8,7 @@ export const memberSchema = z.strictObject({
   name: z.string().min(1),
   peerUrl: z.url(),
 });
-export type MemberOf = z.output<typeof memberSchema>;
+export type EtcdMembership = z.output<typeof memberSchema>;
 
 /** An etcd member, added as a learner before its machine starts. */
 export const etcdMember = resource({

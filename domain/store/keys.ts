@@ -7,7 +7,7 @@ export const SEALING_KEY = 'alias/zonewright';
  * The zone store may be encrypted with any KMS key. This statement lets S3 use the key on the caller's behalf, for
  * objects of this bucket only. It allows no direct call to KMS.
  */
-export function storeKeys({ region, bucket }: { readonly region: string; readonly bucket: string }) {
+export function storeKeyStatement({ region, bucket }: { readonly region: string; readonly bucket: string }) {
   const partition = partitionOf(region);
   const store = `arn:${partition}:s3:::${bucket}`;
   return {

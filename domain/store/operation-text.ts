@@ -22,7 +22,7 @@ export const pagesOf = (text: string): string[] =>
   Array.from({ length: pageOf(text, 0).pages }, (_, page) => pageOf(text, page).text);
 
 /** The name of the text that a run passes to the next. Runs are numbered from 1. */
-export const runText = (run: number): string => `run-${run}`;
+export const runStateName = (run: number): string => `run-${run}`;
 
 export interface PageName {
   readonly operation: string;

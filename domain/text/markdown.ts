@@ -1,4 +1,4 @@
-import { cut } from './truncate.ts';
+import { truncate } from './truncate.ts';
 import { printableLines } from './printable.ts';
 
 /** What starts emphasis, code, a link, HTML, an entity or a table. An underscore within a word starts nothing. */
@@ -11,4 +11,4 @@ export const escapeMarkdown = (text: string): string =>
   printableLines(text).trim().replaceAll('\n', ' ').replace(INLINE, '\\$&').replace(BLOCK, '\\$&');
 
 /** The summary of an activity or a timer, which Temporal also takes as Markdown. */
-export const markdownSummary = (text: string): string => cut(escapeMarkdown(text), 200);
+export const markdownSummary = (text: string): string => truncate(escapeMarkdown(text), 200);

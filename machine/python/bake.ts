@@ -1,11 +1,11 @@
-import { CLEANED } from '../../domain/image/cleanup-paths.ts';
+import { CLEANED_PATHS } from '../../domain/image/cleanup-paths.ts';
 import { INSTALL_PY } from './install.ts';
 
 /** The Python program of an image builder. Must follow `SESSION_PY`. */
 export const BAKE_PY = String.raw`
 # Makes a builder into what its recipe says, cleans it and powers it off.
 ${INSTALL_PY}
-GONE = ${JSON.stringify(CLEANED)}
+GONE = ${JSON.stringify(CLEANED_PATHS)}
 
 
 def clean(session):

@@ -1,5 +1,5 @@
 /** A listener of a network load balancer node, with its targets and health check. */
-export interface BalancedPort {
+export interface BalancerListener {
   readonly port: number;
   readonly targetPort: number;
   readonly targets: readonly string[];
@@ -13,7 +13,7 @@ export interface BalancedPort {
 export type TargetState = 'initial' | 'healthy' | 'unhealthy';
 
 export interface BalancerNode {
-  serve(ports: readonly BalancedPort[]): void;
+  serve(ports: readonly BalancerListener[]): void;
   /** @param target `172.16.6.10:80` */
   stateOf(target: string): TargetState;
   close(): void;

@@ -9,7 +9,7 @@ import { get } from 'node:https';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalancedPort, TargetState } from './model.ts';
+import type { BalancerListener, TargetState } from './model.ts';
 
 const CHECK_MS = 4_000;
 const servers = new Map<number, Server>();
@@ -20,7 +20,7 @@ const targets = new Map<
 >();
 
 process.on('disconnect', () => process.exit());
-process.on('message', (ports: readonly BalancedPort[]) => {
+process.on('message', (ports: readonly BalancerListener[]) => {
   for (const [port, server] of servers) {
     if (ports.some((one) => one.port === port)) continue;
     server.close();
@@ -50,7 +50,7 @@ function forward(client: Socket): void {
   pipeline(client, target, client, () => undefined);
 }
 
-async function keepChecking(host: string, checked: BalancedPort): Promise<void> {
+async function keepChecking(host: string, checked: BalancerListener): Promise<void> {
   const { port, targetPort, intervalSeconds, threshold } = checked;
   const [name, target] = [`${host}:${port}`, { host, port, targetPort, state: 'initial' as TargetState }];
   targets.set(name, target);
@@ -67,7 +67,7 @@ async function keepChecking(host: string, checked: BalancedPort): Promise<void> 
 
 async function isHealthy(
   host: string,
-  { targetPort: port, healthPath: path }: BalancedPort,
+  { targetPort: port, healthPath: path }: BalancerListener,
 ): Promise<boolean> {
   const signal = AbortSignal.timeout(CHECK_MS);
   const probe =

@@ -2,10 +2,10 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
-import { normalName } from '../aws/route53/records.ts';
+import { normalizeDnsName } from '../aws/route53/records.ts';
 import { NamespaceServer } from './child.ts';
-import { Weights } from './weights.ts';
-import { renderFiles } from './zone-file.ts';
+import { WeightedRouting } from './weights.ts';
+import { renderNameServerFiles } from './zone-file.ts';
 
 /** Changes within this window are batched into one reload. */
 const RELOAD_DELAY_MS = 50;
@@ -16,7 +16,7 @@ export class NameServers {
   readonly #server: NamespaceServer;
   readonly #domains: string[];
   #reloadTimer: NodeJS.Timeout | undefined;
-  readonly #weights: Weights;
+  readonly #weights: WeightedRouting;
 
   constructor(options: {
     readonly folder: string;
@@ -27,8 +27,8 @@ export class NameServers {
   }) {
     this.#route53 = options.route53;
     this.#folder = options.folder;
-    this.#domains = options.domains.map(normalName);
-    this.#weights = new Weights(options.route53.store, () => this.#scheduleReload());
+    this.#domains = options.domains.map(normalizeDnsName);
+    this.#weights = new WeightedRouting(options.route53.store, () => this.#scheduleReload());
     this.#server = new NamespaceServer({
       name: 'CoreDNS',
       command: options.coredns,
@@ -47,7 +47,7 @@ export class NameServers {
 
   /** Acts as the registrar: the root delegates the domain to its hosted zone as soon as one exists. */
   register(domain: string): void {
-    const name = normalName(domain);
+    const name = normalizeDnsName(domain);
     if (!this.#domains.includes(name)) this.#domains.push(name);
     this.#scheduleReload();
   }
@@ -69,7 +69,7 @@ export class NameServers {
 
   #write(): void {
     const { store } = this.#route53;
-    const files = renderFiles(
+    const files = renderNameServerFiles(
       {
         zones: store.served(),
         sets: [...store.sets.values()],

@@ -1,6 +1,6 @@
 /** Simulates Route 53 weighted routing by periodically picking a healthy record from each weighted set. */
-import { checksOf, probe } from '../aws/route53/health-checks.ts';
-import type { HealthCheck, RecordSet, ZoneStore } from '../aws/route53/store.ts';
+import { activeHealthChecks, probeHealthCheck } from '../aws/route53/health-checks.ts';
+import type { HealthCheck, RecordSet, Route53Store } from '../aws/route53/store.ts';
 
 /** Route 53 picks a record per query. The sandbox's name servers read zone files, so it picks once per interval. */
 const DRAW_MS = 1_000;
@@ -14,7 +14,7 @@ const weightOf = ({ weighted }: RecordSet): number => weighted?.weight ?? 0;
  *
  * @param random a number from 0 to 1
  */
-export function answeredOf(
+export function pickWeightedRecord(
   records: readonly RecordSet[],
   checks: readonly Pick<HealthCheck, 'id' | 'isHealthy'>[],
   random: number,
@@ -32,22 +32,22 @@ export function answeredOf(
 }
 
 /** Runs the health checks and triggers a new pick every interval while any weighted records exist. */
-export class Weights {
-  readonly #store: ZoneStore;
+export class WeightedRouting {
+  readonly #store: Route53Store;
   readonly #timer: NodeJS.Timeout;
   readonly #probed = new Map<string, number>();
 
   /** @param redraw called when the served records should be picked again */
-  constructor(store: ZoneStore, redraw: () => void) {
+  constructor(store: Route53Store, redraw: () => void) {
     this.#store = store;
     this.#timer = setInterval(() => {
-      for (const check of checksOf(store)) void this.#probe(check, redraw);
+      for (const check of activeHealthChecks(store)) void this.#probe(check, redraw);
       if ([...store.zones.values()].some(({ records }) => records.some(({ weighted }) => weighted))) redraw();
     }, DRAW_MS).unref();
   }
 
   readonly choose = (records: readonly RecordSet[]): RecordSet =>
-    answeredOf(records, checksOf(this.#store), Math.random());
+    pickWeightedRecord(records, activeHealthChecks(this.#store), Math.random());
 
   close(): void {
     clearInterval(this.#timer);
@@ -57,6 +57,6 @@ export class Weights {
     const last = this.#probed.get(check.id) ?? 0;
     if (Date.now() - last < check.intervalSeconds * 1_000) return;
     this.#probed.set(check.id, Date.now());
-    if (await probe(this.#store, check)) redraw();
+    if (await probeHealthCheck(this.#store, check)) redraw();
   }
 }

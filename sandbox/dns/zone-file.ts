@@ -3,10 +3,10 @@ import type { DelegationSet, HostedZone, RecordSet } from '../aws/route53/store.
 import { ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
 
 /** Picks the record to serve from a set of weighted records with the same name and type. */
-export type Choose = (records: readonly RecordSet[]) => RecordSet;
+export type WeightedRecordPicker = (records: readonly RecordSet[]) => RecordSet;
 
 export interface ServedZones {
-  readonly choose: Choose;
+  readonly choose: WeightedRecordPicker;
   readonly zones: readonly HostedZone[];
   readonly sets: readonly DelegationSet[];
   /** Domains that the root delegates, with a final dot. */
@@ -14,7 +14,7 @@ export interface ServedZones {
 }
 
 /** Returns file contents by file name. `Corefile` is the CoreDNS configuration. */
-export function renderFiles(served: ServedZones, folder: string): Map<string, string> {
+export function renderNameServerFiles(served: ServedZones, folder: string): Map<string, string> {
   const publicZones = served.zones.filter((zone) => zone.vpc === undefined);
   const files = new Map([
     ['Corefile', renderCorefile(publicZones, folder)],
@@ -53,7 +53,7 @@ function renderRoot({ zones, sets, domains }: ServedZones): string {
   ].join('\n');
 }
 
-function renderZone(zone: HostedZone, zones: readonly HostedZone[], choose: Choose): string {
+function renderZone(zone: HostedZone, zones: readonly HostedZone[], choose: WeightedRecordPicker): string {
   const weighted = Map.groupBy(
     zone.records.filter((record) => record.weighted),
     ({ name, type }) => `${name} ${type}`,

@@ -19,7 +19,7 @@ export interface LoadOptions {
   readonly timeoutMs?: number;
 }
 
-export interface Failure {
+export interface LoadFailure {
   readonly error: string;
   /** When the request was sent and when it failed, in milliseconds since the load started. */
   readonly sentMs: number;
@@ -33,7 +33,7 @@ export interface LoadReport {
   /** Counts by error, such as `ECONNRESET` or `status 503`. */
   readonly errors: Readonly<Record<string, number>>;
   /** The first 1,000 failures. */
-  readonly failures: readonly Failure[];
+  readonly failures: readonly LoadFailure[];
   /** Counts of successful responses, by the first line of the body. */
   readonly answers: Readonly<Record<string, number>>;
   /** Median, 99th percentile and maximum latency of successful requests, in milliseconds. */
@@ -71,7 +71,7 @@ class LoadRun {
   readonly #inFlight = new Set<Promise<void>>();
   readonly #errors = new Map<string, number>();
   readonly #answers = new Map<string, number>();
-  readonly #failures: Failure[] = [];
+  readonly #failures: LoadFailure[] = [];
   readonly #latencies: number[] = [];
   #sent = 0;
 

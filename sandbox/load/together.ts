@@ -1,7 +1,7 @@
 import type { LoadReport } from './load.ts';
 
 /** Adds up the reports' counts. Latencies come from the report with the highest p99. */
-export function together(reports: readonly LoadReport[]): LoadReport | undefined {
+export function mergeLoadReports(reports: readonly LoadReport[]): LoadReport | undefined {
   return reports.reduce<LoadReport | undefined>((sum, one) => {
     if (sum === undefined) return one;
     const slower = one.latency.p99 > sum.latency.p99 ? one : sum;

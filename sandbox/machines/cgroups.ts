@@ -16,7 +16,7 @@ function hierarchies(): readonly string[] {
 }
 
 /** Creates the machine's cgroups and returns their folders. A process joins one through `cgroup.procs`. */
-export function makeCgroups(instanceId: string): readonly string[] {
+export function createCgroups(instanceId: string): readonly string[] {
   return hierarchies().flatMap((root) => {
     const folder = join(root, cgroupName(instanceId));
     try {

@@ -9,7 +9,14 @@ import { removeCgroups } from './cgroups.ts';
 import { diskOf, machinesFolder } from './disk.ts';
 import { MachineError } from './errors.ts';
 import { volumesFolder } from './volumes.ts';
-import { eventually, initOf, killNow, managersOf, processesRootedBelow, startTicks } from './processes.ts';
+import {
+  eventually,
+  containerInitPid,
+  killNow,
+  nspawnProcessesBelow,
+  processesRootedBelow,
+  startTicks,
+} from './processes.ts';
 
 /**
  * Removes every process, mount, cgroup, disk, namespace and link of the sandbox in `home`, even if its proxy process was
@@ -41,7 +48,7 @@ async function killMachines(home: string, instances: readonly string[]): Promise
   const left = (): number[] => [
     ...new Set([
       ...instances.flatMap((id) => recordedProcess(home, id)),
-      ...managersOf(folder),
+      ...nspawnProcessesBelow(folder),
       ...processesRootedBelow(folder),
     ]),
   ];
@@ -49,7 +56,7 @@ async function killMachines(home: string, instances: readonly string[]): Promise
   const gone = await eventually(10_000, () => {
     const pids = left();
     // Kill each machine's PID 1 first. Killing systemd-nspawn first would orphan it.
-    killNow(pids.map((pid) => initOf(pid)).filter((pid) => pid !== undefined));
+    killNow(pids.map((pid) => containerInitPid(pid)).filter((pid) => pid !== undefined));
     killNow(pids);
     return pids.length === 0;
   });

@@ -1,13 +1,13 @@
 /** Reads a machine's console output since its last boot. */
 import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import type { Disk } from './disk.ts';
+import type { MachineDisk } from './disk.ts';
 
 /** EC2 keeps only the last 64 KiB of console output. */
 const CONSOLE_BYTES = 64 * 1024;
 
 /** Returns the tail of the console log, or an empty string before the first boot. */
-export async function readConsole(disk: Disk): Promise<string> {
+export async function readConsole(disk: MachineDisk): Promise<string> {
   if (!existsSync(disk.console)) return '';
   // Not `await using`: Node 22 cannot parse it.
   const file = await open(disk.console);

@@ -12,7 +12,7 @@ interface Difference {
   readonly masked?: readonly string[];
 }
 
-export const DIFFERENCES: readonly Difference[] = [
+export const SOURCE_IMAGE_DIFFERENCES: readonly Difference[] = [
   {
     why: 'On EC2, DHCP provides the address and resolver; in the sandbox, the network is configured before boot',
     files: ['etc/resolv.conf', 'etc/hosts', 'etc/hostname'],

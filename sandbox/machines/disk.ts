@@ -8,7 +8,7 @@ import type { MachineSpec } from './model.ts';
 
 const CONTAINERD = 'var/lib/containerd';
 
-export interface Disk {
+export interface MachineDisk {
   readonly folder: string;
   /** Mount point of the root file system, visible only in the machine's mount namespace. */
   readonly root: string;
@@ -22,7 +22,7 @@ export interface Disk {
 
 export const machinesFolder = (home: string): string => join(home, 'machines');
 
-export function diskOf(home: string, instanceId: string): Disk {
+export function diskOf(home: string, instanceId: string): MachineDisk {
   const folder = join(machinesFolder(home), instanceId);
   const at = (name: string): string => join(folder, name);
   return {
@@ -37,7 +37,7 @@ export function diskOf(home: string, instanceId: string): Disk {
 }
 
 /** Creates the disk's folders. On first boot, also copies containerd's data from the image. */
-export async function prepareDisk(disk: Disk, spec: MachineSpec): Promise<void> {
+export async function prepareDisk(disk: MachineDisk, spec: MachineSpec): Promise<void> {
   for (const layer of spec.layers) {
     if (existsSync(layer)) continue;
     throw new MachineError(`Cannot boot machine "${spec.instanceId}": expected layer "${layer}" to exist`);
@@ -56,12 +56,12 @@ function uppermostContainerd(layers: readonly string[]): string | undefined {
 }
 
 /** Overlay mount options. Disables the features that tie a layer to specific lower layers. */
-export function overlayOptions(disk: Disk, layers: readonly string[]): string {
+export function overlayOptions(disk: MachineDisk, layers: readonly string[]): string {
   return `lowerdir=${layers.join(':')},upperdir=${disk.upper},workdir=${disk.work},index=off,metacopy=off,redirect_dir=off`;
 }
 
 /** Moves the disk's writable layer to `folder`, including all of containerd's data. */
-export async function captureDisk(disk: Disk, folder: string): Promise<void> {
+export async function captureDisk(disk: MachineDisk, folder: string): Promise<void> {
   if (existsSync(folder)) throw new MachineError(`Cannot capture into "${folder}": expected it not to exist`);
   if (!existsSync(disk.upper))
     throw new MachineError(`Cannot capture "${disk.folder}": the machine has not been booted`);

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { overlayOptions } from './disk.ts';
-import type { Disk } from './disk.ts';
+import type { MachineDisk } from './disk.ts';
 import type { MachineSpec } from './model.ts';
 import type { BootVolumes } from './volumes.ts';
 
@@ -20,9 +20,9 @@ exec unshare --mount --propagation private sh -ec 'mount -t overlay overlay -o "
 /** Exit status of nspawn when the machine requests a reboot. */
 export const REBOOT_STATUS = 133;
 
-export function launch(
+export function launchMachine(
   spec: MachineSpec,
-  disk: Disk,
+  disk: MachineDisk,
   cgroups: readonly string[],
   namespace: string,
   { devices, links }: BootVolumes,
@@ -48,7 +48,7 @@ export function launch(
   }
 }
 
-function nspawnArguments(spec: MachineSpec, disk: Disk, namespace: string): readonly string[] {
+function nspawnArguments(spec: MachineSpec, disk: MachineDisk, namespace: string): readonly string[] {
   return [
     '--quiet',
     `--directory=${disk.root}`,

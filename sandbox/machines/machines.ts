@@ -3,15 +3,15 @@ import type { ChildProcess } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { KeyedMutex } from '../mutex.ts';
 import type { Network } from '../network/model.ts';
-import { makeCgroups, removeCgroups } from './cgroups.ts';
+import { createCgroups, removeCgroups } from './cgroups.ts';
 import { removeMachines } from './cleanup.ts';
 import { readConsole } from './console.ts';
 import { captureDisk, diskOf, prepareDisk } from './disk.ts';
-import type { Disk } from './disk.ts';
+import type { MachineDisk } from './disk.ts';
 import { MachineError } from './errors.ts';
-import { REBOOT_STATUS, launch } from './launch.ts';
+import { REBOOT_STATUS, launchMachine } from './launch.ts';
 import type { ExitReason, MachineSpec, Machines } from './model.ts';
-import { eventually, initOf, startTicks } from './processes.ts';
+import { eventually, containerInitPid, startTicks } from './processes.ts';
 import { RunningMachine } from './running-machine.ts';
 import { Volumes } from './volumes.ts';
 
@@ -43,7 +43,7 @@ class SystemdMachines implements Machines {
 
   constructor(settings: MachinesSettings) {
     this.#settings = settings;
-    this.volumes = new Volumes(settings.home, (id) => initOf(this.#running.get(id)?.pid ?? 0));
+    this.volumes = new Volumes(settings.home, (id) => containerInitPid(this.#running.get(id)?.pid ?? 0));
   }
 
   boot(spec: MachineSpec): Promise<void> {
@@ -113,7 +113,7 @@ class SystemdMachines implements Machines {
     await removeMachines(this.#settings.home);
   }
 
-  #disk(instanceId: string): Disk {
+  #disk(instanceId: string): MachineDisk {
     return diskOf(this.#settings.home, instanceId);
   }
 
@@ -126,12 +126,12 @@ class SystemdMachines implements Machines {
     await prepareDisk(disk, spec);
     const namespace = await this.#prepareNetwork(spec.interfaceId);
     const volumes = await this.volumes.open(spec.instanceId);
-    const child = launch(spec, disk, makeCgroups(spec.instanceId), namespace, volumes);
+    const child = launchMachine(spec, disk, createCgroups(spec.instanceId), namespace, volumes);
     const machine = this.#watch(spec, child);
     const record = { instanceId: spec.instanceId, pid: machine.pid, startTicks: startTicks(machine.pid) };
     await writeFile(disk.record, JSON.stringify(record));
     // Do not check twice: PID 1 may briefly be missed while nspawn reparents it from an intermediate child.
-    const isSettled = () => child.exitCode !== null || initOf(machine.pid) !== undefined;
+    const isSettled = () => child.exitCode !== null || containerInitPid(machine.pid) !== undefined;
     if ((await eventually(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
     await machine.kill();
     const consoleOutput = (await this.console(spec.instanceId)).trim();

@@ -38,7 +38,7 @@ export interface Machines {
 }
 
 /** The data that the metadata service serves for an instance. Supplied by the AWS API proxy. */
-export interface InstanceFacts {
+export interface InstanceMetadata {
   readonly instanceId: string;
   readonly imageId: string;
   readonly instanceType: string;
@@ -73,6 +73,6 @@ export interface RoleCredentials {
 
 export interface MetadataSource {
   /** The instance that owns this private address in this VPC. */
-  facts(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined>;
+  facts(vpcId: string, privateIp: string): Promise<InstanceMetadata | undefined>;
   credentials(instanceId: string): Promise<RoleCredentials | undefined>;
 }

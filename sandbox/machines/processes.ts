@@ -19,7 +19,7 @@ export function allProcesses(): number[] {
 }
 
 /** The host pid of a container's PID 1, given the pid of its systemd-nspawn. Undefined until init has started. */
-export function initOf(pid: number): number | undefined {
+export function containerInitPid(pid: number): number | undefined {
   const children = (readProc(pid, `task/${pid}/children`) ?? '')
     .trim()
     .split(' ')
@@ -28,7 +28,7 @@ export function initOf(pid: number): number | undefined {
   for (const child of children) {
     const namespacePids = /^NSpid:\s+(.*)$/m.exec(readProc(child, 'status') ?? '')?.[1]?.split(/\s+/) ?? [];
     if (namespacePids.length > 1 && namespacePids.at(-1) === '1') return child;
-    const deeper = initOf(child);
+    const deeper = containerInitPid(child);
     if (deeper !== undefined) return deeper;
   }
   return undefined;
@@ -44,7 +44,7 @@ export function processesRootedBelow(folder: string): number[] {
 }
 
 /** The systemd-nspawn processes whose root directory is inside `folder`. */
-export function managersOf(folder: string): number[] {
+export function nspawnProcessesBelow(folder: string): number[] {
   return allProcesses().filter((pid) => {
     const args = (readProc(pid, 'cmdline') ?? '').split('\0');
     return args.includes('systemd-nspawn') && args.some((arg) => arg.startsWith(`${folder}/`));
@@ -53,11 +53,11 @@ export function managersOf(folder: string): number[] {
 
 /** Sends SIGKILL to each process. */
 export function killNow(pids: Iterable<number>): void {
-  for (const pid of pids) signal(pid, 'SIGKILL');
+  for (const pid of pids) signalProcess(pid, 'SIGKILL');
 }
 
 /** Signals a process. Does nothing if it has already exited. */
-export function signal(pid: number | undefined, what: NodeJS.Signals | number): void {
+export function signalProcess(pid: number | undefined, what: NodeJS.Signals | number): void {
   if (pid === undefined) return;
   try {
     process.kill(pid, what);

@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MachineError } from './errors.ts';
 import type { MachineSpec } from './model.ts';
-import { initOf, signal } from './processes.ts';
+import { containerInitPid, signalProcess } from './processes.ts';
 
 /** SIGRTMIN+3: systemd halts. */
 const HALT_SIGNAL = 37;
@@ -38,7 +38,7 @@ export class RunningMachine {
     const end = performance.now() + graceSeconds * 1000;
     // systemd ignores the signal early in boot, so keep sending it. Repeats are harmless.
     while (this.#running && performance.now() < end) {
-      signal(initOf(this.pid), HALT_SIGNAL);
+      signalProcess(containerInitPid(this.pid), HALT_SIGNAL);
       await Promise.race([this.#ended, sleep(250)]);
     }
     await this.kill();
@@ -47,7 +47,7 @@ export class RunningMachine {
   /** Kills the machine's PID 1, which kills all its other processes. systemd-nspawn then exits by itself. */
   async kill(): Promise<void> {
     this.expected = true;
-    if (this.#running) signal(initOf(this.pid) ?? this.pid, 'SIGKILL');
+    if (this.#running) signalProcess(containerInitPid(this.pid) ?? this.pid, 'SIGKILL');
     await this.#ended;
   }
 }

@@ -1,7 +1,7 @@
 /** Files of the sandbox's source AMI. */
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { DIFFERENCES } from './differences.ts';
+import { SOURCE_IMAGE_DIFFERENCES } from './differences.ts';
 
 /** The addresses at which machines reach the sandbox's services. */
 export interface SourceImageServices {
@@ -31,7 +31,7 @@ export function sourceImageFiles({ awsEndpoint, temporal }: SourceImageServices)
     { path: 'etc/systemd/system.conf.d/90-sandbox.conf', text: lines(manager), mode: 0o644 },
     // Empty rather than absent: systemd then generates an id at boot without running its first-boot setup.
     { path: 'etc/machine-id', text: '', mode: 0o644 },
-    ...DIFFERENCES.flatMap(({ files = [] }) => files.map(fileOf)),
+    ...SOURCE_IMAGE_DIFFERENCES.flatMap(({ files = [] }) => files.map(fileOf)),
   ];
 }
 
@@ -46,7 +46,7 @@ function fileOf(path: string): ImageFile {
 /** Symbolic links: path in the image and what it points to. */
 export const SOURCE_IMAGE_LINKS: Readonly<Record<string, string>> = Object.assign(
   {},
-  ...DIFFERENCES.flatMap(({ links = {}, masked = [] }) => [
+  ...SOURCE_IMAGE_DIFFERENCES.flatMap(({ links = {}, masked = [] }) => [
     links,
     ...masked.map((unit) => ({ [`etc/systemd/system/${unit}`]: '/dev/null' })),
   ]),

@@ -13,7 +13,7 @@ export function prefixLength(cidr: string): number {
 }
 
 /** Whether CIDR block `outer` contains all of `inner`. */
-export function contains(outer: string, inner: string): boolean {
+export function cidrContains(outer: string, inner: string): boolean {
   const [start, length] = ipaddr.IPv4.parseCIDR(inner);
   return length >= prefixLength(outer) && start.match(ipaddr.IPv4.parseCIDR(outer));
 }

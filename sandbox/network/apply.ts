@@ -1,16 +1,16 @@
 /** Applies a network plan to the host by running only the commands that differ from the previous plan. */
-import { run, runInside } from './commands.ts';
+import { run, runInNamespace } from './commands.ts';
 import { namespacePath } from './names.ts';
 import { LINK_GROUP } from './plan.ts';
-import type { LinkEnd, LinkPlan, NamespacePlan, NetworkPlan, Step } from './plan.ts';
+import type { LinkEnd, LinkPlan, NamespacePlan, NetworkPlan, IpStep } from './plan.ts';
 
-export const NOTHING: NetworkPlan = { namespaces: [], links: [] };
+export const EMPTY_NETWORK_PLAN: NetworkPlan = { namespaces: [], links: [] };
 
 /**
  * Creates new namespaces and links, configures the namespaces, then removes what is no longer in the plan.
  * If a command fails, rolls back to `before` and rethrows.
  */
-export async function applyDifference(before: NetworkPlan, after: NetworkPlan): Promise<void> {
+export async function applyPlanDiff(before: NetworkPlan, after: NetworkPlan): Promise<void> {
   try {
     await transition(before, after, false);
   } catch (error) {
@@ -79,18 +79,18 @@ async function updateNamespace(
   after: NamespacePlan,
   lenient: boolean,
 ): Promise<void> {
-  const commands = difference(before?.steps ?? [], after.steps);
+  const commands = diffSteps(before?.steps ?? [], after.steps);
   const rules = before?.ruleset === after.ruleset ? '' : after.ruleset;
   if (commands.length + rules.length === 0) return;
   const script = [
     ...(rules === '' ? [] : [`nft -f - <<'END'\n${rules}END`]),
     ...(commands.length === 0 ? [] : [`${ipBatch(lenient)}\n${commands.join('\n')}\nEND`]),
   ];
-  await runInside(after.name, 'sh', shell(lenient), { input: script.join('\n'), lenient });
+  await runInNamespace(after.name, 'sh', shell(lenient), { input: script.join('\n'), lenient });
 }
 
 /** The commands that turn one list of steps into another: removals in reverse order, then additions in order. */
-export function difference(before: readonly Step[], after: readonly Step[]): readonly string[] {
+export function diffSteps(before: readonly IpStep[], after: readonly IpStep[]): readonly string[] {
   const had = new Set(before.map((step) => step.add));
   const has = new Set(after.map((step) => step.add));
   // `ip … replace` swaps an entry atomically. Removing the old one first would drop packets.

@@ -39,7 +39,7 @@ export function run(command: string, args: readonly string[], options: CommandOp
 }
 
 /** Runs a command inside a namespace. Never `ip netns exec`, which hides the cgroup mounts. */
-export function runInside(
+export function runInNamespace(
   namespace: string,
   command: string,
   args: readonly string[],

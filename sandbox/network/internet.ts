@@ -3,8 +3,8 @@ import { AWS_SERVICE_ADDRESS, SERVICE_CIDR, TEMPORAL_SERVICE_ADDRESS } from './m
 import type { NetworkModel, SandboxAddresses, VpcModel } from './model.ts';
 import { COMPUTER_LINK, internetName, linkAddresses, natLink, routerLink } from './names.ts';
 import { declareChain, replaceTable } from './plan.ts';
-import type { NamespacePlan, Step } from './plan.ts';
-import { natGatewaysInForce } from './route-tables.ts';
+import type { NamespacePlan, IpStep } from './plan.ts';
+import { activeNatGateways } from './route-tables.ts';
 
 /** The address on the host at which a sandbox service listens. */
 export interface Endpoint {
@@ -69,7 +69,7 @@ function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): str
   );
 }
 
-function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): Step[] {
+function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): IpStep[] {
   const hosts = new Set([awsEndpoint.host, temporal.host].filter((host) => host !== addresses.computer));
   return [
     { add: 'link set lo up' },
@@ -87,7 +87,7 @@ function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): Step[
   ];
 }
 
-function renderVpc(model: NetworkModel, vpc: VpcModel): Step[] {
+function renderVpc(model: NetworkModel, vpc: VpcModel): IpStep[] {
   const nics = model.interfaces.filter((nic) => nic.vpcId === vpc.id && vpc.internetGateway);
   return [
     ...renderLink(
@@ -95,13 +95,13 @@ function renderVpc(model: NetworkModel, vpc: VpcModel): Step[] {
       routerLink(vpc.id),
       nics.flatMap((nic) => nic.publicIp ?? []),
     ),
-    ...natGatewaysInForce(model, vpc).flatMap((gateway) =>
+    ...activeNatGateways(model, vpc).flatMap((gateway) =>
       renderLink(gateway.id, natLink(gateway.id), [gateway.publicIp]),
     ),
   ];
 }
 
-function renderLink(id: string, link: string, publicIps: readonly string[]): Step[] {
+function renderLink(id: string, link: string, publicIps: readonly string[]): IpStep[] {
   const { internet, router } = linkAddresses(id);
   return [
     { add: `addr replace ${internet} peer ${router} dev ${link}` },

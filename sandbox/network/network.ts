@@ -1,8 +1,8 @@
 /** Creates a sandbox's network, reconciles it with the model, and destroys it. */
 import { isIPv4 } from 'node:net';
 import pLimit from 'p-limit';
-import { NOTHING, applyDifference } from './apply.ts';
-import { CommandError, run, runInside } from './commands.ts';
+import { EMPTY_NETWORK_PLAN, applyPlanDiff } from './apply.ts';
+import { CommandError, run, runInNamespace } from './commands.ts';
 import { destroyNetwork } from './destroy.ts';
 import type { NetworkSettings } from './internet.ts';
 import type { NetworkModel, ObservableNetwork } from './model.ts';
@@ -91,7 +91,7 @@ async function connectHost({ addresses }: NetworkSettings): Promise<void> {
 class NetworkState {
   readonly #settings: NetworkSettings;
   readonly #cut = new Set<string>();
-  #plan: NetworkPlan = NOTHING;
+  #plan: NetworkPlan = EMPTY_NETWORK_PLAN;
   #model: NetworkModel = EMPTY;
   readonly #lock = pLimit(1);
   readonly #listeners = new Set<(model: NetworkModel) => Promise<void>>();
@@ -103,7 +103,7 @@ class NetworkState {
   apply(model: NetworkModel): Promise<void> {
     return this.#lock(async () => {
       const plan = renderNetwork(model, this.#settings, this.#cut);
-      await applyDifference(this.#plan, plan);
+      await applyPlanDiff(this.#plan, plan);
       this.#plan = plan;
       this.#model = model;
       await Promise.all([...this.#listeners].map((listener) => listener(model)));
@@ -129,7 +129,7 @@ class NetworkState {
       if (this.#cut.has(interfaceId) !== up) return;
       const router = routerName(this.#settings.addresses.index, nic.vpcId);
       const verb = up ? 'delete' : 'add';
-      await runInside(router, 'nft', [
+      await runInNamespace(router, 'nft', [
         `${verb} element ip ${TABLE} ${CUT_SET} { "${interfaceLink(interfaceId)}" }`,
       ]);
       if (up) this.#cut.delete(interfaceId);
@@ -146,8 +146,8 @@ class NetworkState {
         machineName(this.#settings.addresses.index, interfaceId),
         interfaceId,
       );
-      await applyDifference(this.#plan, bare);
-      await applyDifference(bare, this.#plan);
+      await applyPlanDiff(this.#plan, bare);
+      await applyPlanDiff(bare, this.#plan);
     });
   }
 }

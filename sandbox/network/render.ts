@@ -5,7 +5,7 @@ import { renderMachine } from './machine-namespace.ts';
 import type { InterfaceModel, NetworkModel, VpcModel } from './model.ts';
 import * as names from './names.ts';
 import type { LinkPlan, NetworkPlan } from './plan.ts';
-import { natGatewaysInForce } from './route-tables.ts';
+import { activeNatGateways } from './route-tables.ts';
 import { renderRouter } from './router.ts';
 
 /** Renders the plan for the whole network. `cut` holds the ids of the interfaces whose link is down. */
@@ -33,7 +33,7 @@ export function renderNetwork(
       computerPair(index),
       ...model.vpcs.flatMap((vpc) => [
         internetPair(index, names.routerLink(vpc.id), names.INTERNET_LINK, vpc),
-        ...natGatewaysInForce(placed, vpc).map(({ id }) =>
+        ...activeNatGateways(placed, vpc).map(({ id }) =>
           internetPair(index, names.natLink(id), names.natLink(id), vpc),
         ),
       ]),

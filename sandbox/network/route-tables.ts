@@ -1,11 +1,11 @@
 /** Converts a VPC's route tables into kernel routes, resolving each target to its current next hop. */
-import { contains } from './addresses.ts';
+import { cidrContains } from './addresses.ts';
 import type { NatGatewayModel, NetworkModel, RouteModel, RouteTableModel, VpcModel } from './model.ts';
 import { INTERNET_LINK, interfaceLink, linkAddresses, natLink, tableNumber } from './names.ts';
-import type { Step } from './plan.ts';
+import type { IpStep } from './plan.ts';
 
 /** The VPC's available NAT gateways whose subnet has a route to the internet gateway. */
-export function natGatewaysInForce(model: NetworkModel, vpc: VpcModel): readonly NatGatewayModel[] {
+export function activeNatGateways(model: NetworkModel, vpc: VpcModel): readonly NatGatewayModel[] {
   if (!vpc.internetGateway) return [];
   const subnets = new Map(
     model.subnets.filter((subnet) => subnet.vpcId === vpc.id).map((subnet) => [subnet.id, subnet]),
@@ -24,15 +24,15 @@ export function renderRouteTable(
   vpc: VpcModel,
   table: RouteTableModel,
   gateways: readonly NatGatewayModel[],
-): Step[] {
+): IpStep[] {
   const number = `table ${tableNumber(table.id)}`;
   // The local route always wins inside the VPC, so a route within its blocks would never be taken.
   const routes = table.routes.filter(
-    ({ destination }) => !vpc.cidrs.some((cidr) => contains(cidr, destination)),
+    ({ destination }) => !vpc.cidrs.some((cidr) => cidrContains(cidr, destination)),
   );
   return routes.map((each) => {
     const hop = nextHop(model, vpc, each, gateways);
-    return route(
+    return routeStep(
       hop === undefined ? `blackhole ${each.destination}` : `${each.destination} ${hop}`,
       number,
       each.destination,
@@ -65,6 +65,6 @@ function nextHop(
 }
 
 /** A step that adds a route, replacing any route with the same destination. */
-export function route(text: string, table: string, destination: string): Step {
+export function routeStep(text: string, table: string, destination: string): IpStep {
   return { add: `route replace ${text} ${table}`, remove: `route del ${destination} ${table}` };
 }

@@ -5,7 +5,7 @@ import type { InterfaceModel, NatGatewayModel, NetworkModel, VpcModel } from './
 import { INTERNET_LINK, interfaceLink, linkAddresses, natLink } from './names.ts';
 import { renderNetworkAcls } from './network-acls.ts';
 import { declareChain, declareSet, replaceTable } from './plan.ts';
-import { ADMIT, interfaceVerdicts, renderSecurityGroups } from './security-groups.ts';
+import { ADMIT_CHAIN, interfaceVerdicts, renderSecurityGroups } from './security-groups.ts';
 
 export const METADATA_ADDRESS = '169.254.169.254';
 export const VPC_RESOLVER_ADDRESS = '169.254.169.253';
@@ -123,7 +123,7 @@ function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} ct status dnat accept`,
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} drop`,
     ...interfaceVerdicts('out', interfaces),
-    `iifname "${INTERNET_LINK}" goto ${ADMIT}`,
+    `iifname "${INTERNET_LINK}" goto ${ADMIT_CHAIN}`,
     'drop',
   ]);
 }

@@ -11,8 +11,8 @@ import {
   routerName,
   tableNumber,
 } from './names.ts';
-import type { NamespacePlan, Step } from './plan.ts';
-import { natGatewaysInForce, renderRouteTable, route } from './route-tables.ts';
+import type { NamespacePlan, IpStep } from './plan.ts';
+import { activeNatGateways, renderRouteTable, routeStep } from './route-tables.ts';
 import { METADATA_ADDRESS, VPC_RESOLVER_ADDRESS, renderRouterRules } from './router-rules.ts';
 
 const SETTINGS = {
@@ -35,7 +35,7 @@ export function renderRouter(
   index: number,
   cut: ReadonlySet<string>,
 ): NamespacePlan {
-  const gateways = natGatewaysInForce(model, vpc);
+  const gateways = activeNatGateways(model, vpc);
   return {
     name: routerName(index, vpc.id),
     settings: SETTINGS,
@@ -52,7 +52,7 @@ export function renderRouter(
   };
 }
 
-function renderAddresses(model: NetworkModel, vpc: VpcModel): Step[] {
+function renderAddresses(model: NetworkModel, vpc: VpcModel): IpStep[] {
   const gateways = model.subnets
     .filter((subnet) => subnet.vpcId === vpc.id)
     .map((subnet) => subnetAddress(subnet.cidr, 1));
@@ -71,28 +71,28 @@ function renderAddresses(model: NetworkModel, vpc: VpcModel): Step[] {
 }
 
 /** The implicit local route: a host route per interface, and a blackhole for the rest of the VPC's CIDR blocks. */
-function renderLocalTable(model: NetworkModel, vpc: VpcModel): Step[] {
+function renderLocalTable(model: NetworkModel, vpc: VpcModel): IpStep[] {
   const table = `table ${LOCAL_TABLE}`;
   const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   return [
-    ...vpc.cidrs.map((cidr) => route(`blackhole ${cidr}`, table, cidr)),
-    route(
+    ...vpc.cidrs.map((cidr) => routeStep(`blackhole ${cidr}`, table, cidr)),
+    routeStep(
       `${RESOLVER_SERVICE_ADDRESS}/32 via ${linkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`,
       table,
       `${RESOLVER_SERVICE_ADDRESS}/32`,
     ),
-    ...interfaces.flatMap((nic): Step[] => {
+    ...interfaces.flatMap((nic): IpStep[] => {
       const link = interfaceLink(nic.id);
       return [
         { add: `link set ${link} up` },
         { add: `neigh replace ${nic.privateIp} lladdr ${nic.macAddress} dev ${link} nud permanent` },
-        route(`${nic.privateIp}/32 dev ${link}`, table, `${nic.privateIp}/32`),
+        routeStep(`${nic.privateIp}/32 dev ${link}`, table, `${nic.privateIp}/32`),
       ];
     }),
   ];
 }
 
-function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): Step[] {
+function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): IpStep[] {
   const link = natLink(gateway.id);
   const subnet = model.subnets.find((each) => each.id === gateway.subnetId);
   return [
@@ -104,7 +104,7 @@ function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): Step[] {
 }
 
 /** Policy routing: the VPC's local table first, then the route table of the packet's source subnet. */
-function renderRules(model: NetworkModel, vpc: VpcModel): Step[] {
+function renderRules(model: NetworkModel, vpc: VpcModel): IpStep[] {
   const subnets = new Map(model.subnets.map((subnet) => [subnet.id, subnet]));
   return [
     { add: `rule add priority 100 lookup ${LOCAL_TABLE}` },
@@ -122,6 +122,6 @@ function renderRules(model: NetworkModel, vpc: VpcModel): Step[] {
   ];
 }
 
-function rule(text: string): Step {
+function rule(text: string): IpStep {
   return { add: `rule add priority 1000 ${text}`, remove: `rule del priority 1000 ${text}` };
 }

@@ -8,7 +8,7 @@ import { interfaceLink } from './names.ts';
 import { declareChain, declareSet } from './plan.ts';
 
 /** The chain that a packet enters after the sender's egress rules allow it. */
-export const ADMIT = 'admit';
+export const ADMIT_CHAIN = 'admit';
 
 type Direction = 'in' | 'out';
 
@@ -60,7 +60,7 @@ function renderMembers(groupId: string, interfaces: readonly InterfaceModel[]): 
 }
 
 function renderGroup(direction: Direction, group: SecurityGroupModel, known: ReadonlySet<string>): string {
-  const verdict = direction === 'in' ? 'accept' : `goto ${ADMIT}`;
+  const verdict = direction === 'in' ? 'accept' : `goto ${ADMIT_CHAIN}`;
   const rules = direction === 'in' ? group.ingress : group.egress;
   return declareChain(
     groupChain(direction, group.id),
@@ -73,13 +73,13 @@ function renderInterface(direction: Direction, nic: InterfaceModel, known: Reado
   const jumps = nic.securityGroupIds
     .filter((id) => known.has(id))
     .map((id) => `jump ${groupChain(direction, id)}`);
-  const passes = direction === 'in' ? 'accept' : `goto ${ADMIT}`;
+  const passes = direction === 'in' ? 'accept' : `goto ${ADMIT_CHAIN}`;
   return declareChain(interfaceChain(direction, nic.id), undefined, [...jumps, nic.isOpen ? passes : 'drop']);
 }
 
 function renderAdmit(interfaces: readonly InterfaceModel[]): string {
   // A packet for no interface in the VPC is leaving it. Its source was already checked in the forward chain.
-  return declareChain(ADMIT, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
+  return declareChain(ADMIT_CHAIN, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
 }
 
 /** The nft match for a rule: one entry, or none if the rule refers to a deleted group. */

@@ -6,10 +6,10 @@ import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import { accessMutations } from '../../activities/pki/access-mutations.ts';
-import { versionsBelow, readObject } from '../../activities/cloud/store/objects.ts';
+import { listObjectVersions, readObject } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
-import { proofOf } from '../../clients/access/credentials.ts';
-import { PROVES, type AccessRequest, type Pass, type People } from '../../domain/access.ts';
+import { signIdentityProof } from '../../clients/access/credentials.ts';
+import { PROOF_HEADER, type AccessRequest, type AccessPass, type People } from '../../domain/access.ts';
 import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, inActivity, someOwner } from './run-effect.ts';
@@ -49,7 +49,7 @@ suite('access for people', () => {
     await cloud.stop();
   });
 
-  const grant = (request: AccessRequest, people: People | undefined = PEOPLE): Promise<Pass> =>
+  const grant = (request: AccessRequest, people: People | undefined = PEOPLE): Promise<AccessPass> =>
     inActivity(() => accessMutations(cloud.clients, { bucket, people })['access.grant'](request));
 
   /** A session of a role, as people have who sign in to AWS. */
@@ -68,14 +68,14 @@ suite('access for people', () => {
   }
 
   test('a person is who AWS says, for an hour, and it is written down', async () => {
-    const pass = await grant({ ...asked, proof: await proofOf(alice, asked) });
+    const pass = await grant({ ...asked, proof: await signIdentityProof(alice, asked) });
     const certificate = new X509Certificate(pass.certificate);
     assert.equal(certificate.subject, 'O=zonewright:cluster-admin\nCN=alice@example.com');
     assert.ok(certificate.verify(new X509Certificate(pass.authority).publicKey));
     assert.ok(certificate.publicKey.export({ type: 'spki', format: 'pem' }) === publicKey);
     const life = Date.parse(certificate.validTo) - Date.now();
     assert.ok(life > 3_590_000 && life <= 3_600_000, `${life} ms`);
-    const records = await versionsBelow(cloud.clients.s3, bucket, 'zones/zone03/access/', signal);
+    const records = await listObjectVersions(cloud.clients.s3, bucket, 'zones/zone03/access/', signal);
     const record = await readObject(cloud.clients.s3, { bucket, key: records[0]?.key ?? '' }, signal);
     const { format, person, aws, expiresAt, serial } = JSON.parse(record?.text ?? '{}');
     assert.equal(format, 1);
@@ -85,7 +85,7 @@ suite('access for people', () => {
 
   test('OpenSSH reads its certificate as it is meant', async () => {
     const session = await sessionOf('bob');
-    const pass = await grant({ ...asked, proof: await proofOf(session, asked) });
+    const pass = await grant({ ...asked, proof: await signIdentityProof(session, asked) });
     const shown = execFileSync('ssh-keygen', ['-L', '-f', '-'], {
       input: pass.sshCertificate,
       encoding: 'utf8',
@@ -102,18 +102,24 @@ suite('access for people', () => {
   });
 
   test('nobody is let in who is not known, or who shows what somebody else has signed', async () => {
-    const [proof, mallory] = [await proofOf(alice, asked), await sessionOf('mallory')];
+    const [proof, mallory] = [await signIdentityProof(alice, asked), await sessionOf('mallory')];
     const own = generateKeyPairSync('rsa', { modulusLength: 2048 }).publicKey.export({
       type: 'spki',
       format: 'pem',
     }) as string;
     const forged = { ...asked, publicKey: own };
-    const reworded = { ...proof, [PROVES]: (await proofOf(mallory, forged))[PROVES] ?? '' };
-    const unsaid = { ...proof, authorization: (proof['authorization'] ?? '').replace(`;${PROVES}`, '') };
+    const reworded = {
+      ...proof,
+      [PROOF_HEADER]: (await signIdentityProof(mallory, forged))[PROOF_HEADER] ?? '',
+    };
+    const unsaid = {
+      ...proof,
+      authorization: (proof['authorization'] ?? '').replace(`;${PROOF_HEADER}`, ''),
+    };
     const cases: readonly [string, AccessRequest, RegExp][] = [
       [
         'nobody of people',
-        { ...asked, proof: await proofOf(mallory, asked) },
+        { ...asked, proof: await signIdentityProof(mallory, asked) },
         /assumed-role\/platform\/mallory/,
       ],
       ['a proof for another key', { ...forged, proof }, /not signed for this zone and key/],
@@ -126,7 +132,7 @@ suite('access for people', () => {
     await assert.rejects(grant({ ...asked, proof }, {}), /nobody of "people"/, 'where nobody is known');
     const weak = generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey;
     const short = { ...asked, publicKey: weak.export({ type: 'spki', format: 'pem' }) as string };
-    await assert.rejects(grant({ ...short, proof: await proofOf(alice, short) }), /has 1024 bits/);
+    await assert.rejects(grant({ ...short, proof: await signIdentityProof(alice, short) }), /has 1024 bits/);
     mallory.destroy();
   });
 });

@@ -3,15 +3,15 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { createAuthority } from '../../activities/pki/authority.ts';
-import { askInstance } from '../../activities/service/probe-instance.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
+import { probeInstance } from '../../activities/service/probe-instance.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { serverPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 
 test('an instance that speaks TLS is asked by it, whoever signed its certificate', async (t) => {
   const root = makeRoot(machineConfig('worker'));
-  const authority = await createAuthority(authorityProfile('services', DOMAIN), 10);
+  const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
   const pair = await serverPair(root.files, authority, ['web.zone.local']);
   const server = createServer(pair, ({ url }, response) =>
     response.writeHead(url === '/well' ? 200 : 503).end(),
@@ -25,7 +25,7 @@ test('an instance that speaks TLS is asked by it, whoever signed its certificate
   const { port } = server.address() as AddressInfo;
   const ask = (path: string, more = {}) => {
     const health = { type: 'http', port, path, intervalSeconds: 1, timeoutSeconds: 5, failures: 1 } as const;
-    return askInstance('127.0.0.1', { ...health, ...more }, t.signal);
+    return probeInstance('127.0.0.1', { ...health, ...more }, t.signal);
   };
   assert.equal(await ask('/well', { secure: true }), undefined);
   assert.equal(await ask('/ill', { secure: true }), '/ill answers 503');

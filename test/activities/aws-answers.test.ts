@@ -14,14 +14,14 @@ import type { AddressInfo } from 'node:net';
 import { after, before, suite, test } from 'node:test';
 import {
   fromCloudError,
-  isAlreadyThere,
+  isAlreadyExists,
   isNotFound,
-  isRefusal,
+  isRejectedByAws,
   isThrottled,
 } from '../../activities/cloud/aws/errors.ts';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
-import { renderRefusal } from '../../sandbox/aws/proxy/refusal.ts';
+import { renderAwsError } from '../../sandbox/aws/proxy/refusal.ts';
 
 interface Answer {
   readonly service: keyof Clients;
@@ -44,7 +44,7 @@ const INPUT = { Bucket: 'b', Key: 'k', UploadId: 'u', Body: 'x', HostedZoneId: '
 /** What follows from an answer for whoever asked. */
 function understood(error: unknown): string {
   if (isNotFound(error)) return 'gone';
-  if (isAlreadyThere(error)) return 'there';
+  if (isAlreadyExists(error)) return 'there';
   const failure = fromCloudError('try', error);
   if (failure?.type === 'NotYet') return 'wait';
   if (failure?.type === 'CloudUnavailable') return isThrottled(error) ? 'slower' : 'retry';
@@ -57,14 +57,14 @@ suite('answers of AWS', () => {
   const open = (): Clients => {
     const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const credentials = { accessKeyId: 'a', secretAccessKey: 'b' };
-    return connect({ region: 'eu-central-1', endpoint, credentials, requestTimeoutMs: 10_000 });
+    return createAwsClients({ region: 'eu-central-1', endpoint, credentials, requestTimeoutMs: 10_000 });
   };
   const close = () => {
     for (const client of Object.values(clients)) client.destroy();
   };
   const server = createServer((request, response) => {
     const { service, code, message, status } = next;
-    const refusal = renderRefusal(service, new AwsError(code, message, status), 'request-1');
+    const refusal = renderAwsError(service, new AwsError(code, message, status), 'request-1');
     request.resume().on('end', () => response.writeHead(status, refusal.headers).end(refusal.body));
   });
   before(async () => {
@@ -95,7 +95,8 @@ suite('answers of AWS', () => {
       const found = understood(error);
       if (found !== meaning) wrong.push(`${service} ${code} "${message}": ${found}, not ${meaning}`);
       // What did nothing leaves the next attempt nothing to wait for.
-      if (['slower', 'ask', 'wait'].includes(meaning) && !isRefusal(error)) wrong.push(`${code}: no refusal`);
+      if (['slower', 'ask', 'wait'].includes(meaning) && !isRejectedByAws(error))
+        wrong.push(`${code}: no refusal`);
     }
     assert.deepEqual(wrong, []);
     assert.ok(ANSWERS.length >= 150);

@@ -10,17 +10,17 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
-import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
-import { storeOf } from '../../activities/cloud/store/backups.ts';
+import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
+import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { etcdBackupHandler, snapshotCopyHandler } from '../../activities/etcd/backup-handlers.ts';
-import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
+import { withRestoredEtcd, withScratchFolder } from '../../activities/etcd/scratch.ts';
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
-import { hashAt, keysAt, readingMs } from '../../activities/etcd/state.ts';
+import { hashAtRevision, countKeysAtRevision, fullReadTimeoutMs } from '../../activities/etcd/state.ts';
 import { backupFolder, backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
-import { differencesOf, uncomparedOf } from '../../domain/etcd/proof.ts';
+import { failedChecksText, skippedChecksText } from '../../domain/etcd/proof.ts';
 import { changeRetention, withoutPin, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
@@ -50,7 +50,9 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
   const take = (name: string, attempt?: Attempt): Promise<SnapshotRecord> =>
     inActivity(() => acts()['etcd.snapshot'](inputOf(name)), attempt);
   const settle = (record: SnapshotRecord) =>
-    inActivity(() => backupsMutations(cloud.clients)['backup.settle']({ ...inputOf(record.backup), record }));
+    inActivity(() =>
+      retentionMutations(cloud.clients)['backup.settle']({ ...inputOf(record.backup), record }),
+    );
   async function backup(name: string, attempt?: Attempt): Promise<SnapshotRecord> {
     const record = await take(name, attempt);
     await settle(record);
@@ -86,7 +88,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
   });
   const differs = ({ verdict, checks: all }: ProofRecord, ...expected: RegExp[]): void => {
     assert.equal(verdict, 'not proven');
-    for (const one of expected) assert.match(differencesOf(all), one);
+    for (const one of expected) assert.match(failedChecksText(all), one);
   };
 
   test('what is stored is whole, is what S3 says it is, and is proven with hash and key count', async () => {
@@ -94,8 +96,8 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     assert.equal(createHash('sha256').update(body).digest('hex'), good.sha256);
     assert.equal(body.length, good.bytes);
     assert.match(good.partsSha256, /^[A-Za-z0-9+/]{43}=-1$/);
-    assert.deepEqual(good.hash, await hashAt(etcd.client, good.revision));
-    assert.equal(good.keys, await keysAt(etcd.client, good.revision));
+    assert.deepEqual(good.hash, await hashAtRevision(etcd.client, good.revision));
+    assert.equal(good.keys, await countKeysAtRevision(etcd.client, good.revision));
     assert.equal(good.keys, '151');
     const proof = await prove('good');
     assert.deepEqual(
@@ -234,13 +236,13 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     assert.equal(nonce, undefined);
     const { verdict, checks } = await prove(name);
     assert.equal(verdict, 'partly proven', JSON.stringify(checks));
-    assert.match(uncomparedOf(checks), expected);
+    assert.match(skippedChecksText(checks), expected);
   }
 
   test('what the source compacted once the snapshot had begun does not keep the hash from being compared', async () => {
     const body = await read(good);
     await etcd.client.kv.compact({ revision: '250' });
-    const hash = await hashAt(etcd.client, good.revision);
+    const hash = await hashAtRevision(etcd.client, good.revision);
     assert.notEqual(hash.hash, good.hash.hash);
     const { verdict, checks } = await forged('compacted', body, { hash });
     assert.equal(verdict, 'proven', JSON.stringify(checks));
@@ -248,7 +250,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
   });
 
   test('a database of 8 GB is read to its end on a disk that gives 10 MB a second', () => {
-    assert.ok(readingMs(8e9) > 800_000);
+    assert.ok(fullReadTimeoutMs(8e9) > 800_000);
   });
 
   test('a version that is not there', async () => {
@@ -337,7 +339,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
   });
 
   test("what goes is decided by the zone's rules and pins, and by proofs of the very object", async () => {
-    const store = storeOf(cloud.clients.s3, bucket, signal);
+    const store = s3BackupStore(cloud.clients.s3, bucket, signal);
     const put = (key: string, document: object) => store.write(key, JSON.stringify(document), undefined);
     /** The documents of a proven backup, one a day. */
     const document = async (backup: string, day: number, { versionId = 'v', claimed = backup } = {}) => {
@@ -365,7 +367,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
       withPin(withRules(record, { last: 0, hourly: 0, daily: 0, weekly: 0 }), 'b', pin),
     );
     const retain = () =>
-      inActivity(() => backupsMutations(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));
+      inActivity(() => retentionMutations(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));
     assert.deepEqual(await retain(), { removed: ['a', 'c'] });
     assert.deepEqual(await states(), proven);
     await assert.rejects(
@@ -414,7 +416,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
         process.kill(Number(readFileSync(join(own, 'etcd.pid'), 'utf8')), 'SIGKILL');
       };
       await assert.rejects(
-        withRestored(etcd.scratch, own, join(own, 'snapshot'), signal, endIt),
+        withRestoredEtcd(etcd.scratch, own, join(own, 'snapshot'), signal, endIt),
         /ended by SIGKILL/,
       );
     });

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { ageMs } from '../../activities/runtime/clock.ts';
-import { createOnce, removeAll } from '../../activities/runtime/handler-activities.ts';
+import { activityAgeMs } from '../../activities/runtime/clock.ts';
+import { createResourceOnce, deleteStepResources } from '../../activities/runtime/handler-activities.ts';
 import { someOwner } from './run-effect.ts';
 
 const settings = { consistencyWindowMs: 60_000, pollMs: 1 };
@@ -28,10 +28,10 @@ for (const aheadMs of [240_000, -240_000])
       currentAttemptScheduledTimestampMs: now,
     });
     await attempt.run(async () => {
-      assert.ok(ageMs() >= 5_000 && ageMs() < 60_000, String(ageMs()));
-      assert.equal((await createOnce('vpc', lateVpc(), settings, input, input.plan)).id, 'vpc-first');
+      assert.ok(activityAgeMs() >= 5_000 && activityAgeMs() < 60_000, String(activityAgeMs()));
+      assert.equal((await createResourceOnce('vpc', lateVpc(), settings, input, input.plan)).id, 'vpc-first');
       await assert.rejects(
-        removeAll('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan),
+        deleteStepResources('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan),
         /can no longer appear/,
       );
     });
@@ -44,7 +44,9 @@ test('an attempt that a restarted Temporal begins before its time cuts no wait s
     currentAttemptScheduledTimestampMs: Date.now() + 120_000,
   });
   await assert.rejects(
-    attempt.run(() => removeAll('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan)),
+    attempt.run(() =>
+      deleteStepResources('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan),
+    ),
     /can no longer appear/,
   );
 });

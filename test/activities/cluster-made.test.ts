@@ -1,9 +1,9 @@
 /** What a cluster has made in the account is found, and taken away by those who have made it. Here the test is these. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { clusterMadeMutations } from '../../activities/zone/cluster-resource-mutations.ts';
+import { clusterResourceMutations } from '../../activities/zone/cluster-resource-mutations.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { clusterMadeQueries } from '../../activities/zone/cluster-resource-queries.ts';
+import { clusterResourceQueries } from '../../activities/zone/cluster-resource-queries.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
@@ -24,9 +24,9 @@ suite('what a cluster has made in the account', () => {
   const notYet = () => {
     throw Object.assign(new Error('not yet'), { type: 'NotYet' });
   };
-  const look = () => inActivity(() => clusterMadeQueries(plane.access.kubernetes)['cluster.made']({}));
+  const look = () => inActivity(() => clusterResourceQueries(plane.access.kubernetes)['cluster.made']({}));
   const release = () =>
-    inActivity(() => clusterMadeMutations(plane.access.kubernetes)['cluster.released']({}));
+    inActivity(() => clusterResourceMutations(plane.access.kubernetes)['cluster.released']({}));
 
   const addVolume = (name: string, policy: string, annotations: Record<string, string>) =>
     api().core.createPersistentVolume({

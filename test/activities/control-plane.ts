@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { freePort } from '../../clients/access/free-port.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import type { ZoneAccess } from '../../activities/zone-access.ts';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
@@ -91,7 +91,7 @@ export async function startControlPlane(): Promise<ControlPlane> {
 
 /** An authority with a server's and an operator's certificate, as files. */
 export async function writeCertificates(folder: string) {
-  const authority = await createAuthority({ commonName: 'test-ca' }, 1);
+  const authority = await createSelfSignedCa({ commonName: 'test-ca' }, 1);
   const write = (name: string, text: string) => {
     const file = join(folder, name);
     writeFileSync(file, text, { mode: 0o600 });

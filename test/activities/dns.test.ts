@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { dnsQueries } from '../../activities/dns/dns-queries.ts';
-import { nameZone } from '../../clients/zones/naming.ts';
+import { lookUpDelegation } from '../../clients/zones/naming.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { valuesOfType } from '../../domain/network/dns.ts';
-import { namingLines } from '../../domain/zone/dns/delegation.ts';
+import { delegationLines } from '../../domain/zone/dns/delegation.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 
@@ -86,24 +86,24 @@ suite('DNS checks', () => {
     const settings = { resolvers: [`127.0.0.1:${port}`], port };
     const set = { id: 'N1', nameServers: SERVERS };
     await serve([SERVERS[0] ?? '', 'ns.elsewhere.test']);
-    const wrong = await nameZone(settings, domain, set);
+    const wrong = await lookUpDelegation(settings, domain, set);
     assert.deepEqual(wrong.parent, { name: 'prod.example.com', nameServers: ['ns1.prod.example.com'] });
     const [here = '', missing = ''] = SERVERS;
-    const lines = namingLines(wrong, false).join('\n');
+    const lines = delegationLines(wrong, false).join('\n');
     for (const line of [`  ${here}\n`, '- ns.elsewhere.test\n', `+ ${missing}\n`])
       assert.ok(lines.includes(line), lines);
     assert.match(lines, /whoever keeps the records of prod\.example\.com/);
     assert.ok(lines.includes(`${domain}. 3600 IN NS ${missing}.`));
-    assert.match(namingLines(wrong, true).join('\n'), /added by +this plan, in the hosted zone of prod/);
+    assert.match(delegationLines(wrong, true).join('\n'), /added by +this plan, in the hosted zone of prod/);
     await serve(SERVERS);
     assert.match(
-      namingLines(await nameZone(settings, domain, set), false).join('\n'),
+      delegationLines(await lookUpDelegation(settings, domain, set), false).join('\n'),
       /nobody: it is there$/,
     );
     // The nearest domain that anybody serves is the parent, however far above it is.
-    const deeper = await nameZone(settings, 'zone03.dev.prod.example.com', null);
+    const deeper = await lookUpDelegation(settings, 'zone03.dev.prod.example.com', null);
     assert.equal(deeper.parent?.name, 'prod.example.com');
-    const nobody = await nameZone({ resolvers: ['127.0.0.1:1'] }, domain, set);
+    const nobody = await lookUpDelegation({ resolvers: ['127.0.0.1:1'] }, domain, set);
     assert.match(nobody.unseen ?? '', /unknown: Cannot look up "prod\.example\.com"/);
   });
 

@@ -1,9 +1,9 @@
 import type { V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
-import type { Cluster } from '../../activities/cloud/kubernetes/pods.ts';
+import type { KubernetesApis } from '../../activities/cloud/kubernetes/pods.ts';
 import type { BudgetWish, DrainCase, PodWish } from './drain-cases.ts';
 
 /** A node of its own for a case, with everything on it, in a namespace of its own. */
-export async function layOut(cluster: Cluster, at: number, wish: DrainCase) {
+export async function layOut(cluster: KubernetesApis, at: number, wish: DrainCase) {
   const instanceId = `i-${String(at).padStart(17, '0')}`;
   const node = `${instanceId}.worker.zone.local`;
   const namespace = `case-${at}`;
@@ -25,7 +25,7 @@ interface Place {
 }
 
 /** A pod as its kubelet would have it. Without a grace nobody has to confirm its end. */
-export async function addPod({ core }: Cluster, { namespace, node, name }: Place, wish: PodWish) {
+export async function addPod({ core }: KubernetesApis, { namespace, node, name }: Place, wish: PodWish) {
   const { controller = 'ReplicaSet', phase = 'Running', ready = phase === 'Running' } = wish;
   const owner = { apiVersion: 'apps/v1', kind: controller, name: 'owner', uid: 'u', controller: true };
   const body: V1Pod = {
@@ -55,7 +55,7 @@ export async function addPod({ core }: Cluster, { namespace, node, name }: Place
 
 /** A budget and what its controller would write: here is none. */
 async function addBudget(
-  { policy }: Cluster,
+  { policy }: KubernetesApis,
   { namespace, name }: Omit<Place, 'node'>,
   { spec, status }: BudgetWish,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eager } from '../../activities/runtime/polling.ts';
+import { withFastPolling } from '../../activities/runtime/polling.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { inActivity } from './run-effect.ts';
@@ -12,7 +12,7 @@ function attempt(age: number, error: Error = new NotYet('waiting for a pod', 1_0
     if (++looks < 3) throw error;
     return looks;
   });
-  return inActivity(() => eager(wait)(undefined), { age });
+  return inActivity(() => withFastPolling(wait)(undefined), { age });
 }
 
 test('a young wait looks again within its attempt', async () => {

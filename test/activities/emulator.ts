@@ -1,7 +1,7 @@
 import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import type { ContextFile } from '../../domain/context.ts';
-import type { Profile } from '../../sandbox/aws/proxy/profiles.ts';
+import type { AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
 import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.ts';
 
 export interface Cloud {
@@ -18,10 +18,10 @@ export interface Cloud {
 }
 
 /** The clients that workers use, against the front with a real emulator and a real S3 server behind it. */
-export async function startCloud(profile?: Profile): Promise<Cloud> {
+export async function startCloud(profile?: AwsProfile): Promise<Cloud> {
   const front = await startFront(profile);
   const { accessKeyId, secretAccessKey } = ADMIN;
-  const clients = connect({
+  const clients = createAwsClients({
     region: REGION,
     endpoint: front.url,
     credentials: ADMIN,

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { etcdMemberMutations } from '../../activities/etcd/member-mutations.ts';
-import { examineMembers, withEtcd } from '../../activities/cloud/etcd/members.ts';
-import { connectEtcd, dialMembers, etcdOf } from '../../activities/cloud/etcd/client.ts';
-import { permitsOf } from '../../activities/cloud/fences.ts';
+import { listMembersWithHealth, withEtcd } from '../../activities/cloud/etcd/members.ts';
+import { connectEtcd, getMemberStatuses, etcdAccessLookup } from '../../activities/cloud/etcd/client.ts';
+import { cachedLeaseChecks } from '../../activities/cloud/fences.ts';
 import { etcdMemberHandler, etcdVoterHandler } from '../../activities/etcd/member-handlers.ts';
 import { asMutations } from '../../activities/runtime/wrappers.ts';
 import { etcdMemberQueries } from '../../activities/etcd/member-queries.ts';
-import type { MemberOf } from '../../domain/resources/etcd-member.ts';
+import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { openEtcdCluster, type EtcdCluster, type Place } from './etcd-cluster.ts';
 import {
@@ -25,18 +25,18 @@ suite('members of etcd', { timeout: 180_000 }, () => {
   before(async () => {
     etcd = await openEtcdCluster(4);
     await etcd.start(place(0));
-    await untilSettled(() => examineMembers(etcd.access));
+    await untilSettled(() => listMembersWithHealth(etcd.access));
   });
   after(() => etcd.stop());
 
   const place = (slot: number): Place => etcd.places[slot]!;
-  const of = () => etcdOf({ kubernetes: etcd.access });
+  const of = () => etcdAccessLookup({ kubernetes: etcd.access });
   const checks = () => etcdMemberQueries(of());
   const remove = (slot: number) =>
     inActivity(() => etcdMemberMutations(of())['etcd.remove'](named(place(slot))));
   const member = () => effectRunner('etcd-member', etcdMemberHandler(of()));
   const voter = () => effectRunner('etcd-voter', etcdVoterHandler(of(), SETTINGS));
-  const named = ({ name, peerUrl }: Place): MemberOf => ({ cluster: 'kubernetes', name, peerUrl });
+  const named = ({ name, peerUrl }: Place): EtcdMembership => ({ cluster: 'kubernetes', name, peerUrl });
   const beside = (...slots: number[]) =>
     Object.fromEntries(slots.map(place).map(({ name, peerUrl }) => [name, peerUrl]));
   const inputOf = (owner: Owner, slot: number, ...others: number[]) => ({
@@ -45,7 +45,7 @@ suite('members of etcd', { timeout: 180_000 }, () => {
   });
   /** A voter is a capital, one that does not answer in brackets, a learner small; `?` has not started. */
   const word = async (): Promise<string> => {
-    const members = await examineMembers(etcd.access);
+    const members = await listMembersWithHealth(etcd.access);
     const letter = ({ name, isLearner, started, healthy }: (typeof members)[number]) => {
       const mark = started ? (isLearner ? name.at(-1) : `V${name.at(-1)}`) : '?';
       return healthy || !started ? mark : `(${mark})`;
@@ -63,7 +63,7 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     });
 
   const lead = async (next: Place): Promise<void> => {
-    const statuses = await dialMembers(etcd.access);
+    const statuses = await getMemberStatuses(etcd.access);
     const heir = statuses.find(({ endpoint }) => endpoint === next.clientUrl)?.id;
     const leader = statuses.find(({ id, leader: known }) => id === known);
     if (heir === undefined || !leader || leader.id === heir) return;
@@ -132,7 +132,7 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     await member().delete(input);
     assert.equal(await word(), 'V0 V1 r');
     const stale = { zone: 'zone03', epoch: 1, number: 7, operation: 'remove-zone03-director-2' };
-    const permits = permitsOf(async () => ({ ...stale, number: 8, operation: 'another' }));
+    const permits = cachedLeaseChecks(async () => ({ ...stale, number: 8, operation: 'another' }));
     const fenced = asMutations(etcdMemberMutations(of()), permits);
     await assert.rejects(
       inActivity(() => fenced['etcd.remove']({ ...named(place(2)), lease: stale })),

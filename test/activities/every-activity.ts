@@ -4,7 +4,7 @@ import { mock } from 'node:test';
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import type { Clients } from '../../activities/cloud/aws/clients.ts';
-import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
+import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
 import {
   createActivities,
   createQueries,
@@ -26,7 +26,7 @@ export function everyActivity(clients: Clients, settings: ActivitySettings) {
     discovery: { endpoints: [], ...files },
     backups: { s3: clients.s3, scratch: { folder: '/nonexistent', etcd: 'etcd', etcdutl: 'etcdutl' } },
   };
-  const permits = permitsOf(fenceReader(clients.s3, settings.bucket));
+  const permits = cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
   const all = {
     ...createActivities(clients, settings),
     ...createPkiActivities(clients, settings),

@@ -4,7 +4,7 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { isAlreadyThere, isNotFound, isRefusal } from '../../activities/cloud/aws/errors.ts';
+import { isAlreadyExists, isNotFound, isRejectedByAws } from '../../activities/cloud/aws/errors.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { inActivity } from './run-effect.ts';
@@ -58,16 +58,14 @@ suite('failures of activities', () => {
     );
     assert.deepEqual(
       ['EntityAlreadyExists', 'InvalidGroup.Duplicate', 'PreconditionFailed', 'DependencyViolation'].map(
-        (code) => isAlreadyThere(aws(code, 409)),
+        (code) => isAlreadyExists(aws(code, 409)),
       ),
       [true, true, true, false],
     );
-    assert.deepEqual([aws('X', 400), aws('SlowDown', 503), aws('X', 500), new Error('lost')].map(isRefusal), [
-      true,
-      true,
-      false,
-      false,
-    ]);
+    assert.deepEqual(
+      [aws('X', 400), aws('SlowDown', 503), aws('X', 500), new Error('lost')].map(isRejectedByAws),
+      [true, true, false, false],
+    );
   });
 
   test('the longer a wait has lasted, the later it looks again', async () => {

@@ -2,7 +2,7 @@ import { CreateNetworkInterfaceCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
@@ -59,7 +59,7 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
 
   before(async () => {
     cloud = await startCloud();
-    clients = connect({
+    clients = createAwsClients({
       region: REGION,
       endpoint: cloud.front.url,
       credentials: ADMIN,

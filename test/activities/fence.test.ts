@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
-import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
-import { readObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
+import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
+import { readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -27,14 +27,14 @@ suite('fences', () => {
 
   /** As the keeper of the zone gives a lease. */
   const give = async (zone: string, number: number) => {
-    const seen = await readHolding(cloud.clients.s3, bucket, zone, signal);
+    const seen = await readLockRecord(cloud.clients.s3, bucket, zone, signal);
     const holding = { ...seen.holding, ...fenceOf(zone, number) };
-    return writeHolding(cloud.clients.s3, bucket, holding, seen, signal);
+    return writeLockRecord(cloud.clients.s3, bucket, holding, seen, signal);
   };
   const documents = () => {
     const effect = storeDocumentHandler(cloud.clients, { bucket });
     const readFence = fenceReader(cloud.clients.s3, bucket);
-    return effectRunner('store-document', effect, { ...SETTINGS, permits: permitsOf(readFence) });
+    return effectRunner('store-document', effect, { ...SETTINGS, permits: cachedLeaseChecks(readFence) });
   };
   const inputOf = (zone: string, number: number) => ({
     owner: someOwner('document'),
@@ -73,9 +73,9 @@ suite('fences', () => {
 
   test('a lease that has ended leaves no version behind, in a bucket that keeps them', async () => {
     for (const number of [1, 2, 3]) await give('zone6', number);
-    const { holding } = await readHolding(cloud.clients.s3, bucket, 'zone6', signal);
+    const { holding } = await readLockRecord(cloud.clients.s3, bucket, 'zone6', signal);
     assert.equal(holding.number, 3);
-    assert.equal((await versionsBelow(cloud.clients.s3, bucket, 'zones/zone6/', signal)).length, 1);
+    assert.equal((await listObjectVersions(cloud.clients.s3, bucket, 'zones/zone6/', signal)).length, 1);
   });
 
   test('an undo of what is not there needs no leave', async () => {
@@ -89,7 +89,10 @@ suite('fences', () => {
       return isFenced(error);
     });
     const effect = storeDocumentHandler(cloud.clients, { bucket });
-    const blind = effectRunner('store-document', effect, { ...SETTINGS, permits: permitsOf(undefined) });
+    const blind = effectRunner('store-document', effect, {
+      ...SETTINGS,
+      permits: cachedLeaseChecks(undefined),
+    });
     await assert.rejects(blind.create(inputOf('zone3', 1)), /this worker cannot read fences/);
   });
 
@@ -104,9 +107,9 @@ suite('fences', () => {
       'the first lease': [1, 2, 3, 4],
       'a later one': [5, 6, 7, 8],
     })) {
-      const seen = await readHolding(cloud.clients.s3, bucket, 'zone5', signal);
+      const seen = await readLockRecord(cloud.clients.s3, bucket, 'zone5', signal);
       const write = (number: number) =>
-        writeHolding(
+        writeLockRecord(
           cloud.clients.s3,
           bucket,
           { ...seen.holding, ...fenceOf('zone5', number) },

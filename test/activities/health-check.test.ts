@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
-import { recordSetsOf } from '../../activities/cloud/aws/record-sets.ts';
+import { listHostedZoneRecords } from '../../activities/cloud/aws/record-sets.ts';
 import { environmentNamesHandler, healthCheckHandler } from '../../activities/dns/record-handlers.ts';
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
-import { answeredOf } from '../../sandbox/dns/weights.ts';
+import { pickWeightedRecord } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
 
@@ -56,7 +56,7 @@ suite('names that are shared', () => {
       const input = { owner: someOwner('names'), plan: { hostedZoneId, records, before: old } };
       const ref = await names.create(input);
       await untilSettled(() => names.ready({ ...input, known: ref }));
-      const sets = await recordSetsOf(cloud.clients.route53, hostedZoneId, signal);
+      const sets = await listHostedZoneRecords(cloud.clients.route53, hostedZoneId, signal);
       return sets.flatMap(({ Type, Weight, HealthCheckId }) =>
         Type === 'CNAME' ? [[Weight, HealthCheckId]] : [],
       );
@@ -79,7 +79,7 @@ test('of weighted records one is answered that is healthy, and one without weigh
     weighted: { identifier, weight, healthCheckId: identifier },
   });
   const answered = (drawn: number, records: RecordSet[], ...ill: string[]) =>
-    answeredOf(
+    pickWeightedRecord(
       records,
       ill.map((id) => ({ id, isHealthy: false })),
       drawn,

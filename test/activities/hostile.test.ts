@@ -7,17 +7,17 @@ import { after, before, suite, test } from 'node:test';
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { faster, PROFILES, type Profile } from '../../sandbox/aws/proxy/profiles.ts';
+import { speedUpProfile, PROFILES, type AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
 import { clientSettings, refusal, until, instanceCredentials } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, persist, someOwner, untilSettled, type Runner } from './run-effect.ts';
 
 /** Everything lasts a thirtieth: what AWS takes, and what we wait. So a wait that is too short is too short here, too. */
 const SPEED = 30;
-const hostile = faster(PROFILES.hostile, SPEED);
+const hostile = speedUpProfile(PROFILES.hostile, SPEED);
 const settings = { consistencyWindowMs: hostile.windowMs, pollMs: 50 };
 // Policies are looked at before they are seen and after.
-const PROFILE: Profile = { ...hostile, delays: { ...hostile.delays, policyMs: 5_000 } };
+const PROFILE: AwsProfile = { ...hostile, delays: { ...hostile.delays, policyMs: 5_000 } };
 
 type AnyRunner = Runner & { readonly ready: (input: HandlerInput) => Promise<void> };
 

@@ -13,7 +13,7 @@ import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { roleStep } from '../../domain/zone/steps/access-steps.ts';
 import { placeMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, withMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
@@ -46,7 +46,7 @@ export async function knownMachines(
   const machines = [];
   let known: ZoneManifest = { ...manifest, operation };
   const note = (step: string, kind: Kind, ref: { readonly id: string }) =>
-    (known = withMade(known, { step, kind, owner: someOwner(step), plan: {}, ref }, manifest.updatedAt));
+    (known = withEntry(known, { step, kind, owner: someOwner(step), plan: {}, ref }, manifest.updatedAt));
   note(roleStep(role), 'role', { id: roleId });
   for (let slot = 0; slot < count; slot++) {
     const { privateIp } = placeMachine(manifest.spec, role, slot);
@@ -111,7 +111,7 @@ export async function noteCertificates(
   const name = { bucket: (plan as { bucket: string }).bucket, key: manifestKey(owner.zone ?? '') };
   const { manifest } = await mustReadManifest(clients.s3, name, signal);
   const entry = { step: owner.step, kind: 'machine-certificates', owner, plan, ref } as const;
-  const noted = { ...withMade(manifest, entry, manifest.updatedAt), operation: 'somebody.later' };
+  const noted = { ...withEntry(manifest, entry, manifest.updatedAt), operation: 'somebody.later' };
   await putObject(clients.s3, name, JSON.stringify(noted), undefined, { signal });
 }
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { leaderOf } from '../../activities/node/control-plane-queries.ts';
+import { findLiveLeader } from '../../activities/node/control-plane-queries.ts';
 
 const lease = (holderIdentity: string, offMs: number) => ({
   spec: { holderIdentity, renewTime: new Date(Date.now() + offMs) },
 });
-const leaderAfter = (...reads: ReturnType<typeof lease>[]) => leaderOf(async () => reads.shift());
+const leaderAfter = (...reads: ReturnType<typeof lease>[]) => findLiveLeader(async () => reads.shift());
 
 test('a leader whose clock is behind ours or ahead of it is alive while it renews its lease, and no longer', async () => {
   const cases = [-240_000, 240_000].flatMap((offMs) => {

@@ -3,7 +3,7 @@ import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/clien
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { tagMutations } from '../../activities/zone/update-mutations.ts';
-import { BalancedPorts, targetsOf } from '../../activities/cloud/aws/load-balancer-ports.ts';
+import { LoadBalancerPorts, activeTargetsOf } from '../../activities/cloud/aws/load-balancer-ports.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import { findLeftovers } from '../../activities/zone/sweep-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
@@ -27,7 +27,7 @@ suite('a load balancer', () => {
       })
     ).id;
   const runner = () => effectRunner('load-balancer', effects['load-balancer']);
-  const portsOf = (arn: string) => new BalancedPorts(cloud.clients.elb, arn, signal).list();
+  const portsOf = (arn: string) => new LoadBalancerPorts(cloud.clients.elb, arn, signal).list();
   const inventory = () => cloud.front.get('inventory') as Promise<InventoryItem[]>;
   const balancing = async () =>
     (await inventory()).filter(({ id }) => id.includes(':elasticloadbalancing:')).map(({ name }) => name);
@@ -82,7 +82,7 @@ suite('a load balancer', () => {
     for (let times = 0; times < 2; times++) await runner().effect.amend?.(known, next, [plan], { signal });
     await untilSettled(() => runner().ready({ ...input, known }));
     const ports = await portsOf(known.id);
-    assert.deepEqual(ports.map((one) => `${targetsOf(one).join()}:${one.port}`).toSorted(), [
+    assert.deepEqual(ports.map((one) => `${activeTargetsOf(one).join()}:${one.port}`).toSorted(), [
       '172.16.0.11:6379',
       '172.16.0.11:80',
     ]);

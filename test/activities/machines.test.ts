@@ -18,7 +18,7 @@ import {
 } from '@aws-sdk/client-ec2';
 import { CreateRoleCommand, GetRolePolicyCommand } from '@aws-sdk/client-iam';
 import { GetObjectCommand } from '@aws-sdk/client-s3';
-import { keepConsole } from '../../activities/image/bake-mutations.ts';
+import { saveConsoleOutput } from '../../activities/image/bake-mutations.ts';
 import { tagList } from '../../activities/cloud/aws/tags.ts';
 import {
   elasticIpAssociationHandler,
@@ -438,7 +438,7 @@ suite('effects of machines', () => {
     const { id: instanceId } = await instances.create(machine);
     const store = { bucket: 'console', key: 'bakes/1/console.txt' };
     const checks = instanceQueries(cloud.clients, { pollMs: 10 });
-    const printed = await keepConsole(cloud.clients, instanceId, store, signal);
+    const printed = await saveConsoleOutput(cloud.clients, instanceId, store, signal);
     const { Body } = await s3.send(new GetObjectCommand({ Bucket: store.bucket, Key: store.key }));
     assert.ok((await Body?.transformToString())?.includes(printed));
     await deleteUntilGone(instances.delete, machine);

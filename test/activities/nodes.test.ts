@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { V1Node } from '@kubernetes/client-node';
-import { moveOn, nodeMutations, type Drain, type Drained } from '../../activities/node/drain-mutations.ts';
+import {
+  advanceEvictions,
+  drainMutations,
+  type DrainInput,
+  type DrainResult,
+} from '../../activities/node/drain-mutations.ts';
 import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
-import { refusalText, retryAfterMs } from '../../activities/cloud/kubernetes/errors.ts';
+import { kubernetesErrorReason, retryAfterMs } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { podsByNode, UNROUTED } from '../../activities/cloud/kubernetes/pods.ts';
+import { podsByNode, UNROUTED_ANNOTATION } from '../../activities/cloud/kubernetes/pods.ts';
 import {
   nodeCordonHandler,
   nodeHandler,
@@ -133,10 +138,10 @@ suite('draining a node', () => {
     assert.deepEqual(await taints(), others);
   });
 
-  const drain = (changes: Partial<Drain> = {}, { age = 0, as = plane.access.kubernetes } = {}) =>
+  const drain = (changes: Partial<DrainInput> = {}, { age = 0, as = plane.access.kubernetes } = {}) =>
     inActivity(
       () =>
-        nodeMutations({ ...plane.access, kubernetes: as })['node.drain']({
+        drainMutations({ ...plane.access, kubernetes: as })['node.drain']({
           ...plan,
           uid,
           operation: 'remove-it.1',
@@ -180,7 +185,7 @@ suite('draining a node', () => {
       if (refused !== undefined) return refused;
       throw Object.assign(new Error('it took them all'), { type: 'NotYet' });
     });
-    assert.match(refusalText(refusal), /^429: Too many requests/);
+    assert.match(kubernetesErrorReason(refusal), /^429: Too many requests/);
     assert.ok(retryAfterMs(refusal) >= 1_000);
     await untilSettled(async () => {
       const { state, blocked } = await drain(there, { as: plane.asSomebody });
@@ -194,7 +199,8 @@ suite('draining a node', () => {
     await addPod(api(), place, {});
     const first = await api().core.readNamespacedPod(place);
     await api().core.deleteNamespacedPod(place);
-    const evict = () => inActivity(() => moveOn(plane.access, [first], { operation: 'it' }, signal));
+    const evict = () =>
+      inActivity(() => advanceEvictions(plane.access, [first], { operation: 'it' }, signal));
     assert.deepEqual(await evict(), [{}]);
     await addPod(api(), place, {});
     const [left] = await evict();
@@ -285,7 +291,7 @@ suite('draining a node', () => {
       assert.deepEqual(await names(2), await names());
     });
 
-    const why = ({ blocked }: Drained) => blocked.map(({ pod, by }) => `${pod.split('/')[1]} ${by}`);
+    const why = ({ blocked }: DrainResult) => blocked.map(({ pod, by }) => `${pod.split('/')[1]} ${by}`);
     const podsOf = async (own: string) => (await api().core.listNamespacedPod({ namespace: own })).items;
 
     test('goes once routers have forgotten it and nobody needs it, or its time is over', async () => {
@@ -325,7 +331,7 @@ suite('draining a node', () => {
       await drain({ ...there, operation: owner.operation });
       await route([2, 3], 0, 1);
       await drain({ ...there, operation: owner.operation });
-      assert.deepEqual(await notes(), [UNROUTED, WITHDRAWN_ANNOTATION]);
+      assert.deepEqual(await notes(), [UNROUTED_ANNOTATION, WITHDRAWN_ANNOTATION]);
       await withdrawal.delete(input);
       await withdrawal.delete(input);
       assert.deepEqual(await notes(), []);
@@ -344,7 +350,7 @@ suite('draining a node', () => {
     const refusal: unknown = await api()
       .core.createNamespacedPodEviction(eviction)
       .catch((error: unknown) => error);
-    if (!refusalText(refusal).includes('it is protected'))
+    if (!kubernetesErrorReason(refusal).includes('it is protected'))
       throw Object.assign(new Error('not yet'), { type: 'NotYet' });
   }
 });

@@ -5,10 +5,10 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
-import { putObject, readObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
-import { secretsOn } from '../../activities/pki/placed-services.ts';
-import { forgetClients, registerClient, registerClients } from '../../activities/pki/oauth2-clients.ts';
-import { giveSecrets } from '../../activities/pki/service-secrets.ts';
+import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
+import { secretsForMachine } from '../../activities/pki/placed-services.ts';
+import { deleteUnusedClients, registerClient, registerClients } from '../../activities/pki/oauth2-clients.ts';
+import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
@@ -81,8 +81,12 @@ suite('OAuth 2.0 clients of services', () => {
     const { services } = JSON.parse((await store.get(`zones/${ZONE}/services.json`)) ?? '');
     const signIn = { issuer: provider.issuer, clientId: ZONE, emailDomains: ['*' as const] };
     const placed = [{ service: 'web', recorded: services.web }];
-    const wanted = secretsOn({ ...manifest, spec: { ...manifest.spec, signIn } }, worker.plan, placed);
-    await giveSecrets(cloud.clients, worker.plan, wanted, signal);
+    const wanted = secretsForMachine(
+      { ...manifest, spec: { ...manifest.spec, signIn } },
+      worker.plan,
+      placed,
+    );
+    await deliverSecrets(cloud.clients, worker.plan, wanted, signal);
     return Object.fromEntries(
       (await sealed.read('web')).map(({ name, version, value }) => [`${name} ${version}`, value]),
     );
@@ -110,12 +114,12 @@ suite('OAuth 2.0 clients of services', () => {
       ['client-id', 'client-secret'].map((what) => ({ name: `shop.${what}`, version: OLD, mode: '0400' })),
     );
     assert.equal(Object.keys(await asked(t)).length, 4);
-    assert.deepEqual(await forgetClients(cloud.clients, bucket, signal), []);
+    assert.deepEqual(await deleteUnusedClients(cloud.clients, bucket, signal), []);
     assert.equal(known.size, 2);
     await record([NEW]);
-    await forgetClients(cloud.clients, bucket, signal);
+    await deleteUnusedClients(cloud.clients, bucket, signal);
     assert.deepEqual([known.size, await enter(id, secret)], [1, 401]);
-    for (const { key } of await versionsBelow(cloud.clients.s3, bucket, REGISTRATIONS, signal)) {
+    for (const { key } of await listObjectVersions(cloud.clients.s3, bucket, REGISTRATIONS, signal)) {
       const { text = '' } = (await readObject(cloud.clients.s3, { bucket, key }, signal)) ?? {};
       const values = Object.values(await asked(t));
       assert.ok(values.length === 2 && values.every((value) => !text.includes(value)));
@@ -123,16 +127,19 @@ suite('OAuth 2.0 clients of services', () => {
   });
 
   test('one whose provider is away stays known until that is back; one that it has forgotten is none', async (t) => {
-    const left = () => versionsBelow(cloud.clients.s3, bucket, REGISTRATIONS, signal);
+    const left = () => listObjectVersions(cloud.clients.s3, bucket, REGISTRATIONS, signal);
     assert.equal((await left()).length, 1);
     await record([]);
     await provider.stop();
-    assert.match((await forgetClients(cloud.clients, bucket, signal)).join(), /it does not answer/);
+    assert.match((await deleteUnusedClients(cloud.clients, bucket, signal)).join(), /it does not answer/);
     assert.equal((await left()).length, 1);
     provider = await TestProvider.start({ features, port: Number(new URL(provider.issuer).port) });
-    assert.match((await forgetClients(cloud.clients, bucket, signal)).join(), /did not answer a moment ago/);
+    assert.match(
+      (await deleteUnusedClients(cloud.clients, bucket, signal)).join(),
+      /did not answer a moment ago/,
+    );
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 61_000 });
-    assert.deepEqual([await forgetClients(cloud.clients, bucket, signal), await left()], [[], []]);
+    assert.deepEqual([await deleteUnusedClients(cloud.clients, bucket, signal), await left()], [[], []]);
   });
 
   test('a provider that lets nobody remove clients is asked for one, and a person is told of it', async (t) => {
@@ -150,9 +157,9 @@ suite('OAuth 2.0 clients of services', () => {
     const of = { zone: ZONE, service: 'gone', provider: { issuer }, declared };
     for (let n = 0; n < 2; n++) await registerClients(cloud.clients, bucket, of, signal);
     assert.equal(registered, 1);
-    const said = await forgetClients(cloud.clients, bucket, signal);
+    const said = await deleteUnusedClients(cloud.clients, bucket, signal);
     assert.match(said.join(), /remove client "simple" at its provider by hand/);
-    assert.deepEqual(await forgetClients(cloud.clients, bucket, signal), []);
+    assert.deepEqual(await deleteUnusedClients(cloud.clients, bucket, signal), []);
   });
 
   test('what a provider refuses is told in its words', async (t) => {

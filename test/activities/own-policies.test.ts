@@ -10,13 +10,13 @@ import {
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { AssumeRoleCommand, GetCallerIdentityCommand } from '@aws-sdk/client-sts';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { isNotFound } from '../../activities/cloud/aws/errors.ts';
 import { roleHandler } from '../../activities/iam/role-handlers.ts';
 import { vpcHandler } from '../../activities/network/vpc-handlers.ts';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers, createPkiHandlers } from '../../activities/index.ts';
-import { connectionOf } from '../../connections/roles.ts';
+import { awsConnectionOf } from '../../connections/roles.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
 import { boundaryArn, workerRole } from '../../domain/aws/account-names.ts';
@@ -41,7 +41,7 @@ before(async () => {
   await createWorkerRoles(own, place);
   const aws = { ...own, roles: workerRoles(place) };
   for (const role of ['aws', 'pki'] as const)
-    workers[role] = connect({ ...connectionOf({ aws }, role), requestTimeoutMs: 60_000 });
+    workers[role] = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
 });
 after(async () => {
   for (const clients of Object.values(workers)) for (const client of Object.values(clients)) client.destroy();
@@ -107,7 +107,7 @@ test('credentials that expire in the middle are said to be so; once they are ren
     endpoint: cloud.front.url,
     credentials: () => Promise.resolve(current),
   };
-  const clients = connect({ ...connection, requestTimeoutMs: 60_000 });
+  const clients = createAwsClients({ ...connection, requestTimeoutMs: 60_000 });
   const vpc = effectRunner('vpc', vpcHandler(clients));
   const input = { owner: someOwner('vpc'), plan: { cidr: '10.5.0.0/16' } };
   await sleep(2_100);
@@ -129,7 +129,7 @@ test('a worker whose instance profile has the role that the context names keeps 
   const credentials = instanceCredentials(cloud.front, workerRole('aws'));
   const aws = { ...cloud.aws, credentials, roles: workerRoles(place) };
   const callerAs = async (role: WorkerRole): Promise<string | undefined> => {
-    const { sts } = connect({ ...connectionOf({ aws }, role), requestTimeoutMs: 60_000 });
+    const { sts } = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
     t.after(() => sts.destroy());
     return (await sts.send(new GetCallerIdentityCommand({}))).Arn;
   };
@@ -220,7 +220,7 @@ suite('AWS calls other services as the caller', () => {
       roleHandler(cloud.clients, { permissionsBoundary: boundaryArn(place) }),
     ).create({ owner: someOwner(), plan });
     const credentials = instanceCredentials(cloud.front, plan.roleName);
-    controller = connect({ ...cloud.aws, credentials, requestTimeoutMs: 60_000 });
+    controller = createAwsClients({ ...cloud.aws, credentials, requestTimeoutMs: 60_000 });
   });
   after(() => {
     for (const client of Object.values(controller)) client.destroy();

@@ -8,11 +8,11 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, mock, suite, test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { connect } from '../../activities/cloud/aws/clients.ts';
-import { underLeave } from '../../activities/cloud/mutation-guard.ts';
-import { LONGEST_WAIT_MS, Pace } from '../../activities/cloud/aws/rate-limiter.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
+import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
+import { MAX_RATE_LIMIT_WAIT_MS, AwsRateLimiter } from '../../activities/cloud/aws/rate-limiter.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
-import { RequestBudgets } from '../../sandbox/aws/proxy/request-budget.ts';
+import { TokenBuckets } from '../../sandbox/aws/proxy/request-budget.ts';
 import { inActivity } from './run-effect.ts';
 
 suite('the pace that AWS allows', () => {
@@ -27,10 +27,10 @@ suite('the pace that AWS allows', () => {
     }
   };
   /** Requests that all ask for their turn now, and how each ends. */
-  const ask = (pace: Pace, count: number, signal?: AbortSignal) => {
+  const ask = (pace: AwsRateLimiter, count: number, signal?: AbortSignal) => {
     const ends: string[] = [];
     for (let n = 0; n < count; n++)
-      pace.turn('DescribeVpcs', signal).then(
+      pace.acquire('DescribeVpcs', signal).then(
         () => ends.push('sent'),
         (error: Error) => ends.push(error.name),
       );
@@ -38,11 +38,11 @@ suite('the pace that AWS allows', () => {
   };
 
   test('nobody waits before AWS has refused anything, nor a minute after', async () => {
-    const pace = new Pace();
+    const pace = new AwsRateLimiter();
     const early = ask(pace, 50);
     await nextTurn();
     assert.equal(early.length, 50);
-    pace.answered(true);
+    pace.recordResponse(true);
     const held = ask(pace, 5);
     await nextTurn();
     assert.equal(held.length, 0);
@@ -53,10 +53,10 @@ suite('the pace that AWS allows', () => {
   });
 
   test('who waits too long gives up, and takes no turn from those who come later', async () => {
-    const pace = new Pace();
-    pace.answered(true);
+    const pace = new AwsRateLimiter();
+    pace.recordResponse(true);
     const ends = ask(pace, 100);
-    await pass(LONGEST_WAIT_MS - 100);
+    await pass(MAX_RATE_LIMIT_WAIT_MS - 100);
     const sent = ends.length;
     assert.deepEqual(new Set(ends), new Set(['sent']));
     await pass(200);
@@ -70,8 +70,8 @@ suite('the pace that AWS allows', () => {
   });
 
   test('who is aborted waits no longer', async () => {
-    const pace = new Pace();
-    pace.answered(true);
+    const pace = new AwsRateLimiter();
+    pace.recordResponse(true);
     const abort = new AbortController();
     const ends = ask(pace, 3, abort.signal);
     abort.abort();
@@ -94,7 +94,7 @@ suite('the pace that AWS allows', () => {
       });
     });
     await once(aws.listen(0, '127.0.0.1'), 'listening');
-    const clients = connect({
+    const clients = createAwsClients({
       region: 'eu-west-1',
       endpoint: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,
       credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
@@ -108,9 +108,9 @@ suite('the pace that AWS allows', () => {
   };
 
   test('twenty activities at once, of whom AWS takes two a second, are hardly ever refused twice', async (context) => {
-    const budgets = new RequestBudgets();
+    const budgets = new TokenBuckets();
     const { clients, requests } = await startAws(context, (api) =>
-      budgets.isSpent(api, { capacity: 5, perSecond: 2 }),
+      budgets.shouldThrottle(api, { capacity: 5, perSecond: 2 }),
     );
     const create = asActivity('create', () => clients.ec2.send(new CreateVpcCommand({})));
     let done = 0;
@@ -160,7 +160,7 @@ suite('the pace that AWS allows', () => {
       askedAt = Date.now();
       throw new Error('lost');
     };
-    const held = assert.rejects(underLeave(lost, create), /lost/);
+    const held = assert.rejects(withMutationGuard(lost, create), /lost/);
     while (askedAt === 0) await pass(100);
     await held;
     assert.ok(askedAt > began);

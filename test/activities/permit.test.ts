@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, mock, suite, test } from 'node:test';
-import { FRESH_MS, permit } from '../../activities/cloud/fences.ts';
+import { FENCE_CHECK_TTL_MS, createLeaseCheck } from '../../activities/cloud/fences.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
-import type { Open } from '../../domain/lock/leases.ts';
+import type { CurrentLease } from '../../domain/lock/leases.ts';
 
 const lease: Fence = { zone: 'zone03', epoch: 1, number: 3, operation: 'roll.1' };
 const REQUEST = 'TerminateInstances';
@@ -10,7 +10,7 @@ const FIVE_MINUTES = 5 * 60_000;
 
 suite('the leave to change something', () => {
   /** What the store says, how often it was asked, and how long each answer takes. */
-  let store: { now: Open | undefined; looks: number; takesMs: number[] };
+  let store: { now: CurrentLease | undefined; looks: number; takesMs: number[] };
   beforeEach(() => {
     store = { now: lease, looks: 0, takesMs: [] };
     mock.timers.enable({ apis: ['Date'] });
@@ -18,7 +18,7 @@ suite('the leave to change something', () => {
   afterEach(() => mock.timers.reset());
 
   const leaveOf = (carried: Lease) =>
-    permit(async () => {
+    createLeaseCheck(async () => {
       const { now } = store;
       store.looks += 1;
       mock.timers.tick(store.takesMs.shift() ?? 0);
@@ -32,7 +32,7 @@ suite('the leave to change something', () => {
   test('one look counts for a while, and no longer', async () => {
     const mustHold = leaveOf(lease);
     await mustHold(REQUEST);
-    mock.timers.tick(FRESH_MS);
+    mock.timers.tick(FENCE_CHECK_TTL_MS);
     await mustHold(REQUEST);
     assert.equal(store.looks, 1);
     mock.timers.tick(1);

@@ -5,8 +5,8 @@ import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { nodeCordonHandler } from '../../activities/node/node-handlers.ts';
 import { servicePlacementHandler } from '../../activities/service/definition-handlers.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { groupLabels, placedLabel } from '../../domain/zone/spec/node-labels.ts';
-import { placeService, placeWithout } from '../../domain/services/plan/placement.ts';
+import { groupLabels, placementLabel } from '../../domain/zone/spec/node-labels.ts';
+import { placeService, placeOnRemainingWorkers } from '../../domain/services/plan/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
@@ -47,7 +47,7 @@ suite('placement', () => {
 
   /** Instances of the nodes that a service may run on. */
   const placed = async (service: string): Promise<string[]> => {
-    const { items } = await api().core.listNode({ labelSelector: placedLabel(service) });
+    const { items } = await api().core.listNode({ labelSelector: placementLabel(service) });
     return items.map(({ metadata }) => metadata?.name?.split('.')[0] ?? '').toSorted();
   };
   const placements = () =>
@@ -64,7 +64,7 @@ suite('placement', () => {
     await placements().create(two);
     assert.deepEqual(await placed('web'), idsOf(second));
     const [some] = idsOf(second).filter((id) => !idsOf(first).includes(id));
-    const labels = { [placedLabel('web')]: null };
+    const labels = { [placementLabel('web')]: null };
     await api().core.patchNode({ name: nodeOf(some!), body: { metadata: { labels } } });
     await placements().delete(two);
     await placements().delete(two);
@@ -79,7 +79,7 @@ suite('placement', () => {
     await placements().create({ owner: someOwner(), plan: { service: 'api', placement } });
     await placements().create({ owner: someOwner(), plan: { service: 'all', placement: everywhere } });
     const [instanceId = ''] = idsOf(placement);
-    const next = placeWithout(
+    const next = placeOnRemainingWorkers(
       'api',
       placement,
       workers.filter((worker) => worker.instanceId !== instanceId),

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
-import { failing } from '../../activities/zone/health-queries.ts';
+import { findFailingMachines } from '../../activities/zone/health-queries.ts';
 
 test('of hundreds of machines few are asked at once, and one that is silent keeps no other from being asked', async (t) => {
   const alive = setInterval(() => undefined, 1_000);
   t.after(() => clearInterval(alive));
   const machines = Array.from({ length: 500 }, (_, slot) => ({ slot }));
   let [open, most] = [0, 0];
-  const failed = await failing(machines, async ({ slot }) => {
+  const failed = await findFailingMachines(machines, async ({ slot }) => {
     most = Math.max(most, ++open);
     await (slot === 3 ? new Promise(() => undefined) : turn());
     open -= 1;

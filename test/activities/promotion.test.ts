@@ -4,16 +4,16 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { readEnvironment } from '../../activities/cloud/store/environment.ts';
-import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
+import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import {
   changeRecords,
-  recordSetOf,
-  recordSetsOf,
-  valuesOf,
+  toRecordSet,
+  listHostedZoneRecords,
+  sortedRecordValues,
 } from '../../activities/cloud/aws/record-sets.ts';
 import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
-import { stillLedQueries } from '../../activities/dns/dns-queries.ts';
+import { environmentDnsQueries } from '../../activities/dns/dns-queries.ts';
 import { environmentNamesHandler } from '../../activities/dns/record-handlers.ts';
 import type { Dns } from '../../domain/network/dns.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
@@ -50,14 +50,14 @@ suite('promotion', () => {
     changeRecords(
       cloud.clients.route53,
       hostedZoneId,
-      [{ Action, ResourceRecordSet: recordSetOf(record) }],
+      [{ Action, ResourceRecordSet: toRecordSet(record) }],
       signal,
     );
   /** Where the names lead. */
   const targets = async () =>
-    (await recordSetsOf(cloud.clients.route53, hostedZoneId, signal))
+    (await listHostedZoneRecords(cloud.clients.route53, hostedZoneId, signal))
       .filter(({ Type }) => Type === 'A' || Type === 'CNAME')
-      .flatMap(valuesOf);
+      .flatMap(sortedRecordValues);
   const moveOf = (records: DnsRecord[], before_: DnsRecord[]) => ({
     owner: someOwner('environment/names'),
     plan: { hostedZoneId, records, before: before_ },
@@ -94,10 +94,10 @@ suite('promotion', () => {
     const { s3 } = cloud.clients;
     const holder = { workflowId: 'promote-zone04', firstRunId: 'run', type: 'PromoteZone' };
     const hold = async (operation: string) => {
-      const seen = await readHolding(s3, bucket, 'zone04', signal);
+      const seen = await readLockRecord(s3, bucket, 'zone04', signal);
       const holders = operation === '' ? [] : [{ ...holder, operation }];
       const number = seen.holding.number + 1;
-      await writeHolding(s3, bucket, { ...seen.holding, number, operation, holders }, seen, signal);
+      await writeLockRecord(s3, bucket, { ...seen.holding, number, operation, holders }, seen, signal);
     };
     const note = (operation: string, zone: string) =>
       inActivity(() =>
@@ -146,7 +146,7 @@ suite('promotion', () => {
       type: 'Conflict',
       message: /lead to it: shop\.prod\.example\.com$/,
     });
-    const look = stillLedQueries(cloud.clients, SETTINGS)['names.led'];
+    const look = environmentDnsQueries(cloud.clients, SETTINGS)['names.led'];
     assert.deepEqual(await inActivity(() => look({ bucket, zone: 'zone05', names: [] })), {
       names: [shop.name],
     });

@@ -18,7 +18,7 @@ import {
   PutRolePolicyCommand,
 } from '@aws-sdk/client-iam';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { recorded } from '../../activities/cloud/aws/recording.ts';
+import { withRecording } from '../../activities/cloud/aws/recording.ts';
 import { ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { readCalls, replay } from './replayed-calls.ts';
@@ -37,8 +37,8 @@ after(async () => {
 test('calls are recorded without what is secret, and come to the same when they are sent again', async () => {
   const { clients } = cloud;
   const Bucket = await cloud.bucket('recorded');
-  const ec2 = recorded(clients.ec2, file);
-  const s3 = recorded(clients.s3, file);
+  const ec2 = withRecording(clients.ec2, file);
+  const s3 = withRecording(clients.s3, file);
   await s3.send(new PutObjectCommand({ Bucket, Key: 'a/key', Body: 'a secret text' }));
   const { Vpc: { VpcId } = {} } = await ec2.send(new CreateVpcCommand({ CidrBlock: '10.9.0.0/16' }));
   const { Subnet: { SubnetId } = {} } = await ec2.send(
@@ -49,7 +49,7 @@ test('calls are recorded without what is secret, and come to the same when they 
   await ec2.send(new DescribeVpcsCommand({ VpcIds: [VpcId!] }));
   await ec2.send(new DeleteVpcCommand({ VpcId }));
 
-  const iam = recorded(clients.iam, file);
+  const iam = withRecording(clients.iam, file);
   const RoleName = 'recorded';
   const named = { RoleName, PolicyName: 'own' };
   const policy = (statement: object) =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { permitsOf } from '../../activities/cloud/fences.ts';
-import { connect } from '../../activities/cloud/aws/clients.ts';
+import { cachedLeaseChecks } from '../../activities/cloud/fences.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { ResourceHandlers } from '../../activities/runtime/handler-types.ts';
 import {
   createActivities,
@@ -13,7 +13,7 @@ import { createZoneActivities, createZoneHandlers } from '../../activities/zone.
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { kinds, PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 
-const clients = connect({ region: 'eu-west-1', requestTimeoutMs: 1_000 });
+const clients = createAwsClients({ region: 'eu-west-1', requestTimeoutMs: 1_000 });
 const settings = {
   bucket: 'store',
   consistencyWindowMs: 1,
@@ -33,7 +33,7 @@ suite('registry of activities', () => {
   const hosted = {
     aws: Object.keys(createActivities(clients, settings)),
     pki: Object.keys(createPkiActivities(clients, settings)),
-    zone: Object.keys(createZoneActivities(access, { ...settings, permits: permitsOf(undefined) })),
+    zone: Object.keys(createZoneActivities(access, { ...settings, permits: cachedLeaseChecks(undefined) })),
   };
 
   test('every kind has its four activities, on the queue of its privilege and there alone', () => {

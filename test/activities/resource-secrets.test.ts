@@ -9,24 +9,24 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
-import { putObject, readObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
+import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
-import { giveResourceSecrets } from '../../activities/pki/resource-secrets.ts';
+import { deliverResourceSecrets } from '../../activities/pki/resource-secrets.ts';
 import { generateKey, signingRequest } from '../../agents/host/key-pairs.ts';
 import { specForUpdate } from '../../clients/credentials-in-files.ts';
 import { sendResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
 import {
   plannedResources,
   readResources,
-  sendResources,
+  uploadInitialResources,
   withoutSecretValues,
-  type Rendered,
+  type RenderedEntry,
 } from '../../clients/zones/initial-resources.ts';
-import { connectionOf } from '../../connections/roles.ts';
+import { awsConnectionOf } from '../../connections/roles.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
@@ -84,7 +84,7 @@ let cloud: Cloud;
 let plane: ControlPlane;
 let pki: Clients;
 let border: Awaited<ReturnType<typeof knownMachines>>[number];
-let rendered: Rendered[];
+let rendered: RenderedEntry[];
 
 const read = async (key: string) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text;
 const put = async (key: string, text: string) =>
@@ -113,7 +113,7 @@ before(async () => {
   const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
   await createWorkerRoles(own, place);
   const aws = { ...own, roles: workerRoles(place) };
-  pki = connect({ ...connectionOf({ aws }, 'pki'), requestTimeoutMs: 60_000 });
+  pki = createAwsClients({ ...awsConnectionOf({ aws }, 'pki'), requestTimeoutMs: 60_000 });
 
   const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
   const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
@@ -153,7 +153,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
   const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
   const facts = zoneFacts({ resources: plannedResources(rendered, {}) });
   await sendResourceSecrets(cloud.clients, bucket, zone, rendered);
-  await sendResources(cloud.clients, bucket, rendered);
+  await uploadInitialResources(cloud.clients, bucket, rendered);
   await changeManifest({ state: 'creating', facts });
 
   const reader = newReader();
@@ -162,7 +162,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
   );
   /** The workflow's input, and the input and the result or failure of every attempt. */
   const payloads: unknown[] = [spec, facts];
-  const apply = async ({ digest }: Rendered, stage: number): Promise<string> => {
+  const apply = async ({ digest }: RenderedEntry, stage: number): Promise<string> => {
     const ref = { bucket, digest, stage };
     for (const until = Date.now() + 90_000; ; await sleep(1_100)) {
       const outcome = await inActivity(() => acts['resources.apply'](ref)).catch(
@@ -175,7 +175,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
     }
   };
   await sleep(1_000); // S3 times are whole seconds, and the request must be later than the certificates
-  const [db, bad, quoted] = rendered as [Rendered, Rendered, Rendered];
+  const [db, bad, quoted] = rendered as [RenderedEntry, RenderedEntry, RenderedEntry];
   for (let stage = 0; stage < (db.stages ?? 0); stage++) assert.equal(await apply(db, stage), 'applied');
   assert.match(
     await apply(bad, 0),
@@ -196,7 +196,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
     inspect(payloads, { depth: null, maxStringLength: null, maxArrayLength: null }),
     'a payload',
   );
-  const keys = (await versionsBelow(cloud.clients.s3, bucket, '', signal)).map(({ key }) => key);
+  const keys = (await listObjectVersions(cloud.clients.s3, bucket, '', signal)).map(({ key }) => key);
   assert.ok(keys.includes(borderKeys().secrets(RESOURCE_SECRETS)));
   for (const key of new Set(keys)) assertNoSecret((await read(key)) ?? '', key);
 });
@@ -210,13 +210,13 @@ test('only a border gets them, and only while its zone is being created', async 
   ] as const) {
     const reader = newReader();
     await reader.read(digest);
-    await giveResourceSecrets(pki, await changeManifest({ state }), { ...border.plan, role }, signal);
+    await deliverResourceSecrets(pki, await changeManifest({ state }), { ...border.plan, role }, signal);
     assert.equal((await reader.read(digest)) !== undefined, isGiven, `${state} ${role}`);
   }
 });
 
 test('destroying the zone deletes the sealed Secrets', async () => {
-  const kept = () => versionsBelow(cloud.clients.s3, bucket, resourceSecretsFolder(zone), signal);
+  const kept = () => listObjectVersions(cloud.clients.s3, bucket, resourceSecretsFolder(zone), signal);
   assert.equal((await kept()).length, 1);
   await changeManifest({ state: 'destroying' });
   await inActivity(() => storeMutations(cloud.clients, { bucket })['store.purge']({ zone, prefixes: [] }));

@@ -18,8 +18,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { fetch } from 'undici';
 import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
-import { connectionsTo, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { apiServerPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { objectsApi } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { storedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { readResources } from '../../clients/zones/initial-resources.ts';
@@ -85,7 +85,7 @@ async function finish({ kind, metadata: { name, namespace = '' } }: Seen): Promi
 before(async () => {
   plane = await startControlPlane();
   await once(store.listen(0, '127.0.0.1'), 'listening');
-  clients = connect({
+  clients = createAwsClients({
     region: 'eu-west-1',
     endpoint: `http://127.0.0.1:${(store.address() as AddressInfo).port}`,
     credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
@@ -114,7 +114,7 @@ before(async () => {
 async function watch(path: string): Promise<void> {
   const { kubernetes } = plane.access;
   const answer = await fetch(`${kubernetes.server}${path}?watch=true`, {
-    dispatcher: connectionsTo(kubernetes),
+    dispatcher: apiServerPool(kubernetes),
   });
   // The cache of a new kind takes a moment.
   if (answer.status === 429)

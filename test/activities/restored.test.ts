@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { etcdMutations } from '../../activities/etcd/member-mutations.ts';
-import { restoredMutations } from '../../activities/etcd/restore-mutations.ts';
+import { etcdHealthMutations } from '../../activities/etcd/member-mutations.ts';
+import { restoreMutations } from '../../activities/etcd/restore-mutations.ts';
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
@@ -17,7 +17,7 @@ before(async () => {
 });
 after(() => etcd.stop());
 
-const checks = () => restoredMutations(etcd.access);
+const checks = () => restoreMutations(etcd.access);
 const mark = (name: string) => inActivity(() => checks()['etcd.mark']({ mark: name }));
 
 async function nonce(value: string) {
@@ -73,10 +73,11 @@ test('an etcd that was full when it was backed up takes writes once it is restor
     execFileSync(full.scratch.etcdutl, restore, { stdio: 'ignore' });
     const restored = await startEtcd(quota, `--data-dir=${data}`);
     try {
-      const health = () => inActivity(() => etcdMutations(restored.access)['etcd.health']({ members: 1 }));
+      const health = () =>
+        inActivity(() => etcdHealthMutations(restored.access)['etcd.health']({ members: 1 }));
       await assert.rejects(health(), /etcd has alarms: NOSPACE on member/);
       await untilSettled(() =>
-        inActivity(() => restoredMutations(restored.access)['etcd.restored']({ servers: [] })),
+        inActivity(() => restoreMutations(restored.access)['etcd.restored']({ servers: [] })),
       );
       assert.equal((await health()).members.length, 1);
     } finally {

@@ -3,7 +3,7 @@ import { DefaultLogger } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Leased } from '../../activities/runtime/wrappers.ts';
 import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
-import type { Found } from '../../activities/cloud/aws/found.ts';
+import type { FoundResource } from '../../activities/cloud/aws/found.ts';
 import type {
   HandlerSettings,
   ResourceHandler,
@@ -60,7 +60,10 @@ export function effectRunner<K extends Kind>(
   return {
     create: call('create') as (input: Input, attempt?: Attempt) => Promise<RefOf<K>>,
     delete: call('delete') as (input: Input, attempt?: Attempt) => Promise<void>,
-    describe: call('describe') as (input: Input, attempt?: Attempt) => Promise<readonly Found<RefOf<K>>[]>,
+    describe: call('describe') as (
+      input: Input,
+      attempt?: Attempt,
+    ) => Promise<readonly FoundResource<RefOf<K>>[]>,
     ready: call('ready') as (input: Input, attempt?: Attempt) => Promise<void>,
     /** The effect itself, without adoption: what a lost answer leaves behind. */
     effect,

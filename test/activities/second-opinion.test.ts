@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { freePort } from '../../clients/access/free-port.ts';
-import { connect } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import { layersOf, resolveOutputs, type Refs } from '../../domain/plan.ts';
@@ -48,7 +48,12 @@ test(
     const env = { GATEWAY_PORT: String(port), MINISTACK_REGION: REGION, LOG_LEVEL: 'ERROR' };
     const other = await run(await obtain('ministack'), [], env, port);
     const endpoint = `http://127.0.0.1:${port}`;
-    const clients = connect({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs: 20_000 });
+    const clients = createAwsClients({
+      region: REGION,
+      endpoint,
+      credentials: ADMIN,
+      requestTimeoutMs: 20_000,
+    });
     try {
       const differences = [...new Set(await replay(readCalls(file), clients, 500))];
       const isSettled = (found: string): boolean =>

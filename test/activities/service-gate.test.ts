@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { asQueries } from '../../activities/runtime/wrappers.ts';
-import { serviceGateQueries } from '../../activities/service/metric-gate-queries.ts';
+import { metricGateQueries } from '../../activities/service/metric-gate-queries.ts';
 import { freePort } from '../../clients/access/free-port.ts';
 import { withoutNaN, type Gate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
@@ -25,7 +25,7 @@ suite('what must hold before a roll goes on', () => {
     token: 't0ken',
     lines: 'one\ntwo',
   };
-  const looks = asQueries(serviceGateQueries({ gateSecret: async (name) => SECRETS[name] }));
+  const looks = asQueries(metricGateQueries({ gateSecret: async (name) => SECRETS[name] }));
 
   async function serve(t: TestContext, listener: RequestListener): Promise<string> {
     const server = createServer(listener).listen(0, '127.0.0.1');

@@ -8,26 +8,30 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { DecryptCommand } from '@aws-sdk/client-kms';
 import { GetObjectCommand, ListObjectVersionsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
-import { giveGateSecrets } from '../../activities/pki/gate-secrets.ts';
-import { secretsOn } from '../../activities/pki/placed-services.ts';
-import { giveSecrets } from '../../activities/pki/service-secrets.ts';
+import { deliverMetricGateSecrets } from '../../activities/pki/gate-secrets.ts';
+import { secretsForMachine } from '../../activities/pki/placed-services.ts';
+import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
 import { podSchema } from '../../agents/host/pods.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
-import { valuesOf } from '../../clients/cli/shell/completion.ts';
-import { connectionOf } from '../../connections/roles.ts';
+import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
+import { awsConnectionOf } from '../../connections/roles.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
 import { SIGN_IN } from '../../domain/machines/sign-in.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
-import { givenByNode } from '../../domain/services/kubernetes/node-mounts.ts';
-import { secretKey, secretPlace, storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
+import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import {
+  secretKey,
+  secretEncryptionContext,
+  storedSecretSchema,
+} from '../../domain/services/state/secret-versions.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
 import { GateSecrets } from '../../workers/gate-secrets.ts';
@@ -58,7 +62,7 @@ suite('secrets of services', () => {
     await createWorkerRoles(own, place);
     for (const role of ['aws', 'pki'] as const) {
       const aws = { ...own, roles: workerRoles(place) };
-      roles[role] = connect({ ...connectionOf({ aws }, role), requestTimeoutMs: 60_000 });
+      roles[role] = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
     }
   });
   after(async () => {
@@ -174,10 +178,13 @@ suite('secrets of services', () => {
     assert.doesNotMatch(said, new RegExp(VALUE));
     const listed = await run('secret', 'list');
     assert.match(listed.stdout, new RegExp(`^db-password +${version} .* alice *$`, 'm'));
-    assert.deepEqual(await valuesOf('secret', {}), ['db-password']);
+    assert.deepEqual(await completePlaceholder('secret', {}), ['db-password']);
     const [value] = await versionsOf('db-password');
     const CiphertextBlob = Buffer.from(value?.sealed ?? '', 'base64');
-    const asked = { CiphertextBlob, EncryptionContext: { place: secretPlace(bucket, 'db-password') } };
+    const asked = {
+      CiphertextBlob,
+      EncryptionContext: { place: secretEncryptionContext(bucket, 'db-password') },
+    };
     await assert.rejects(
       roles.aws?.kms.send(new DecryptCommand(asked)) ?? assert.fail(),
       { name: 'AccessDeniedException' },
@@ -239,13 +246,13 @@ suite('secrets of services', () => {
     const user = process.getuid?.() || 65_534;
     const runs = ['web', 'db'].map((service) => {
       const containers = [{ name: 'app', image: 'app:1', user, volumes: {} }];
-      const { metadata, volumes } = givenByNode(service, { containers, secrets: [given] });
+      const { metadata, volumes } = nodeMounts(service, { containers, secrets: [given] });
       const about = { namespace: 'default', name: service, uid: service, resourceVersion: '1', ...metadata };
       const seen = root.files.at(`${volumes[0]?.hostPath.path}/db-password`);
       return { seen, pod: podSchema.parse({ metadata: about, spec: { containers: [{}] } }) };
     });
     const store = storeOf(plan);
-    const pods = { all: () => runs.map(({ pod }) => pod), isKnown: true };
+    const pods = { all: () => runs.map(({ pod }) => pod), hasSynced: true };
     const secrets = new ServiceSecrets({ files: root.files, store, pods });
     await sleep(1_000); // S3 knows whole seconds
     await secrets.round();
@@ -274,13 +281,13 @@ suite('secrets of services', () => {
     t.after(() => root.remove());
     const sealed = new SealedSecrets(root.files, storeOf(plan));
     await sealed.ask(SIGN_IN);
-    await giveSecrets(roles.pki ?? assert.fail(), plan, secretsOn(manifest, plan, []), signal);
+    await deliverSecrets(roles.pki ?? assert.fail(), plan, secretsForMachine(manifest, plan, []), signal);
     assert.deepEqual(
       (await sealed.read(SIGN_IN)).map(({ value }) => value),
       [VALUE],
     );
     const { signIn: _, ...spec } = manifest.spec;
-    assert.deepEqual(secretsOn({ ...manifest, spec }, plan, []), []);
+    assert.deepEqual(secretsForMachine({ ...manifest, spec }, plan, []), []);
     const kept = await run('secret', 'rm', 'zone07-sign-in', '--yes');
     assert.match(kept.stderr, /Cannot remove secret "zone07-sign-in": the router of zone07 needs it/);
     await put(name.key, JSON.stringify({ ...manifest, state: 'destroyed' }));
@@ -332,7 +339,7 @@ suite('secrets of services', () => {
     }
     const onWorker = new GateSecrets(async () => storeOf(worker.plan));
     await onWorker.read('metrics');
-    await giveGateSecrets(roles.pki ?? assert.fail(), 'zone08', worker.plan, signal);
+    await deliverMetricGateSecrets(roles.pki ?? assert.fail(), 'zone08', worker.plan, signal);
     assert.equal(await onWorker.read('metrics'), undefined);
     assert.match((await run('secret', 'rm', 'metrics', '--yes')).stderr, /web of zone08 needs it/);
     await recordServices(cloud, bucket, 'zone08', {});

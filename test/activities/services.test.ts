@@ -4,7 +4,7 @@ import { serviceMutations } from '../../activities/service/service-mutations.ts'
 import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
 import { openEtcd } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { tellWorkers } from '../../activities/cloud/kubernetes/worker-ports.ts';
+import { syncWorkerPortAddresses } from '../../activities/cloud/kubernetes/worker-ports.ts';
 import { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
 import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import {
@@ -14,17 +14,17 @@ import {
 } from '../../activities/service/rollout-handlers.ts';
 import { asQueries } from '../../activities/runtime/wrappers.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
-import { listPods, readSet } from '../../activities/service/stateful-sets.ts';
+import { listPods, readStatefulSet } from '../../activities/service/stateful-sets.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import { NUMBER_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   generationLabels,
   NAMESPACE,
-  setName,
+  statefulSetName,
   statefulSet,
 } from '../../domain/services/kubernetes/objects.ts';
-import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
@@ -36,8 +36,8 @@ const spec = parse(
   { web: { containers: [{ name: 'web', image: 'web:1', port: 80 }] } },
   'test',
 )['web']!;
-const shape = shapeOf(spec);
-const version = versionOf(shape);
+const shape = serviceShapeOf(spec);
+const version = serviceVersionOf(shape);
 
 suite('services on a real API server and etcd', () => {
   let plane: ControlPlane;
@@ -106,7 +106,7 @@ suite('services on a real API server and etcd', () => {
   /** What the controller would make. */
   async function makePods(service: string, generation: number, numbers: readonly number[], isUp = true) {
     for (const number of numbers) {
-      const name = `${setName(service, generation)}-${number}`;
+      const name = `${statefulSetName(service, generation)}-${number}`;
       const labels = { ...generationLabels(service, { generation }), [NUMBER_LABEL]: String(number) };
       const containers = [{ name: 'web', image: 'web:1' }];
       await api().core.createNamespacedPod({
@@ -124,7 +124,7 @@ suite('services on a real API server and etcd', () => {
   }
   /** The controller says that it knows a generation as it is now. */
   async function observe(service: string, generation: number) {
-    const name = { name: setName(service, generation), namespace: NAMESPACE };
+    const name = { name: statefulSetName(service, generation), namespace: NAMESPACE };
     const { metadata } = await api().apps.readNamespacedStatefulSet(name);
     const status = { observedGeneration: metadata?.generation ?? 0 };
     await api().apps.patchNamespacedStatefulSetStatus({ ...name, body: { status } });
@@ -159,12 +159,12 @@ suite('services on a real API server and etcd', () => {
     assert.deepEqual(await generations().create(input, { attempt: 2 }), ref);
     await grow('a', 1, 1, 2);
     await grow('a', 1, 1, 1);
-    const set = await readSet(api(), 'a', 1);
+    const set = await readStatefulSet(api(), 'a', 1);
     assert.deepEqual([set?.replicas, set?.first, set?.isWithdrawn], [2, 1, false]);
     const stranger = { ...input, owner: someOwner('services/a/g1') };
     await assert.rejects(generations().create(stranger), { type: 'ForeignResource' });
     await generations().delete(stranger);
-    assert.ok(await readSet(api(), 'a', 1));
+    assert.ok(await readStatefulSet(api(), 'a', 1));
   });
 
   test('a generation goes only once others are announced, it is unknown to routers, and drained', async () => {
@@ -208,10 +208,10 @@ suite('services on a real API server and etcd', () => {
       generations().delete(input),
       /b-g2: draining until .*: router of i-0b0 is at \d+, not yet/,
     );
-    assert.equal((await readSet(api(), 'b', 2))?.isLeaving, false);
+    assert.equal((await readStatefulSet(api(), 'b', 2))?.isLeaving, false);
     await route('b', [1, 2]);
     await assert.rejects(generations().delete(input), { type: 'NotYet' });
-    assert.equal((await readSet(api(), 'b', 2))?.isLeaving, true);
+    assert.equal((await readStatefulSet(api(), 'b', 2))?.isLeaving, true);
     await deletePods('b', 2);
   });
 
@@ -284,12 +284,12 @@ suite('services on a real API server and etcd', () => {
     await assert.rejects(shrinks().create(input), /still announced/);
     await route('d', [3, 4]);
     await assert.rejects(shrinks().create(input), /waiting until d-g1-1, d-g1-2 are told to end/);
-    assert.equal((await readSet(api(), 'd', 1))?.replicas, 0);
+    assert.equal((await readStatefulSet(api(), 'd', 1))?.replicas, 0);
     await deletePods('d', 1);
     await shrinks().create(input, { attempt: 2 });
     await inActivity(() => checks()['service.stopped']({ service: 'd', generation: 1, first: 1, count: 2 }));
     await assert.rejects(shrinks().delete(input), /waiting until 2 of d@1…2 run again: 0 do/);
-    assert.equal((await readSet(api(), 'd', 1))?.replicas, 2);
+    assert.equal((await readStatefulSet(api(), 'd', 1))?.replicas, 2);
     await makePods('d', 1, [1, 2]);
     // The controller may still end them: it has not said that it knows how many there shall be.
     await assert.rejects(shrinks().delete(input), /run again: 0 do/);
@@ -439,7 +439,7 @@ suite('services on a real API server and etcd', () => {
     await definitions.create(first);
     assert.deepEqual(await ports(), [[8125, ['172.31.0.1']]]);
     await addWorker('late', '172.31.0.2');
-    await tellWorkers(api());
+    await syncWorkerPortAddresses(api());
     assert.deepEqual(await ports(), [[8125, ['172.31.0.1', '172.31.0.2']]]);
     const plan = { service: 'stats', definition: at(8126), before: at(8125) };
     const change = { owner: someOwner('services/stats/definition'), plan };

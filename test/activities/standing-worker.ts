@@ -2,7 +2,7 @@
 import { CreateVpcCommand } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
-import { connect } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { changeWithin, everyActivity } from './every-activity.ts';
@@ -20,7 +20,7 @@ export interface Orders {
 
 const [endpoint = '', bucket = ''] = process.argv.slice(2);
 const requestTimeoutMs = 20_000;
-const clients = connect({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs });
+const clients = createAwsClients({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs });
 const { changing } = everyActivity(clients, { ...SETTINGS, bucket, requestTimeoutMs });
 const makeVpc = () => clients.ec2.send(new CreateVpcCommand({ CidrBlock: '10.0.0.0/16' }));
 

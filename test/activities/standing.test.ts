@@ -7,9 +7,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { FRESH_MS } from '../../activities/cloud/fences.ts';
-import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
-import { putObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
+import { FENCE_CHECK_TTL_MS } from '../../activities/cloud/fences.ts';
+import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
+import { putObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { fenceKey, type Fence } from '../../domain/lock/fence.ts';
 import { machineFolders } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
@@ -72,8 +72,8 @@ suite('a worker that stood still', () => {
   });
 
   const hold = async (holder: Fence) => {
-    const seen = await readHolding(cloud.clients.s3, 'standing', holder.zone, signal);
-    await writeHolding(cloud.clients.s3, 'standing', { ...seen.holding, ...holder }, seen, signal);
+    const seen = await readLockRecord(cloud.clients.s3, 'standing', holder.zone, signal);
+    await writeLockRecord(cloud.clients.s3, 'standing', { ...seen.holding, ...holder }, seen, signal);
   };
   const perform = async (orders: readonly Order[]): Promise<readonly string[]> => {
     const heard = once(worker, 'message');
@@ -81,7 +81,7 @@ suite('a worker that stood still', () => {
     return ((await heard) as [string[]])[0];
   };
   const everything = async () => {
-    const objects = await versionsBelow(cloud.clients.s3, 'standing', '', signal);
+    const objects = await listObjectVersions(cloud.clients.s3, 'standing', '', signal);
     const things = (await cloud.front.get('inventory')) as readonly object[];
     return JSON.stringify([objects.filter(({ key }) => key !== fenceKey(fence.zone)), things]);
   };
@@ -90,7 +90,7 @@ suite('a worker that stood still', () => {
   const changesNothing = async (orders: readonly Order[]) => {
     await hold(fence);
     // What it has seen before counts no more.
-    await sleep(FRESH_MS + 100);
+    await sleep(FENCE_CHECK_TTL_MS + 100);
     const before = await everything();
     isHeld = true;
     let hasEnded = false;
@@ -100,7 +100,7 @@ suite('a worker that stood still', () => {
     isHeld = false;
     for (const answer of held.splice(0)) answer();
     await hold({ ...fence, number: 2, operation: 'join.1' });
-    await sleep(FRESH_MS + 100);
+    await sleep(FENCE_CHECK_TTL_MS + 100);
     worker.kill('SIGCONT');
     for (const [at, heard] of (await performed).entries())
       assert.match(heard, /^Fenced: .*"roll\.1" has lost its lease/, orders[at]?.activity);

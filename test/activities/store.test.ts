@@ -9,7 +9,7 @@ import { openSealed } from '../../agents/host/open-sealed.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { bakeMutations } from '../../activities/image/bake-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { connect } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { seal } from '../../activities/cloud/store/sealing.ts';
 import { stepToken } from '../../activities/runtime/handler-context.ts';
@@ -66,7 +66,7 @@ suite('effects of the zone store', () => {
       credentials: ADMIN,
       requestTimeoutMs: 20_000,
     };
-    const workers = [cloud.clients.kms, connect(settings).kms];
+    const workers = [cloud.clients.kms, createAwsClients(settings).kms];
     const asked = workers.flatMap((kms) => AUTHORITY_IDS.map((id) => seal(kms, 'a key', id, signal)));
     await Promise.all(asked);
     assert.ok((await callsOf('CreateKey')) <= workers.length);

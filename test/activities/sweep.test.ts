@@ -2,9 +2,9 @@ import { CreateTagsCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { accountQueries } from '../../activities/iam/account-queries.ts';
-import { leftoversMutations } from '../../activities/zone/sweep-mutations.ts';
-import { sweepQueries, type Sweep } from '../../activities/zone/sweep-queries.ts';
-import { connect } from '../../activities/cloud/aws/clients.ts';
+import { sweepMutations } from '../../activities/zone/sweep-mutations.ts';
+import { sweepQueries, type SweepInput } from '../../activities/zone/sweep-queries.ts';
+import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { createAwsHandlers, createPkiHandlers } from '../../activities/index.ts';
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
@@ -28,9 +28,10 @@ suite('sweeps and the account', () => {
     ...createAwsHandlers(cloud.clients, settings()),
     ...createPkiHandlers(cloud.clients, settings()),
   });
-  const run = (input: Sweep) => inActivity(() => sweepQueries(cloud.clients, all(), settings()).sweep(input));
-  const remove = (input: Sweep) =>
-    inActivity(() => leftoversMutations(cloud.clients, all(), settings())['sweep.remove'](input));
+  const run = (input: SweepInput) =>
+    inActivity(() => sweepQueries(cloud.clients, all(), settings()).sweep(input));
+  const remove = (input: SweepInput) =>
+    inActivity(() => sweepMutations(cloud.clients, all(), settings())['sweep.remove'](input));
 
   test('a sweep looks for the kinds that it is asked for', async () => {
     const owner = someOwner('vpc');
@@ -145,7 +146,7 @@ suite('sweeps and the account', () => {
       inActivity(() => accountQueries(clients)['account.identity']({}));
     assert.match((await identity()).accountId, /^\d{12}$/);
     const credentials = { accessKeyId: 'AKIANOBODY', secretAccessKey: 'wrong' };
-    const strangers = connect({
+    const strangers = createAwsClients({
       region: REGION,
       endpoint: cloud.front.url,
       credentials,

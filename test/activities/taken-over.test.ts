@@ -14,19 +14,19 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
-import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
+import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { mayChange, underLeave } from '../../activities/cloud/mutation-guard.ts';
+import { assertMayMutate, withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
 import { fenceKey, type Fence } from '../../domain/lock/fence.ts';
-import { unheld, type Holding } from '../../domain/lock/leases.ts';
+import { initialLockState, type LockState } from '../../domain/lock/leases.ts';
 import { writeCertificates } from './control-plane.ts';
 import { changeWithin, everyActivity, type Activity } from './every-activity.ts';
 import { SETTINGS } from './run-effect.ts';
 
 const lease: Fence = { zone: 'zone03', epoch: 1, number: 3, operation: 'roll.1' };
-const taken: Holding = { ...unheld(lease.zone), number: 4, operation: 'join.1' };
+const taken: LockState = { ...initialLockState(lease.zone), number: 4, operation: 'join.1' };
 const settings = { ...SETTINGS, bucket: 'store', requestTimeoutMs: 20_000 };
 
 suite('a lease that another operation has taken over', () => {
@@ -44,7 +44,7 @@ suite('a lease that another operation has taken over', () => {
     await once(cloud.listen(0, '127.0.0.1'), 'listening');
     const { ca, clientCert, clientKey } = await writeCertificates(folder);
     files = { caFile: ca, certFile: clientCert, keyFile: clientKey };
-    clients = connect({
+    clients = createAwsClients({
       region: 'eu-west-1',
       endpoint: `http://127.0.0.1:${(cloud.address() as AddressInfo).port}`,
       credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
@@ -57,13 +57,13 @@ suite('a lease that another operation has taken over', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  const permits = () => permitsOf(fenceReader(clients.s3, settings.bucket));
+  const permits = () => cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
   const isFenced = { name: 'Fenced', message: /"roll\.1" has lost its lease/ };
 
   test('each activity is at work under its lease, or may change nothing at all', async () => {
     const { looks, changing } = everyActivity(clients, settings);
     const heardBy = (entry: [string, Activity]) =>
-      changeWithin(entry, lease, () => mayChange('TerminateInstances'));
+      changeWithin(entry, lease, () => assertMayMutate('TerminateInstances'));
     for (const entry of Object.entries(changing))
       assert.match(await heardBy(entry), /^Fenced: .*"roll\.1" has lost its lease/, entry[0]);
     for (const entry of Object.entries(looks)) assert.match(await heardBy(entry), /only looks$/, entry[0]);
@@ -82,7 +82,7 @@ suite('a lease that another operation has taken over', () => {
     };
     sent.length = 0;
     for (const [name, change] of Object.entries(changes))
-      await assert.rejects(underLeave(permits()(lease), change), isFenced, name);
+      await assert.rejects(withMutationGuard(permits()(lease), change), isFenced, name);
     assert.deepEqual(new Set(sent), new Set([`GET /${settings.bucket}/${fenceKey(lease.zone)}`]));
   });
 
@@ -90,10 +90,10 @@ suite('a lease that another operation has taken over', () => {
     const { signal } = new AbortController();
     const { core } = connectKubernetes({ server: 'https://127.0.0.1:1', ...files }, signal);
     const remove = () => core.deleteNode({ name: 'node' });
-    await assert.rejects(underLeave(permits()(lease), remove), isFenced);
+    await assert.rejects(withMutationGuard(permits()(lease), remove), isFenced);
     const etcd = connectEtcd({ endpoints: [], ...files }, ['https://127.0.0.1:1']);
     const put = async () => etcd.put('key').value('value');
-    await assert.rejects(underLeave(permits()(lease), put), /"roll\.1" has lost its lease/);
+    await assert.rejects(withMutationGuard(permits()(lease), put), /"roll\.1" has lost its lease/);
     etcd.close();
   });
 });

@@ -6,12 +6,12 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
-import { renderRefusal } from '../../sandbox/aws/proxy/refusal.ts';
+import { renderAwsError } from '../../sandbox/aws/proxy/refusal.ts';
 import { renderXml, type XmlObject } from '../../sandbox/aws/proxy/xml.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { effectRunner, someOwner } from './run-effect.ts';
@@ -75,7 +75,7 @@ before(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const credentials = { accessKeyId: 'a', secretAccessKey: 'b' };
-  clients = connect({ region: 'eu-central-1', endpoint, credentials, requestTimeoutMs: 10_000 });
+  clients = createAwsClients({ region: 'eu-central-1', endpoint, credentials, requestTimeoutMs: 10_000 });
 });
 after(() => {
   for (const client of Object.values(clients)) client.destroy();
@@ -101,7 +101,7 @@ for (const { kind, waiter, plan, told } of WAITS)
     const { acceptors = [] } = (await waitersOf(service))[name] ?? {};
     assert.ok(acceptors.length > 0);
     for (const { state, matcher, expected } of acceptors) {
-      const refusal = renderRefusal(service, new AwsError(expected, expected), 'request-1');
+      const refusal = renderAwsError(service, new AwsError(expected, expected), 'request-1');
       const document = { name: 'Answer', fields: told(expected) };
       answer = matcher === 'error' ? refusal : { status: 200, body: renderXml(document) };
       const found = await runner.ready(input).then(

@@ -5,11 +5,11 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { etcdMutations } from '../../activities/etcd/member-mutations.ts';
+import { etcdHealthMutations } from '../../activities/etcd/member-mutations.ts';
 import { initialResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
 import { objectQueries } from '../../activities/zone/initial-resource-queries.ts';
-import { kubernetesQueries } from '../../activities/node/control-plane-queries.ts';
-import { podMutations } from '../../activities/node/probe-pod-mutations.ts';
+import { controlPlaneQueries } from '../../activities/node/control-plane-queries.ts';
+import { probePodMutations } from '../../activities/node/probe-pod-mutations.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { nodeAdmissionHandler } from '../../activities/node/node-handlers.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
@@ -28,12 +28,12 @@ suite('what the worker of a zone does', () => {
   after(() => plane.stop());
 
   const api = () => connectKubernetes(plane.access.kubernetes, signal);
-  const checks = () => kubernetesQueries(plane.access.kubernetes);
+  const checks = () => controlPlaneQueries(plane.access.kubernetes);
 
   test('etcd is asked until it takes a write and gives it back; another size is waited for', async () => {
     const health = (members?: number) =>
       inActivity(() =>
-        etcdMutations(plane.access.etcd)['etcd.health'](members === undefined ? {} : { members }),
+        etcdHealthMutations(plane.access.etcd)['etcd.health'](members === undefined ? {} : { members }),
       );
     const { members } = await untilSettled(() => health(1));
     assert.deepEqual(
@@ -44,14 +44,14 @@ suite('what the worker of a zone does', () => {
     await assert.rejects(health(3), /1 of 3 have started/);
     const nobody = { ...plane.access.etcd, endpoints: ['https://127.0.0.1:1'] };
     await assert.rejects(
-      inActivity(() => etcdMutations(nobody)['etcd.health']({})),
+      inActivity(() => etcdHealthMutations(nobody)['etcd.health']({})),
       { type: 'NotYet' },
     );
   });
 
   test('the API server is waited for; who is not known to it is refused', async () => {
     const ready = (access = plane.access.kubernetes) =>
-      inActivity(() => kubernetesQueries(access)['apiserver.ready']({}));
+      inActivity(() => controlPlaneQueries(access)['apiserver.ready']({}));
     await untilSettled(() => ready());
     const nobody = { ...plane.access.kubernetes, server: 'https://127.0.0.1:1' };
     await assert.rejects(ready(nobody), { type: 'CloudUnavailable' });
@@ -123,7 +123,7 @@ suite('what the worker of a zone does', () => {
 
   test('a pod must answer with what it was given, and find names', async () => {
     const [server, port] = await serve();
-    const check = podMutations(plane.access.kubernetes, port);
+    const check = probePodMutations(plane.access.kubernetes, port);
     const names = ['border-0.example.com'];
     const answers = () => inActivity(() => check['pod.answers']({ name: 'health-1', names }));
     try {

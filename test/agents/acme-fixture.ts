@@ -6,7 +6,7 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../clients/access/free-port.ts';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
@@ -61,7 +61,7 @@ export class TestAcme {
 
   static async start({ files, httpPort, seconds, names }: AcmeOptions): Promise<TestAcme> {
     const acme = new TestAcme();
-    const own = await createAuthority(
+    const own = await createSelfSignedCa(
       { ...authorityProfile('services', DOMAIN), commonName: 'pebble-ca' },
       10,
     );

@@ -4,8 +4,12 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { unitsOf } from '../../agents/join/units.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { type Agent, discoveryUsers, node, settingsOf } from '../../domain/machines/agent.ts';
-import { machineConfigSchema, machineConfigSchemaOf, settingsIn } from '../../domain/machine-config.ts';
+import { type Agent, discoveryUsers, nodeExecStart, agentSettingsFor } from '../../domain/machines/agent.ts';
+import {
+  machineConfigSchema,
+  machineConfigSchemaOf,
+  readAgentSettings,
+} from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
 import { programsOf } from '../../clients/recipes/bundle-agents.ts';
@@ -27,7 +31,7 @@ const tides: Agent = {
       return { authority: 'discovery', commonName: user.name, user };
     },
   },
-  unit: { description: 'Tides at this node', service: [node('tides'), 'Restart=always'] },
+  unit: { description: 'Tides at this node', service: [nodeExecStart('tides'), 'Restart=always'] },
 };
 const agents = { ...AGENTS, tides };
 const { instanceId, privateIp } = nodeFacts();
@@ -84,9 +88,9 @@ test('its machines are told what it has to know, and no others know the word', (
     temporal: { address: 'temporal:7233', namespace: 'prod' },
     forwarding: { allow: [], deny: [] },
   };
-  const told = { ...machineConfig('worker'), ...settingsOf('worker', zone, agents) };
+  const told = { ...machineConfig('worker'), ...agentSettingsFor('worker', zone, agents) };
   const config = machineConfigSchemaOf(agents).parse(told);
-  assert.deepEqual(settingsIn(config, settings), { harbour: 'zone03-harbour' });
-  assert.deepEqual(settingsOf('director', zone, agents), {});
+  assert.deepEqual(readAgentSettings(config, settings), { harbour: 'zone03-harbour' });
+  assert.deepEqual(agentSettingsFor('director', zone, agents), {});
   assert.throws(() => machineConfigSchema.parse(told), /tides/);
 });

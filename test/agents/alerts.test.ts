@@ -12,7 +12,7 @@ import { test, type TestContext } from 'node:test';
 import { alertsFiles } from '../../agents/configs/alerts.ts';
 import { freePort } from '../../clients/access/free-port.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
-import { ALERTS_PLACE } from '../../domain/machines/alerts.ts';
+import { ALERTMANAGER_FILES } from '../../domain/machines/alerts.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { machineConfig } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
@@ -48,7 +48,7 @@ async function startAlertmanager(t: TestContext, alerts: object): Promise<string
   writeFileSync(join(folder, 'config.yml'), file!.text.replace('group_wait: 10s', 'group_wait: 0s'));
   const address = `127.0.0.1:${await freePort()}`;
   const [, ...args] = unitCommand('zonewright-alertmanager.service', {}).map((word) =>
-    word.replace(ALERTS_PLACE.config, join(folder, 'config.yml')).replace('/var/lib', folder),
+    word.replace(ALERTMANAGER_FILES.config, join(folder, 'config.yml')).replace('/var/lib', folder),
   );
   const templates = await obtain('alertmanager-templates');
   const command = [await obtain('alertmanager'), ...args, `--web.listen-address=${address}`];
@@ -93,6 +93,6 @@ test('where the zone file names none, those of the image are told; without monit
     [],
   );
   const [file] = alertsFiles(border({ monitoring: true, alerts: [] }), (path) => `of ${path}`);
-  assert.match(file?.text ?? '', new RegExp(`of ${ALERTS_PLACE.image}$`));
-  assert.deepEqual([file?.mode, file?.owner], [0o600, ALERTS_PLACE.user]);
+  assert.match(file?.text ?? '', new RegExp(`of ${ALERTMANAGER_FILES.image}$`));
+  assert.deepEqual([file?.mode, file?.owner], [0o600, ALERTMANAGER_FILES.user]);
 });

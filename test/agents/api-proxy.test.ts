@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { apiProxyConfig } from '../../agents/configs/api-proxy.ts';
@@ -105,7 +105,7 @@ function insideNamespace(): void {
   const nft = (text: string): void => void execFileSync('nft', ['-f', '-'], { input: text });
 
   before(async () => {
-    authority = await createAuthority({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
+    authority = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
     machine.files.write({ path: '/etc/kubernetes/pki/ca.crt', text: authority.certificatePem });
     const [loader, ...rest] = await unpackHaproxy(folder);
     const { text } = apiProxyConfig(machineConfigSchema.parse(config));
@@ -135,7 +135,7 @@ function insideNamespace(): void {
   });
 
   test('what is no director of this zone, or of another slot, is never asked', async () => {
-    const stranger = await createAuthority({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
+    const stranger = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
     await director(2, stranger);
     await sleep(3_000);
     assert.deepEqual(await answers(), ['director-0', 'director-1']);

@@ -16,8 +16,8 @@ import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
-import { limitCoordination } from '../../activities/service/coordination-quota.ts';
-import { forgetCoordination } from '../../activities/service/definitions.ts';
+import { enforceCoordinationQuota } from '../../activities/service/coordination-quota.ts';
+import { deleteCoordinationData } from '../../activities/service/definitions.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
@@ -112,7 +112,7 @@ suite('coordination', () => {
       await assert.rejects(ledger.get(key).string(), /permission denied/);
     ledger.close();
     await runner.create(input);
-    await forgetCoordination(await operator(), 'ledger');
+    await deleteCoordinationData(await operator(), 'ledger');
     await assert.rejects(async () => openDiscovery(await userOf('ledger'), '/coordination/ledger/x'));
     const root = await discovery.root();
     assert.equal(await root.get('/coordination/ledger/x').string(), null);
@@ -132,12 +132,12 @@ suite('coordination', () => {
         .exec();
     // What it writes again and again is little, and its history is forgotten.
     for (let at = 0; at < 80; at += 1) await write(hoarder, 'hoarder/again');
-    assert.deepEqual(await limitCoordination(access), {});
+    assert.deepEqual(await enforceCoordinationQuota(access), {});
     const { dbSizeInUse } = await root.maintenance.status();
     assert.ok(Number(dbSizeInUse) < 120 * 2 ** 20, dbSizeInUse);
 
     for (let at = 0; at < 64; at += 1) await write(hoarder, `hoarder/${at}`);
-    const { hoarder: found, ...others } = await limitCoordination(access);
+    const { hoarder: found, ...others } = await enforceCoordinationQuota(access);
     assert.ok(found);
     assert.deepEqual(others, {});
     await assert.rejects(write(hoarder, 'hoarder/more'), /permission denied/);
@@ -148,9 +148,9 @@ suite('coordination', () => {
 
     // As a lease would, or somebody who looks after the zone. That it may write again must not hang on one key.
     await root.delete().key('/coordination/hoarder/0').exec();
-    assert.deepEqual(await limitCoordination(access), { hoarder: found });
+    assert.deepEqual(await enforceCoordinationQuota(access), { hoarder: found });
     await root.delete().prefix('/coordination/hoarder/').exec();
-    assert.deepEqual(await limitCoordination(access), {});
+    assert.deepEqual(await enforceCoordinationQuota(access), {});
     await write(hoarder, 'hoarder/again');
     const after = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.doesNotMatch(routingProblems(after).join(), /hoarder/);

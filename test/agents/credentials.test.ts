@@ -13,9 +13,9 @@ import { ServiceCredentials } from '../../agents/credentials/credentials.ts';
 import { MachineFiles, type MachineFile } from '../../agents/host/files.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { LEFT_METRICS } from '../../domain/machines/monitoring.ts';
+import { TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import { CREDENTIALS, serviceProfiles, type Credential } from '../../domain/services/spec/credentials.ts';
-import { givenByNode } from '../../domain/services/kubernetes/node-mounts.ts';
+import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import {
   DOMAIN,
@@ -59,7 +59,7 @@ const withStore = (files = root.files) =>
     domain: DOMAIN,
     host,
     endpoints: ['https://172.16.0.70:2389'],
-    pods: { all: () => pods, isKnown: true },
+    pods: { all: () => pods, hasSynced: true },
   });
 
 const asked = (more: object = {}): readonly Credential[] =>
@@ -68,7 +68,7 @@ const asked = (more: object = {}): readonly Credential[] =>
 /** A pod as the API server has it; and where its container sees credentials. */
 function podOf(service: string, wanted: readonly Credential[]): { readonly pod: Pod; readonly seen: string } {
   const containers = [{ name: 'app', image: 'app:1', user: USER, volumes: {} }];
-  const { metadata, volumes } = givenByNode(service, { credentials: wanted, containers });
+  const { metadata, volumes } = nodeMounts(service, { credentials: wanted, containers });
   const pod = podSchema.parse({
     metadata: { namespace: 'default', name: `${service}-g1-1`, uid: 'u', resourceVersion: '1', ...metadata },
     spec: { containers: [{}] },
@@ -121,7 +121,7 @@ test('containers see a folder once all of it is there; keys are their own and st
   assert.equal(existsSync(seen), false);
   sign('web', asked());
   assert.equal(await credentials.round(), undefined);
-  const late = readFileSync(root.files.at(`${LEFT_METRICS}/credentials.prom`), 'utf8');
+  const late = readFileSync(root.files.at(`${TEXTFILE_METRICS_DIR}/credentials.prom`), 'utf8');
   assert.equal(
     late.match(/^zonewright_certificate_late_timestamp_seconds\{certificate="web\..*"\} [\d.]+$/gm)?.length,
     2,

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../clients/access/free-port.ts';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { discoveryMemberHandler } from '../../activities/etcd/member-handlers.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
@@ -56,7 +56,7 @@ export class TestDiscovery {
   }
 
   static async start(): Promise<TestDiscovery> {
-    const authority = await createAuthority(authorityProfile('discovery', DOMAIN), 3650);
+    const authority = await createSelfSignedCa(authorityProfile('discovery', DOMAIN), 3650);
     const certificates = mkdtempSync(join(tmpdir(), 'zonewright-discovery-pki-'));
     const caFile = join(certificates, 'ca.crt');
     writeFileSync(caFile, authority.certificatePem);

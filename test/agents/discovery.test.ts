@@ -18,7 +18,7 @@ import {
   definitionKey,
   frozenKey,
   PROBLEMS_KEY,
-  presenceKey,
+  instanceRegistrationKey,
   routerKey,
 } from '../../domain/discovery/keys.ts';
 import { serversIn } from '../../domain/discovery/haproxy-servers.ts';
@@ -59,10 +59,10 @@ suite('discovery', { timeout: 240_000 }, () => {
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
   const announce = (name: WorkerName, service: string, number: number, address: string) =>
     nodes[name]
-      .put(presenceKey(nodeOf(name), service, number))
+      .put(instanceRegistrationKey(nodeOf(name), service, number))
       .value(JSON.stringify({ address, pod: `${service}-${number}`, uid: 'u' }));
   const withdraw = (name: WorkerName, service: string, number: number) =>
-    nodes[name].delete().key(presenceKey(nodeOf(name), service, number));
+    nodes[name].delete().key(instanceRegistrationKey(nodeOf(name), service, number));
   const report = async (): Promise<RouterReport | undefined> => {
     const text = await root.get(routerKey(BORDER)).string();
     return text === null ? undefined : routerReportSchema.parse(JSON.parse(text));
@@ -115,8 +115,8 @@ suite('discovery', { timeout: 240_000 }, () => {
 
   test('a node writes below its own prefix, and nothing else', async () => {
     const { a, b } = nodes;
-    const ours = presenceKey(nodeOf('a'), 'web', 1);
-    const theirs = presenceKey(nodeOf('b'), 'web', 1);
+    const ours = instanceRegistrationKey(nodeOf('a'), 'web', 1);
+    const theirs = instanceRegistrationKey(nodeOf('b'), 'web', 1);
     await a.put(ours).value('x');
     const lease = b.lease(30);
     const id = await lease.grant();

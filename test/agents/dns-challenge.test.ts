@@ -8,11 +8,11 @@ import type { AddressInfo, Socket } from 'node:net';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { CreateHostedZoneCommand, ListResourceRecordSetsCommand } from '@aws-sdk/client-route-53';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { newAccountKey, orderCertificate } from '../../agents/https/lego.ts';
 import { freePort } from '../../clients/access/free-port.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { renderFiles } from '../../sandbox/dns/zone-file.ts';
+import { renderNameServerFiles } from '../../sandbox/dns/zone-file.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { ADMIN, REGION, startFront } from '../sandbox/aws-front.ts';
 import { serverPair, TestAcme } from './acme-fixture.ts';
@@ -32,7 +32,7 @@ test(
     const { HostedZone: { Id = '' } = {} } = await front.route53.send(create);
     const { store } = front.front.route53;
     const serve = () => {
-      const served = renderFiles(
+      const served = renderNameServerFiles(
         { zones: [...store.zones.values()], sets: [], domains: [], choose: ([only]) => only! },
         '',
       );
@@ -46,7 +46,7 @@ test(
     t.after(() => acme.stop());
 
     // lego knows Route 53 by its own name only.
-    const authority = await createAuthority(authorityProfile('services', DOMAIN), 10);
+    const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     files.write({ path: '/roots.pem', text: authority.certificatePem });
     const route53 = createTlsServer(await serverPair(files, authority, [ROUTE53]), (asked, response) => {
       const { method, url, headers } = asked;

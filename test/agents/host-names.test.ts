@@ -8,7 +8,7 @@ import { get as getTls } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { readHttps } from '../../agents/router/https.ts';
 import { freePort } from '../../clients/access/free-port.ts';
@@ -36,7 +36,7 @@ before(async () => {
   backend = createServer((_, response) => response.end('web')).listen(0, '127.0.0.1');
   await once(backend, 'listening');
   [httpPort, httpsPort] = [await freePort(), await freePort()];
-  const authority = await createAuthority(authorityProfile('services', DOMAIN), 1);
+  const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 1);
   ca = authority.certificatePem;
   for (const name of [SECURE, `*.${DOMAIN}`]) {
     const { key, cert } = await serverPair(files, authority, [name]);

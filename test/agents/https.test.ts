@@ -9,7 +9,7 @@ import { after, afterEach, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type PeerCertificate } from 'node:tls';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
@@ -23,12 +23,12 @@ import {
   DEFINITIONS,
   HTTPS_NAMES,
   HTTPS_RENEWED,
-  HTTPS_TURN,
-  presenceKey,
+  HTTPS_ORDER_LOCK,
+  instanceRegistrationKey,
   routerKey,
 } from '../../domain/discovery/keys.ts';
 import type { Definition, PublicCertificate } from '../../domain/discovery/values.ts';
-import { CERTIFICATE_LATE, lateAt } from '../../domain/machines/monitoring.ts';
+import { CERTIFICATE_LATE, renewalLateAt } from '../../domain/machines/monitoring.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { obtain } from '../../toolchain/index.ts';
@@ -89,7 +89,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     await node.put(agentKey(nodeOf('a'))).value('{}');
     const httpPort = await freePort();
     port = await freePort();
-    authority = await createAuthority(authorityProfile('services', DOMAIN), 10);
+    authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     acme = await TestAcme.start({ files: machines[0]!.files, httpPort, seconds: LIFE_SECONDS, names });
     s3 = await openTestStore();
     sts = await openSts('AROAEXAMPLE:i-0');
@@ -136,7 +136,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
       now: () => Date.now() + aheadMs,
       open: () => openDiscovery(access, routerKey(instanceId)),
       store: { get: (key) => store.get(key), put: (key, text) => store.putSealed(key, text) },
-      leadsHere: async (host) => host !== LOST || isFound,
+      pointsHere: async (host) => host !== LOST || isFound,
       order: (host, accountKey, signal) =>
         orderCertificate({
           host,
@@ -156,7 +156,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
   const announce = (service: string, address: string, number = 1) =>
     node
-      .put(presenceKey(nodeOf('a'), service, number))
+      .put(instanceRegistrationKey(nodeOf('a'), service, number))
       .value(JSON.stringify({ address, pod: `${service}-${number}`, uid: 'u' }));
   /** What a border shows to who asks for a name, verified. */
   const shown = (ip: string, servername: string): Promise<PeerCertificate> =>
@@ -208,7 +208,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     const { certificates = {} } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual(Object.keys(certificates).toSorted(), [`border.${DOMAIN}`, LOST, SHOP, WEB].toSorted());
     const { renewAt = '', notAfter = '' } = certificates[WEB] ?? {};
-    const late = lateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
+    const late = renewalLateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
     const told = async () =>
       (await Scrape.of(borders[0]!.metrics)).value(CERTIFICATE_LATE, { certificate: WEB });
     await eventually(
@@ -279,7 +279,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     const before = await loaded();
     for (const service of ['safe', 'forged']) {
       await announce(service, (service === 'safe' ? safe : forged).address, 2);
-      await node.delete().key(presenceKey(nodeOf('a'), service, 1));
+      await node.delete().key(instanceRegistrationKey(nodeOf('a'), service, 1));
       await eventually(
         async () => (await loaded())?.servers.get(`service_${service}/${service}.1`)?.isOut,
         'the first is out',
@@ -306,13 +306,13 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
       startLoad({ url, host, ca: acme!.root, rate: 10, keepAlive, timeoutMs: 60_000 }),
     );
     aheadMs = (LIFE_SECONDS * 2_000) / 3 - 60_000;
-    await root.put(HTTPS_TURN).value(BORDER);
+    await root.put(HTTPS_ORDER_LOCK).value(BORDER);
     await sleep(2_000);
     assert.equal((await stateOf(host)).fingerprint, first.fingerprint256, 'it is not time yet');
     // As etcd does by then.
     await root.delete().prefix(HTTPS_RENEWED);
     aheadMs += 60_000;
-    await root.put(HTTPS_TURN).value(BORDER);
+    await root.put(HTTPS_ORDER_LOCK).value(BORDER);
     const { fingerprint } = await eventually(
       async () => {
         await sleep(200);
@@ -341,13 +341,13 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
   });
 
   test('when the lease of the border that orders has ended, another goes on', async () => {
-    const before = await root.get(HTTPS_TURN).string();
+    const before = await root.get(HTTPS_ORDER_LOCK).string();
     const other = Object.keys(BORDERS).find((id) => id !== before)!;
-    await root.put(HTTPS_TURN).value(other);
+    await root.put(HTTPS_ORDER_LOCK).value(other);
     await define('late');
     const one = await served('127.0.0.1', `late.${DOMAIN}`);
     assert.equal(one.fingerprint256, (await served('127.0.0.2', `late.${DOMAIN}`)).fingerprint256);
-    assert.equal(await root.get(HTTPS_TURN).string(), other);
+    assert.equal(await root.get(HTTPS_ORDER_LOCK).string(), other);
   });
 
   /** What somebody is answered who comes in clear. */

@@ -8,14 +8,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { joinZone } from '../../agents/join/join.ts';
 import type { JoinMachine } from '../../agents/join/machine.ts';
 import { JoinReport } from '../../agents/join/report.ts';
-import { renewalOf } from '../../agents/host/key-pairs.ts';
+import { renewalTimeOf } from '../../agents/host/key-pairs.ts';
 import { readNodeFacts } from '../../agents/host/metadata.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
 import { machineKeys, phaseReportSchema } from '../../domain/machine-config.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { CERTIFICATE_LATE, LEFT_METRICS } from '../../domain/machines/monitoring.ts';
+import { CERTIFICATE_LATE, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import {
   BUCKET,
   openMetadata,
@@ -166,7 +166,7 @@ test('a border joins; a second boot keeps what is there and asks for nothing', a
   );
   assert.match(readFileSync(at('/etc/zonewright/node.env'), 'utf8'), /^ZW_PRIVATE_IP=172\.16\.0\.70$/m);
 
-  const left = new Scrape(readFileSync(at(`${LEFT_METRICS}/join.prom`), 'utf8'));
+  const left = new Scrape(readFileSync(at(`${TEXTFILE_METRICS_DIR}/join.prom`), 'utf8'));
   // Renewed after two thirds of a year, and late half way from there to its end.
   const late = left.value(CERTIFICATE_LATE, { certificate: 'operator' }) ?? 0;
   assert.ok(Math.abs(late * 1_000 - Date.now() - (YEAR_MS * 5) / 6) < 600_000);
@@ -196,7 +196,7 @@ test('two thirds into the life of its certificates a machine has them signed aga
   await joinSigned();
   const once = 'zonewright-ssh.service zonewright-names.service zonewright-zone-worker.service';
   assert.deepEqual(calls, [`enable ${UNITS}`, `start ${UNITS}`, `restart ${once}`]);
-  assert.ok(renewalOf(readFileSync(path, 'utf8')) > Date.now() + YEAR_MS / 2);
+  assert.ok(renewalTimeOf(readFileSync(path, 'utf8')) > Date.now() + YEAR_MS / 2);
 });
 
 test('certificates of other keys are not taken: a machine made anew waits for its own', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { fetch } from 'undici';
-import { keptLogs, type Whose } from '../../clients/access/stored-logs.ts';
+import { streamStoredLogs, type LogSource } from '../../clients/access/stored-logs.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import type { LogLine, LogFilter } from '../../domain/logs/logs.ts';
@@ -41,13 +41,13 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
   });
   after(() => logs?.stop());
 
-  async function search(whose: Whose, wish: LogFilter, machines?: ReadonlyMap<string, string>) {
+  async function search(whose: LogSource, wish: LogFilter, machines?: ReadonlyMap<string, string>) {
     const lines: LogLine[] = [];
     const asked = { whose, wish, ...(machines && { machines }) };
-    await keptLogs(logs.store, asked, (line) => lines.push(line), never);
+    await streamStoredLogs(logs.store, asked, (line) => lines.push(line), never);
     return lines.toSorted((a, b) => a.at.localeCompare(b.at));
   }
-  const found = async (whose: Whose, wish: LogFilter): Promise<string[]> =>
+  const found = async (whose: LogSource, wish: LogFilter): Promise<string[]> =>
     (await search(whose, wish)).map(textOf);
 
   test('are found by machine, by service and instance, and by what they say', async () => {
@@ -86,7 +86,7 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
     const over = new AbortController();
     const heard: string[] = [];
     const wish = { follow: true, grep: 'news' } as const;
-    const following = keptLogs(
+    const following = streamStoredLogs(
       logs.store,
       { whose: 'all', wish },
       (line) => heard.push(textOf(line)),
@@ -138,7 +138,7 @@ test('where there is too much, the oldest logs go first, and an alert can say so
   const daysLeft = async () => {
     const days = new Set<string>();
     const asked = { whose: 'all', wish: { since: 9 * DAY } } as const;
-    await keptLogs(logs.store, asked, ({ text }) => days.add(text.slice(0, 1)), never);
+    await streamStoredLogs(logs.store, asked, ({ text }) => days.add(text.slice(0, 1)), never);
     return [...days].toSorted().join();
   };
   await eventually(async () => (await daysLeft()) === '1,2', 'the oldest are gone', 40_000);

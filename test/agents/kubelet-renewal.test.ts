@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readingOnce } from '../../agents/join/units.ts';
+import { unitsToRestartOnRenewal } from '../../agents/join/units.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { machineConfig } from './machine-fixture.ts';
@@ -8,7 +8,7 @@ import { machineConfig } from './machine-fixture.ts';
 function restartsKubelet(role: MachineRole, kubernetes: string): boolean {
   const config = machineConfigSchema.parse(machineConfig(role));
   const cluster = { ...config.cluster, versions: { kubernetes } };
-  return readingOnce({ ...config, cluster }).includes('kubelet.service');
+  return unitsToRestartOnRenewal({ ...config, cluster }).includes('kubelet.service');
 }
 
 test('a renewal restarts kubelets that would go on serving the old certificate', () => {

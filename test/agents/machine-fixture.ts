@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { sshPublicKey } from '../../activities/pki/ssh-certificate.ts';
@@ -125,7 +125,7 @@ export type Authorities = Readonly<Record<AuthorityId, KeyPair>>;
 export async function makeAuthorities(): Promise<Authorities> {
   const made = await Promise.all(
     ([...AUTHORITY_IDS, SERVICES_AUTHORITY] as const).map(
-      async (id) => [id, await createAuthority(authorityProfile(id, DOMAIN), 3650)] as const,
+      async (id) => [id, await createSelfSignedCa(authorityProfile(id, DOMAIN), 3650)] as const,
     ),
   );
   return Object.fromEntries(made) as Record<AuthorityId, KeyPair>;

@@ -11,8 +11,8 @@ import { freePort } from '../../clients/access/free-port.ts';
 import { corefile } from '../../agents/configs/names.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
 import { runProjector } from '../../agents/discovery/projector.ts';
-import { agentKey, definitionKey, presenceKey } from '../../domain/discovery/keys.ts';
-import { NAME_SECONDS } from '../../domain/discovery/names.ts';
+import { agentKey, definitionKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
+import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
 import { eventually } from './router-fixture.ts';
@@ -73,7 +73,7 @@ suite('names of the zone', { timeout: 120_000 }, () => {
     root.put(definitionKey(service)).value(JSON.stringify({ scheme: 'http', port: 80, ...definition }));
   const announce = (service: string, number: number, address: string) =>
     node
-      .put(presenceKey(nodeOf('a'), service, number))
+      .put(instanceRegistrationKey(nodeOf('a'), service, number))
       .value(JSON.stringify({ address, pod: `${service}-${number}`, uid: 'u' }));
   const addresses = (name: string): Promise<string[]> =>
     resolver.resolve4(`${name}.zone.local`).then(
@@ -119,9 +119,9 @@ suite('names of the zone', { timeout: 120_000 }, () => {
       '2.shop-redis.zone.local:6379',
     ]);
     const began = Date.now();
-    await node.delete().key(presenceKey(nodeOf('a'), 'shop', 1));
+    await node.delete().key(instanceRegistrationKey(nodeOf('a'), 'shop', 1));
     await leadsTo('shop', ['127.0.1.2']);
-    assert.ok(Date.now() - began < (NAME_SECONDS + 2) * 1_000, `took ${Date.now() - began} ms`);
+    assert.ok(Date.now() - began < (DNS_TTL_SECONDS + 2) * 1_000, `took ${Date.now() - began} ms`);
   });
 
   test('what a stranger writes never becomes a name', async () => {

@@ -3,10 +3,15 @@ import assert from 'node:assert/strict';
 import type { Etcd3 } from 'etcd3';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { behind, readRouting, undrained } from '../../activities/service/routing.ts';
+import { outdatedRouters, readRouting, undrainedRouters } from '../../activities/service/routing.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
-import { agentKey, definitionKey, nodeRouterKey, presenceKey } from '../../domain/discovery/keys.ts';
+import {
+  agentKey,
+  definitionKey,
+  nodeRouterKey,
+  instanceRegistrationKey,
+} from '../../domain/discovery/keys.ts';
 import { freePort } from '../../clients/access/free-port.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { inActivity } from '../activities/run-effect.ts';
@@ -46,7 +51,7 @@ suite('a router on every node', { timeout: 120_000 }, () => {
 
   const announceAt = (number: number, address: string) =>
     worker
-      .put(presenceKey(node, 'web', number))
+      .put(instanceRegistrationKey(node, 'web', number))
       .value(JSON.stringify({ address, pod: `web-${number}`, uid: 'u' }))
       .exec();
   const announce = async (number: number): Promise<void> => {
@@ -65,7 +70,7 @@ suite('a router on every node', { timeout: 120_000 }, () => {
     eventually(
       async () => {
         const found = await routing();
-        return found.hosts.size > 0 && behind(found).length === 0 && found.routers.has(node);
+        return found.hosts.size > 0 && outdatedRouters(found).length === 0 && found.routers.has(node);
       },
       'all routers route by what is announced',
       30_000,
@@ -89,17 +94,20 @@ suite('a router on every node', { timeout: 120_000 }, () => {
     await announce(2);
     const late = await eventually(async () => {
       const found = await routing();
-      return found.hosts.size === 2 && !behind(found).some((one) => one.includes(BORDER)) && found;
+      return found.hosts.size === 2 && !outdatedRouters(found).some((one) => one.includes(BORDER)) && found;
     }, 'the border routes to both');
-    assert.match(behind(late).join(), new RegExp(`^router of ${node} is at \\d+, not yet at revision`));
-    assert.equal(undrained(late, late.revision).length, 1);
+    assert.match(
+      outdatedRouters(late).join(),
+      new RegExp(`^router of ${node} is at \\d+, not yet at revision`),
+    );
+    assert.equal(undrainedRouters(late, late.revision).length, 1);
     const { nodeRouters } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual([nodeRouters?.count, nodeRouters?.upToDate], [1, 0]);
     const { kvs } = await root.get(nodeRouterKey(node)).exec();
     const { TTL } = await root.leaseClient.leaseTimeToLive({ ID: kvs[0]!.lease });
     assert.ok(Number(TTL) <= 20, `${TTL} s`);
     await root.leaseClient.leaseRevoke({ ID: kvs[0]!.lease });
-    assert.deepEqual(behind(await routing()), []);
+    assert.deepEqual(outdatedRouters(await routing()), []);
     await router.startAgents();
     await upToDate();
   });

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
-import { announcementOf, gatePatch, isServing } from '../../agents/presence/pod.ts';
-import { Drained } from '../../agents/router/drained.ts';
+import { podRegistrationOf, gatePatch, isServing } from '../../agents/presence/pod.ts';
+import { DrainTracker } from '../../agents/router/drained.ts';
 import { readProcesses, type RouterProcess } from '../../agents/router/haproxy-process.ts';
 
 interface Made {
@@ -75,7 +75,7 @@ suite('whether a pod serves, and what its gate is made to say', () => {
 
 suite('what is announced of a pod', () => {
   test('its address at the port that is named for it', () => {
-    assert.deepEqual(announcementOf(podOf()), { service: 'web', number: 7, address: '10.64.0.5:8080' });
+    assert.deepEqual(podRegistrationOf(podOf()), { service: 'web', number: 7, address: '10.64.0.5:8080' });
   });
   for (const [made, reason] of [
     [{ labels: { ...LABELS, 'zonewright.dev/service': 'We b' } }, /label zonewright.dev\/service is "We b"/],
@@ -87,7 +87,7 @@ suite('what is announced of a pod', () => {
     [{ name: 'web-g2-8' }, /not instance 7 of a StatefulSet/],
   ] as const) {
     test(`not without: ${reason.source}`, () => {
-      assert.match(String(announcementOf(podOf(made))), reason);
+      assert.match(String(podRegistrationOf(podOf(made))), reason);
     });
   }
 });
@@ -125,10 +125,10 @@ suite('what processes of HAProxy route by', () => {
   });
 
   test('a revision is drained once no process routes by an older one', () => {
-    const drained = new Drained();
+    const drained = new DrainTracker();
     const note = (current: string | undefined, former: string[], revision: number) => {
       const processes = former.map((pid) => process(pid));
-      drained.note(
+      drained.update(
         { current: current === undefined ? undefined : process(current), former: processes },
         revision,
       );
@@ -144,9 +144,9 @@ suite('what processes of HAProxy route by', () => {
   });
 
   test('nor is it while an instance that was taken out still has connections, whichever process they are of', () => {
-    const drained = new Drained();
+    const drained = new DrainTracker();
     const note = (revision: number, current: RouterProcess, ...former: RouterProcess[]) => {
-      drained.note({ current, former }, revision);
+      drained.update({ current, former }, revision);
       return drained.drained;
     };
     assert.equal(note(5, process('1', { a: 'in', b: 'in' })), 5);
@@ -163,13 +163,13 @@ suite('what processes of HAProxy route by', () => {
   });
 
   test('of a process from before the agent nothing is known, so nothing is drained', () => {
-    const drained = new Drained();
-    drained.note({ current: process('2'), former: [process('1')] }, 12);
+    const drained = new DrainTracker();
+    drained.update({ current: process('2'), former: [process('1')] }, 12);
     assert.deepEqual([drained.revision, drained.drained], [12, 0]);
-    drained.note({ current: process('2', { a: 1 }), former: [] }, 12);
+    drained.update({ current: process('2', { a: 1 }), former: [] }, 12);
     assert.equal(drained.drained, 12);
-    const next = new Drained();
-    next.note({ current: process('2', { a: 1 }), former: [] }, 12);
+    const next = new DrainTracker();
+    next.update({ current: process('2', { a: 1 }), former: [] }, 12);
     assert.equal(next.drained, 0);
   });
 });

@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { hostHandler } from '../../activities/machine/host-handler.ts';
 import { OWN_KEYS } from '../../agents/host/relayed-store.ts';
 import { openMachineStore, type MachineStore } from '../../agents/host/store.ts';
-import { relay, type Asked } from '../../agents/relay/relay.ts';
+import { handleRelayRequest, type RelayRequest } from '../../agents/relay/relay.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { effectRunner, someOwner } from '../activities/run-effect.ts';
@@ -42,10 +42,15 @@ suite('a host', () => {
     };
     const input = { owner: someOwner(), plan };
     const known = await hosts.create(input);
-    const ask = async (key: string, asked: Partial<Asked> = {}) =>
-      (await relay(store, PLACE, { path: `/${id}/${key}`, from: ADDRESS, bearer: 'secret', ...asked })).join(
-        ' ',
-      );
+    const ask = async (key: string, asked: Partial<RelayRequest> = {}) =>
+      (
+        await handleRelayRequest(store, PLACE, {
+          path: `/${id}/${key}`,
+          from: ADDRESS,
+          bearer: 'secret',
+          ...asked,
+        })
+      ).join(' ');
     const claim = (secret = 'secret', asked = {}) =>
       ask('claim', { bearer: 'token', body: sha256Hex(secret), ...asked });
     return {

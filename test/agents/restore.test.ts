@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, beforeEach, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
+import { withRestoredEtcd, withScratchFolder } from '../../activities/etcd/scratch.ts';
 import type { JoinMachine } from '../../agents/join/machine.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import { mountDisks } from '../../agents/join/disks.ts';
@@ -98,7 +98,7 @@ suite('restore at boot', () => {
   test('what was put there is what comes out', () =>
     withScratchFolder(etcd.scratch, async (own) => {
       const file = join(etcd.folder, 'snapshot.db');
-      await withRestored(etcd.scratch, own, file, new AbortController().signal, async (client) => {
+      await withRestoredEtcd(etcd.scratch, own, file, new AbortController().signal, async (client) => {
         assert.equal(await client.get('/registry/last').string(), 'yes');
       });
     }));

@@ -15,7 +15,7 @@ import { runProjector } from '../../agents/discovery/projector.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import type { HttpsOptions } from '../../agents/router/https.ts';
 import { RouterMetrics } from '../../agents/router/metrics.ts';
-import { ofNode } from '../../agents/router/node-router.ts';
+import { nodeRouterSettings } from '../../agents/router/node-router.ts';
 import { runRouter } from '../../agents/router/router.ts';
 import { routerKey } from '../../domain/discovery/keys.ts';
 import { BORDER, nodeOf, WORKERS, type TestDiscovery, type WorkerName } from './discovery-fixture.ts';
@@ -101,7 +101,7 @@ export class TestBorder {
 
   async #runOnNode(worker: WorkerName, bind: string, signal: AbortSignal): Promise<void> {
     const access = await this.#discovery.access('worker', WORKERS[worker].instanceId, 'discovery-node');
-    const options = ofNode(nodeOf(worker), bind);
+    const options = nodeRouterSettings(nodeOf(worker), bind);
     await runRouter({
       ...options,
       signal,

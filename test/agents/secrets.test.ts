@@ -7,8 +7,8 @@ import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR } from '../../domain/durations.ts';
-import { givenByNode } from '../../domain/services/kubernetes/node-mounts.ts';
-import { SECRETS, secretsRequest, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import { SECRETS, secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
 const USER = process.getuid?.() || 65_534;
@@ -27,13 +27,13 @@ beforeEach((context) => {
   secrets = started();
 });
 const started = () =>
-  new ServiceSecrets({ files: root.files, store, pods: { all: () => pods, isKnown: true } });
+  new ServiceSecrets({ files: root.files, store, pods: { all: () => pods, hasSynced: true } });
 
 /** A pod that names a secret; returns where its container sees it. */
 function run(version: string, service = 'web', mode = '0400'): string {
   const containers = [{ name: 'app', image: 'app:1', user: USER, volumes: {} }];
   const shape = { containers, secrets: [{ name: 'token', version, mode }] };
-  const { metadata, volumes } = givenByNode(service, shape);
+  const { metadata, volumes } = nodeMounts(service, shape);
   const about = {
     namespace: 'default',
     name: `${service}-g1-${pods.length}`,
@@ -46,7 +46,7 @@ function run(version: string, service = 'web', mode = '0400'): string {
 
 /** Answers what lies there, as the worker does. */
 function answer(version: string, service = 'web', value = `value ${version}`): void {
-  const id = secretsRequest(service);
+  const id = secretsRequestId(service);
   const csr = requestsIn(store).get(id) ?? assert.fail(`nobody asked for ${id}`);
   const values: SecretValues = [{ name: 'token', version, value }];
   store.objects.set(
@@ -74,7 +74,7 @@ test('an answer with another value is none: it is asked for again, and both are 
   answer(OLD);
   await secrets.round();
   const next = run(NEW);
-  store.objects.delete(store.keys.request(secretsRequest('web')));
+  store.objects.delete(store.keys.request(secretsRequestId('web')));
   await secrets.round();
   assert.equal(existsSync(next), false);
   answer(NEW);
@@ -88,7 +88,7 @@ test('after a boot, which forgets them, what lies there is opened again and nobo
   answer(OLD);
   await secrets.round();
   root.files.remove(SECRETS);
-  store.objects.delete(store.keys.request(secretsRequest('web')));
+  store.objects.delete(store.keys.request(secretsRequestId('web')));
   secrets = started();
   assert.equal(await secrets.round(), undefined);
   assert.equal(readFileSync(seen, 'utf8'), `value ${OLD}`);

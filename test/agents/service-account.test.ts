@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { test } from 'node:test';
 import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
-import { ensureKey, publicHalf, signingRequest } from '../../agents/host/key-pairs.ts';
+import { ensureKey, publicKeyPemOf, signingRequest } from '../../agents/host/key-pairs.ts';
 import { openSealed } from '../../agents/host/open-sealed.ts';
 import { ensureServiceAccountKey } from '../../agents/join/certificates.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
@@ -49,9 +49,9 @@ test('two directors end up with the same key, 0600, and publish its public half'
     store.objects.set(store.keys.certificates, text);
     await ensureServiceAccountKey(machine.files, store, machine.profile);
     assert.equal(machine.files.read(`${path}.key`), privateKey);
-    assert.equal(machine.files.read(`${path}.pub`), publicHalf(privateKey));
+    assert.equal(machine.files.read(`${path}.pub`), publicKeyPemOf(privateKey));
     assert.equal(statSync(machine.files.at(`${path}.key`)).mode & 0o777, 0o600);
-    assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicHalf(privateKey));
+    assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicKeyPemOf(privateKey));
     // At the next boot it stays, whatever lies in the store by then.
     store.objects.delete(store.keys.certificates);
     await ensureServiceAccountKey(machine.files, store, machine.profile);
@@ -80,6 +80,6 @@ test('in a zone whose authorities do not keep it, the only director makes it', a
   const store = memoryStore();
   await ensureServiceAccountKey(machine.files, store, machine.profile);
   const made = machine.files.read(`${path}.key`) ?? '';
-  assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicHalf(made));
+  assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicKeyPemOf(made));
   machine.remove();
 });

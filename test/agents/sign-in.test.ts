@@ -7,7 +7,7 @@ import { request as requestInClear } from 'node:http';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { signInConfig } from '../../agents/configs/sign-in.ts';
@@ -16,12 +16,12 @@ import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { newAccountKey } from '../../agents/https/lego.ts';
 import { SignInSecrets } from '../../agents/https/sign-in.ts';
 import { freePort } from '../../clients/access/free-port.ts';
-import { definitionKey, presenceKey, agentKey } from '../../domain/discovery/keys.ts';
+import { definitionKey, instanceRegistrationKey, agentKey } from '../../domain/discovery/keys.ts';
 import type { Definition } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { SIGN_IN, SIGN_IN_PLACE } from '../../domain/machines/sign-in.ts';
+import { SIGN_IN, SIGN_IN_FILES } from '../../domain/machines/sign-in.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { secretsRequest, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { TestProvider } from '../activities/openid-provider.ts';
 import { serverPair } from './acme-fixture.ts';
@@ -37,7 +37,7 @@ const CLIENT = { client_id: 'zone03', client_secret: 'known to two' };
 suite('services for people who are signed in', { timeout: 540_000 }, () => {
   const { files, remove } = makeRoot(machineConfig('border'));
   const place = {
-    ...SIGN_IN_PLACE,
+    ...SIGN_IN_FILES,
     proxy: files.at('/proxy.sock'),
     router: files.at('/router.sock'),
     clientSecret: '/client',
@@ -58,7 +58,7 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
   let options: Parameters<typeof TestProvider.start>[0];
 
   before(async () => {
-    authority = await createAuthority(authorityProfile('services', DOMAIN), 10);
+    authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     files.write({ path: '/authority.pem', text: authority.certificatePem });
     const installed = new InstalledCertificates(files, '/https');
     // One for all names, as by DNS.
@@ -89,7 +89,7 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
       const definition = { scheme: 'http', port: 80, publicNames: [], ...more } satisfies Partial<Definition>;
       await root.put(definitionKey(name)).value(JSON.stringify(definition));
       const presence = { address: service.address, pod: `${name}-1`, uid: 'u' };
-      await node.put(presenceKey(nodeOf('a'), name, 1)).value(JSON.stringify(presence));
+      await node.put(instanceRegistrationKey(nodeOf('a'), name, 1)).value(JSON.stringify(presence));
     }
     const isRouted = async () => (await browser().ask(`https://${OPEN}/`)).status === 200;
     await eventually(() => isRouted().catch(() => false), 'services are routed', 30_000);
@@ -111,7 +111,7 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
     const sealed = new SealedSecrets(files, store);
     const secrets = new SignInSecrets({ files, sealed, accountKey: async () => account, place });
     assert.ok(await secrets.round(), 'it looks again soon');
-    const id = secretsRequest(SIGN_IN);
+    const id = secretsRequestId(SIGN_IN);
     const values: SecretValues = [
       { name: 'zone03-sign-in', version: '0123456789ab', value: CLIENT.client_secret },
     ];

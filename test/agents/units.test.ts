@@ -12,7 +12,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { shapeOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceShapeOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { eventually } from '../workflows/frame.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
@@ -48,7 +48,7 @@ esac`,
   units = agent();
 });
 
-const agent = () => new ServiceUnits(root.files, 'i-1', () => units.keep(pods));
+const agent = () => new ServiceUnits(root.files, 'i-1', () => units.reconcile(pods));
 const script = (name: string, text: string) => {
   writeFileSync(join(root.root, 'bin', name), `#!/bin/sh\n${text}\n`);
   chmodSync(join(root.root, 'bin', name), 0o755);
@@ -65,7 +65,7 @@ function podOf(uid: string, more: object = {}): Pod {
 }
 
 function podFor(service: string, spec: ServiceSpec, uid: string, more: object = {}): Pod {
-  const shape = shapeOf(spec);
+  const shape = serviceShapeOf(spec);
   const { template } = statefulSet({ service, generation: 2, version: 'v', first: 7, shape }).spec;
   const labels = { ...template.metadata.labels, 'apps.kubernetes.io/pod-index': '7' };
   const owner = { kind: 'StatefulSet', name: `${service}-g2`, controller: true };
@@ -87,7 +87,7 @@ function podFor(service: string, spec: ServiceSpec, uid: string, more: object = 
 
 /** Lets the agent see the pods; systemd is to be asked for this, and for nothing more, since it was looked at last. */
 async function asks(...wanted: string[]): Promise<void> {
-  units.keep(pods);
+  units.reconcile(pods);
   const path = join(root.root, 'asked');
   const lines = () => (existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : []);
   await eventually(lines, (asked) => asked.length >= wanted.length);
@@ -148,7 +148,7 @@ test('a generated name or path is refused, or reaches the unit without anything 
     writeFileSync(join(root.root, `etc/systemd/system/${name}@.service`), '');
     pods.push(podFor(name, spec, 'one'));
   }
-  units.keep(pods);
+  units.reconcile(pods);
   const started = () =>
     (existsSync(join(root.root, 'asked'))
       ? readFileSync(join(root.root, 'asked'), 'utf8').match(/^start /gm)

@@ -9,7 +9,12 @@ import { CloudFormationClient, type StackEvent } from '@aws-sdk/client-cloudform
 import { GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
 import { parse, stringify } from 'yaml';
 import { freePort } from '../../clients/access/free-port.ts';
-import { carryOutChanges, forget, proposeChanges, settledStack } from '../../clients/setup/change-set.ts';
+import {
+  executeChangeSet,
+  discardChangeSet,
+  createChangeSet,
+  waitForStableStack,
+} from '../../clients/setup/change-set.ts';
 import { storeIssues } from '../../clients/zone-store.ts';
 import { withAws } from '../../connections/aws.ts';
 import { boundaryArn } from '../../domain/aws/account-names.ts';
@@ -129,11 +134,11 @@ test('what fails half way is taken back by AWS, and says why', { skip }, async (
   };
   const told: (string | undefined)[] = [];
   try {
-    const proposed = await proposeChanges(aws, 'half', { template: { Resources }, parameters: {} });
+    const proposed = await createChangeSet(aws, 'half', { template: { Resources }, parameters: {} });
     const tell = ({ LogicalResourceId: part }: StackEvent) => told.push(part);
-    await assert.rejects(carryOutChanges(aws, proposed, tell), /taken everything back, because of "Odd": /);
+    await assert.rejects(executeChangeSet(aws, proposed, tell), /taken everything back, because of "Odd": /);
     assert.equal(told[0], 'Store');
-    assert.equal(await settledStack(aws, 'half'), undefined);
+    assert.equal(await waitForStableStack(aws, 'half'), undefined);
   } finally {
     aws.destroy();
   }
@@ -142,14 +147,17 @@ test('what fails half way is taken back by AWS, and says why', { skip }, async (
 test('who says no takes nothing back that somebody else has agreed to meanwhile', { skip }, async () => {
   const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
   const Resources = { Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'for-two' } } };
-  const propose = () => proposeChanges(aws, 'for-two', { template: { Resources }, parameters: {} });
+  const propose = () => createChangeSet(aws, 'for-two', { template: { Resources }, parameters: {} });
   try {
     const [mine, theirs] = [await propose(), await propose()];
-    await carryOutChanges(aws, theirs, () => undefined);
-    await forget(aws, mine).catch(() => undefined);
-    assert.equal((await settledStack(aws, 'for-two'))?.StackStatus, 'CREATE_COMPLETE');
-    await forget(aws, await proposeChanges(aws, 'for-nobody', { template: { Resources }, parameters: {} }));
-    assert.equal(await settledStack(aws, 'for-nobody'), undefined);
+    await executeChangeSet(aws, theirs, () => undefined);
+    await discardChangeSet(aws, mine).catch(() => undefined);
+    assert.equal((await waitForStableStack(aws, 'for-two'))?.StackStatus, 'CREATE_COMPLETE');
+    await discardChangeSet(
+      aws,
+      await createChangeSet(aws, 'for-nobody', { template: { Resources }, parameters: {} }),
+    );
+    assert.equal(await waitForStableStack(aws, 'for-nobody'), undefined);
   } finally {
     aws.destroy();
   }

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { createServer } from 'node:tls';
 import pMap from 'p-map';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { CertificateMetrics } from '../../clients/metrics/certificates.ts';
 import { certificateLines } from '../../clients/terminal/certificates.ts';
 import { readZoneCertificates } from '../../clients/zones/certificates.ts';
@@ -22,7 +22,7 @@ import { Scrape } from '../workers/scrape.ts';
 import { proxyPair } from '../workers/zone-proxy-certificate.ts';
 
 const MANIFEST = 'zones/zone03/manifest.json';
-const authority = await createAuthority(authorityProfile('kubernetes', 'example.test'), 1);
+const authority = await createSelfSignedCa(authorityProfile('kubernetes', 'example.test'), 1);
 let store: TestStore;
 let context: ZonewrightContext;
 

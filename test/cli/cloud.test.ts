@@ -24,12 +24,12 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { parse as parseYaml, stringify } from 'yaml';
-import { valuesOf } from '../../clients/cli/shell/completion.ts';
+import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { followBakeLog } from '../../clients/images/bake-log.ts';
-import { findRecord, records, type OperationRecord } from '../../clients/operations/records.ts';
+import { findRecord, readOperationRecords, type OperationRecord } from '../../clients/operations/records.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { storeIssues } from '../../clients/zone-store.ts';
-import { planOf } from '../../clients/zones/prepare.ts';
+import { planPreparedZone } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
@@ -40,7 +40,7 @@ import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { MANY } from '../../sandbox/aws/proxy/profiles.ts';
+import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -109,7 +109,7 @@ async function writeManifest(
     temporal: { address: 'temporal:7233', namespace: 'dev' },
   };
   const other = { ...spec, zone: Number(zone.slice(4)) };
-  const plan = planOf({ spec: other, facts }, imageId);
+  const plan = planPreparedZone({ spec: other, facts }, imageId);
   const step = plan.steps.find(({ kind }) => kind === 'vpc');
   assert.ok(step);
   const owner = {
@@ -146,7 +146,7 @@ test('zone list and show read the manifests; destroyed ones on demand', async (t
   await writeManifest('zone04', IMAGE, 'active');
   await writeManifest('zone05', IMAGE, 'destroyed');
   Object.assign(process.env, env);
-  assert.deepEqual(await valuesOf('zone', {}), ['zone04'], 'offered by completion');
+  assert.deepEqual(await completePlaceholder('zone', {}), ['zone04'], 'offered by completion');
   const listed = JSON.parse((await run('zone', 'list', '--json')).stdout) as {
     zones: { zone: string; state: string }[];
   };
@@ -476,7 +476,7 @@ test('an image that is there needs no room for a builder', async (t) => {
   const plan = (...more: string[]) => run('image', 'bake', folder, '--source', source, '--plan', ...more);
   const { bake } = JSON.parse((await plan('--json')).stdout);
   await cloud.front.raiseQuotas({ vCpus: 1 });
-  t.after(() => cloud.front.raiseQuotas({ vCpus: MANY }));
+  t.after(() => cloud.front.raiseQuotas({ vCpus: UNLIMITED_QUOTA }));
   assert.match((await plan()).stderr, /quota of vCPUs/);
   await registerImage('baked-before', { 'zonewright:bake': bake, [VERIFIED_TAG]: 'true' });
   assert.match((await plan()).stdout, /verified: nothing would be done/);
@@ -532,7 +532,7 @@ test('the latest record of each operation is found, by workflow id too', async (
   await put('operations/create-zone03.aaaaaaaa/2.json', record('create-zone03.aaaaaaaa', 'done'));
   await put('operations/create-zone03-b.bbbbbbbb/1.json', record('create-zone03-b.bbbbbbbb', 'aborted'));
   const all: OperationRecord[] = [];
-  for await (const one of records(cloud.clients, BUCKET, {})) all.push(one);
+  for await (const one of readOperationRecords(cloud.clients, BUCKET, {})) all.push(one);
   assert.deepEqual(
     new Map(all.map(({ workflowId, outcome }) => [workflowId, outcome])),
     new Map([

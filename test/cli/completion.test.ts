@@ -3,13 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { offersFor } from '../../clients/cli/shell/completion.ts';
+import { listCompletions } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { freshPerson, useTemporal, zonewright } from './cli.ts';
 import { ran } from './in-process.ts';
 
 const offered = async (line: string): Promise<readonly string[] | 'files'> => {
-  const offers = await offersFor(buildProgram(), line.split(' '));
+  const offers = await listCompletions(buildProgram(), line.split(' '));
   return offers === 'files' ? offers : offers.map(({ word }) => word);
 };
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { sandboxContextFile } from '../../domain/context.ts';
-import { addressesOf } from '../../sandbox/addresses.ts';
+import { sandboxAddresses } from '../../sandbox/addresses.ts';
 import { contextOf } from '../../sandbox/prepare.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
 import { freshPerson, zonewright } from './cli.ts';
@@ -18,7 +18,7 @@ environment: { name: prod, domain: prod.example.com }
 const SANDBOX_STATE: SandboxState = {
   id: 'a-sandbox',
   startedAt: '2030-01-01T00:00:00.000Z',
-  addresses: addressesOf(7),
+  addresses: sandboxAddresses(7),
   region: 'us-east-1',
   accountId: '123456789012',
   awsEndpoint: 'http://127.0.0.1:4566',

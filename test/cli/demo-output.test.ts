@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { commandLine, commandName, shownPath } from '../../clients/cli/shell/invocation.ts';
+import { commandLine, commandName, displayPath } from '../../clients/cli/shell/invocation.ts';
 import { MAX_SILENCE_MS, Narrator, type RunCommand } from '../../clients/cli/sandbox/narrator.ts';
 import { closingHints } from '../../clients/cli/sandbox/demo.ts';
 import { reportError } from '../../clients/terminal/failures.ts';
-import type { Shown } from '../../clients/terminal/presenter.ts';
+import type { ScreenState } from '../../clients/terminal/presenter.ts';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { freshPerson } from './cli.ts';
 
@@ -29,7 +29,7 @@ const step = (name: string, state: StepView['state'], more = {}): StepView => ({
   state,
   ...more,
 });
-const shown = (steps: readonly StepView[], explanation?: Partial<Explanation>): Shown => ({
+const shown = (steps: readonly StepView[], explanation?: Partial<Explanation>): ScreenState => ({
   progress: { state: 'running', startedAt: '', steps },
   explanation: explanation as Explanation | undefined,
   unpolled: [],
@@ -158,7 +158,7 @@ test('commands are written as the user can run them', (t) => {
     String.raw`zonewright init 'Bob'\''s zone'`,
   );
   assert.deepEqual(
-    ['/a/b/zone.yaml', '/a/zone.yaml', '/a/b/-zone.yaml'].map((path) => shownPath(path, '/a/b')),
+    ['/a/b/zone.yaml', '/a/zone.yaml', '/a/b/-zone.yaml'].map((path) => displayPath(path, '/a/b')),
     ['zone.yaml', '/a/zone.yaml', './-zone.yaml'],
   );
 });

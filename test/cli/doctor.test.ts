@@ -13,7 +13,7 @@ import { workerRole } from '../../domain/aws/account-names.ts';
 import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
-import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { ACCOUNT, ADMIN, instanceCredentials, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
@@ -33,7 +33,7 @@ let door: ZoneProxy;
 before(async () => {
   cloud = await startCloud(profile);
   await cloud.bucket(BUCKET);
-  makeZoneProxyIdentity(cloud.front.home, '127.0.0.1');
+  createZoneProxyCertificate(cloud.front.home, '127.0.0.1');
   const { certFile, keyFile } = zoneProxyFiles(cloud.front.home);
   // No zone is there yet: it lets nobody in, and says who it is all the same.
   door = await openZoneProxy({

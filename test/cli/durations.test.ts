@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkflowHandle } from '@temporalio/client';
-import { percent } from '../../clients/cli/shared/numbers.ts';
+import { parsePercent } from '../../clients/cli/shared/numbers.ts';
 import { parseDuration } from '../../clients/cli/shared/operation-options.ts';
 import { setLongTimeout } from '../../clients/long-timeout.ts';
-import { startFields } from '../../clients/requests/start-options.ts';
-import { duration } from '../../clients/slack/commands.ts';
-import { follow } from '../../clients/terminal/follow.ts';
+import { parseStartOptions } from '../../clients/requests/start-options.ts';
+import { parseDurationOption } from '../../clients/slack/commands.ts';
+import { followOperation } from '../../clients/terminal/follow.ts';
 import type { Session } from '../../connections/session.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 
@@ -26,9 +26,9 @@ for (const [text, expected] of [
   ['999999999y', 36_500 * DAY],
 ] as const)
   test(`${text} is ${expected} ms everywhere`, () => {
-    const fields = startFields((name) => (name === 'question-deadline' ? text : undefined));
+    const fields = parseStartOptions((name) => (name === 'question-deadline' ? text : undefined));
     assert.deepEqual(
-      [parseDuration(text), duration('soak', text), fields.questionDeadlineMs],
+      [parseDuration(text), parseDurationOption('soak', text), fields.questionDeadlineMs],
       [expected, expected, expected],
     );
   });
@@ -39,7 +39,7 @@ test('what is no duration is refused', () => {
 });
 
 test('a soak may be zero', () => {
-  assert.deepEqual([duration('soak', '0'), duration('soak', '0s')], [0, 0]);
+  assert.deepEqual([parseDurationOption('soak', '0'), parseDurationOption('soak', '0s')], [0, 0]);
 });
 
 test('1M stays a minute, with a note', (t) => {
@@ -52,8 +52,8 @@ test('1M stays a minute, with a note', (t) => {
 });
 
 test('a share may have a percent sign', () => {
-  assert.deepEqual(['25', '25%'].map(percent), [25, 25]);
-  assert.throws(() => percent('25%%'));
+  assert.deepEqual(['25', '25%'].map(parsePercent), [25, 25]);
+  assert.throws(() => parsePercent('25%%'));
 });
 
 test('--wait 30d keeps following', async (t) => {
@@ -65,7 +65,7 @@ test('--wait 30d keeps following', async (t) => {
   };
   const session = { client: { withAbortSignal }, context: { temporal: {} } } as unknown as Session;
   const handle = { workflowId: 'create-zone03', describe: async () => ({ runId: 'r' }) } as WorkflowHandle;
-  const following = follow(session, handle, { wait: 30 * DAY, plain: true }).catch(() => undefined);
+  const following = followOperation(session, handle, { wait: 30 * DAY, plain: true }).catch(() => undefined);
   assert.equal(await Promise.race([following, sleep(100, 'still following')]), 'still following');
   ended.reject(new Error('the test is over'));
   await following;

@@ -18,10 +18,10 @@ import {
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { stringify } from 'yaml';
 import { quotaIssues } from '../../clients/quotas.ts';
-import { carryOutChanges, proposeChanges, settledStack } from '../../clients/setup/change-set.ts';
+import { executeChangeSet, createChangeSet, waitForStableStack } from '../../clients/setup/change-set.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { STACK } from '../../domain/iam/account-stack.ts';
+import { STACK_NAME } from '../../domain/iam/account-stack.ts';
 import { FOREIGN_BUCKETS } from '../../sandbox/aws/s3/proxy.ts';
 import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.ts';
 import { freshPerson } from './cli.ts';
@@ -64,17 +64,17 @@ for (const [bucket, expected] of [
     assert.equal(code, 2, stderr);
     assert.match(stderr, new RegExp(`store\\.bucket: "${bucket}"`));
     assert.match(stderr, expected);
-    assert.equal(await settledStack(cloudFormation, STACK), undefined);
+    assert.equal(await waitForStableStack(cloudFormation, STACK_NAME), undefined);
   });
 
 test("a stack that an earlier release set up for a stranger's bucket can be given another one", async (t) => {
   const template = { Resources: {}, Outputs: { Bucket: { Value: FOREIGN_BUCKETS.private } } };
   const Resources = { Key: { Type: 'AWS::KMS::Key', Properties: { Description: 'any' } } };
-  const proposed = await proposeChanges(cloudFormation, STACK, {
+  const proposed = await createChangeSet(cloudFormation, STACK_NAME, {
     template: { ...template, Resources },
     parameters: {},
   });
-  await carryOutChanges(cloudFormation, proposed, () => undefined);
+  await executeChangeSet(cloudFormation, proposed, () => undefined);
   const { code, stdout, stderr } = await setUp(t, 'our-own-store', '--template');
   assert.equal(code, 0, stderr);
   assert.match(stdout, /"BucketName": "our-own-store"/);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { split } from 'shlex';
 import { buildProgram } from '../../clients/cli/program.ts';
-import { commandsOf } from '../../clients/cli/run.ts';
+import { flattenCommands } from '../../clients/cli/run.ts';
 import type { CliCommand } from '../../clients/cli/shared/command.ts';
 import { ran } from './in-process.ts';
 
@@ -22,7 +22,7 @@ const entries = walk(buildProgram());
 function parseOnly(args: string): void {
   const program = buildProgram();
   let parsed = false;
-  for (const command of commandsOf(program)) {
+  for (const command of flattenCommands(program)) {
     command.configureOutput({ writeErr: () => undefined });
     if (command.commands.length === 0) command.action(() => void (parsed = true));
   }

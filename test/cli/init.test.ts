@@ -11,7 +11,7 @@ import { shellWord } from '../../clients/cli/shell/invocation.ts';
 import { debianImage, findSourceImage } from '../../clients/images/source-image.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { readServices } from '../../clients/services/read-services.ts';
-import { refuseOtherPlace } from '../../clients/zones/prepare.ts';
+import { assertSpecMatchesContext } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { startCloud } from '../activities/emulator.ts';
@@ -45,7 +45,7 @@ test('it writes a context, a zone file and a services file that load and agree',
   assert.deepEqual(context.temporal, { address: 'localhost:7233', namespace: 'default' });
   assert.equal(context.store.bucket, 'zonewright-prod-example-com');
   const { spec } = await readZoneSpec(zoneFile);
-  refuseOtherPlace(spec, context, zoneFile);
+  assertSpecMatchesContext(spec, context, zoneFile);
   assert.equal(spec.kubernetes.version, '1.36.3');
   assert.deepEqual(spec.image, { recipe: 'builtin:zone' });
   assert.deepEqual(spec.border.sshFrom, []);

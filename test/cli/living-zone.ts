@@ -10,7 +10,7 @@ import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
-import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
@@ -143,7 +143,7 @@ export class LivingZone {
       () => this.api.core.readNamespace({ name: 'kube-system' }).then(Boolean, () => false),
       (isThere) => isThere,
     );
-    const workers = [...instances].filter(([machine]) => machineNamed(machine)?.role === 'worker');
+    const workers = [...instances].filter(([machine]) => parseMachineName(machine)?.role === 'worker');
     for (const [machine, id] of workers) {
       const node = this.nodeOf(machine);
       const spec = { providerID: `aws:///us-east-1a/${id}` };

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { freePort } from '../../clients/access/free-port.ts';
-import { Exporter } from '../../clients/metrics/exporter.ts';
+import { MetricsExporter } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { backupFolder, backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
@@ -163,7 +163,7 @@ suite('metrics of an environment', () => {
     await put(manifestKey('zone04'), { ...activeZone({}, CREATED), zone: 'zone04' });
     await put(manifestKey('zone05'), { ...activeZone({}, CREATED), zone: 'zone05', state: 'destroyed' });
     Object.assign(process.env, toys.env);
-    const exporter = new Exporter({ client: toys.client, context: loadContext() }, assert.fail);
+    const exporter = new MetricsExporter({ client: toys.client, context: loadContext() }, assert.fail);
     const text = await exporter.metrics();
     const seen = new Scrape(text);
     const proven = (zone: string) => seen.value('zonewright_backup_proven_timestamp_seconds', { zone });
@@ -174,7 +174,10 @@ suite('metrics of an environment', () => {
     const skip = await skipWithout('promtool');
     if (skip) return t.skip(skip);
     Object.assign(process.env, toys.env);
-    const text = await new Exporter({ client: toys.client, context: loadContext() }, assert.fail).metrics();
+    const text = await new MetricsExporter(
+      { client: toys.client, context: loadContext() },
+      assert.fail,
+    ).metrics();
     assert.match(text, /zonewright_backup_proven_timestamp_seconds/);
     assert.equal(execFileSync(await obtain('promtool'), ['check', 'metrics'], { input: text }).length, 0);
   });
@@ -184,7 +187,7 @@ suite('metrics of an environment', () => {
     Object.assign(process.env, toys.env);
     const lines: string[] = [];
     const session = { client: toys.client, context: loadContext('away') };
-    const seen = new Scrape(await new Exporter(session, (line) => lines.push(line)).metrics());
+    const seen = new Scrape(await new MetricsExporter(session, (line) => lines.push(line)).metrics());
     const success = (collector: string) => seen.value('zonewright_collector_success', { collector });
     assert.deepEqual(['backups', 'operations', 'queues'].map(success), [0, 1, 1]);
     assert.ok(!seen.names.has('zonewright_backup_proven_timestamp_seconds'));

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 import type { Notification } from '../../clients/notify/notification.ts';
-import { sendTest } from '../../clients/notify/send-test.ts';
-import { send } from '../../clients/notify/send.ts';
+import { sendTestNotifications } from '../../clients/notify/send-test.ts';
+import { sendNotification } from '../../clients/notify/send.ts';
 import { readReceivers } from '../../clients/notify/settings.ts';
 
 const QUESTION: Notification = {
@@ -52,8 +52,8 @@ test('Slack has the sentence, the operation and its link, and nobody is called b
   const receivers = await readReceivers(settings, { TEAM_SLACK_URL_FILE: secret });
   const [team] = receivers;
   assert.ok(team);
-  await send(team, QUESTION);
-  assert.deepEqual(await sendTest(receivers, 'prod'), [{ name: 'team' }]);
+  await sendNotification(team, QUESTION);
+  assert.deepEqual(await sendTestNotifications(receivers, 'prod'), [{ name: 'team' }]);
   const texts = [
     '*prod*: NodeJoin of zone03 asks: go on without &lt;!channel&gt; &amp; co?\n' +
       `\`join-zone03\` · <${QUESTION.link}|Temporal UI>`,
@@ -64,5 +64,7 @@ test('Slack has the sentence, the operation and its link, and nobody is called b
     heard,
     texts.map((text) => [...request, { text, parse: 'none', link_names: false }]),
   );
-  assert.deepEqual(await sendTest(receivers, 'prod'), [{ name: 'team', error: 'it answered 404' }]);
+  assert.deepEqual(await sendTestNotifications(receivers, 'prod'), [
+    { name: 'team', error: 'it answered 404' },
+  ]);
 });

@@ -11,8 +11,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import { freePort } from '../../clients/access/free-port.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
-import { OUTBOX, type Outbox } from '../../clients/notify/outbox.ts';
-import { signature } from '../../clients/notify/send.ts';
+import { OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
+import { webhookSignature } from '../../clients/notify/send.ts';
 import { readReceivers } from '../../clients/notify/settings.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
@@ -89,7 +89,7 @@ suite('notifications', () => {
     const began = Date.now();
     const heard: number[] = [];
     for (const seconds of [0, 10, 15, 30, 45, 400, 800]) {
-      await one.look(began + seconds * SECOND);
+      await one.poll(began + seconds * SECOND);
       heard.push(hook.heard.length);
     }
     assert.deepEqual(heard, [1, 1, 2, 2, 3, 3, 3]);
@@ -108,7 +108,7 @@ suite('notifications', () => {
     );
     await run.handle.terminate('enough');
     await listed('zone11', 0);
-    await one.look(began + 900 * SECOND);
+    await one.poll(began + 900 * SECOND);
     const last = hook.heard.at(-1)?.body;
     assert.deepEqual([hook.heard.length, last?.event, last?.operation?.state], [4, 'failed', 'terminated']);
     assert.match(last?.text ?? '', /^ToyZone of zone11 has ended: terminated: .*enough/);
@@ -122,7 +122,7 @@ suite('notifications', () => {
     const both = await Promise.all([notifier(env, receivers), notifier(env, receivers)]);
     for (const seconds of [0, 20]) {
       const now = Date.now() + seconds * SECOND;
-      await Promise.all(both.map(({ one }) => one.look(now)));
+      await Promise.all(both.map(({ one }) => one.poll(now)));
     }
     assert.equal(hook.heard.length, 1);
     await run.handle.terminate();
@@ -142,13 +142,13 @@ suite('notifications', () => {
       pager: { webhook: pager.settings, zones },
     });
     // Berlin is an hour ahead of UTC then.
-    await one.look(Date.parse('2035-01-10T21:30:00Z'));
+    await one.poll(Date.parse('2035-01-10T21:30:00Z'));
     assert.deepEqual([team.heard.length, pager.heard.length], [0, 2]);
     await answer(answered);
     await listed('zone13', 1);
-    await one.look(Date.parse('2035-01-11T05:59:00Z'));
+    await one.poll(Date.parse('2035-01-11T05:59:00Z'));
     assert.equal(team.heard.length, 0);
-    await one.look(Date.parse('2035-01-11T06:00:00Z'));
+    await one.poll(Date.parse('2035-01-11T06:00:00Z'));
     assert.deepEqual(
       team.heard.map(({ body }) => body.operation?.id),
       [open.id],
@@ -170,7 +170,7 @@ suite('notifications', () => {
     const { one } = await notifier(await place('stuck'), {
       a: { webhook: hook.settings, zones: ['zone10'] },
     });
-    for (const minutes of [0, 1, 20]) await one.look(Date.now() + minutes * 60 * SECOND);
+    for (const minutes of [0, 1, 20]) await one.poll(Date.now() + minutes * 60 * SECOND);
     assert.deepEqual(
       hook.heard.map(({ body }) => [body.event, body.text]),
       [['blocked', 'ToyZone of zone10 is stuck: waits for the toy to settle']],
@@ -185,7 +185,7 @@ suite('notifications', () => {
     const Bucket = 'notify-queue';
     await cloud.clients.s3.send(new PutObjectCommand({ Bucket, Key: manifestKey('zone14'), Body }));
     const { one } = await notifier(env, { pager: { webhook: hook.settings, zones: ['zone14'] } });
-    for (const minutes of [0, 2, 10]) await one.look(Date.now() + minutes * 60 * SECOND);
+    for (const minutes of [0, 2, 10]) await one.poll(Date.now() + minutes * 60 * SECOND);
     assert.deepEqual(
       hook.heard.map(({ body }) => [body.event, body.queue?.queue]),
       [['no-worker', 'zonewright-zone-zone14']],
@@ -221,7 +221,7 @@ suite('notifications', () => {
 
   const nothingIsOwed = (bucket: string) =>
     eventually(
-      async () => (await readText(cloud.clients, bucket, OUTBOX)) ?? '',
+      async () => (await readText(cloud.clients, bucket, OUTBOX_KEY)) ?? '',
       (text) =>
         Object.values((JSON.parse(text) as Outbox).events).every(({ to }) => isDeepStrictEqual(to, {})),
     );
@@ -271,7 +271,7 @@ async function killed(child: ChildProcess): Promise<void> {
 
 test('signatures are those of Standard Webhooks: its own example', () => {
   const key = Buffer.from('MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw', 'base64');
-  const signed = signature(key, 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330, '{"test": 2432232314}');
+  const signed = webhookSignature(key, 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330, '{"test": 2432232314}');
   assert.equal(signed, 'v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=');
 });
 

@@ -9,10 +9,14 @@ import type { ActivityFailure } from '@temporalio/client';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { stringify } from 'yaml';
-import { planMutations, planChecks, planMeans } from '../../activities/operation/plan-mutations.ts';
+import {
+  planMutations,
+  createPlanChecks,
+  createPlannerDependencies,
+} from '../../activities/operation/plan-mutations.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
 import { servicesRecordQueries } from '../../activities/service/record-queries.ts';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { findZoneImage } from '../../clients/images/source-image.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
@@ -158,7 +162,7 @@ test('an expired certificate of an old machine makes zone show and zone health u
   const document = JSON.parse(sample(`stored/store/${key.replace(':', '%3A')}`)) as {
     certificates: Record<string, string>;
   };
-  const authority = await createAuthority(authorityProfile('kubernetes', 'example.test'), 1);
+  const authority = await createSelfSignedCa(authorityProfile('kubernetes', 'example.test'), 1);
   document.certificates = { operator: proxyPair(authority, -1).cert };
   const manifest = sample('stored/store/zones/zone03/manifest.json').replaceAll('zone03', 'zone06');
   for (const [Key, Body] of [
@@ -197,8 +201,8 @@ test('a workflow that is started directly is refused by its first activities', a
   const { clients } = cloud;
   const acts = planMutations(
     planStore(clients.s3, BUCKET),
-    planMeans(clients, BUCKET),
-    planChecks(clients, BUCKET),
+    createPlannerDependencies(clients, BUCKET),
+    createPlanChecks(clients, BUCKET),
   );
   const input = { zone: 'zone03', backup: 'any' } as never;
   const restore = () => acts['plan.make']({ operation: 'restore.1', type: 'EtcdRestore', input, part: [] });
@@ -217,8 +221,8 @@ test('an image of 0.1.0 is refused for a new zone, by the client and by the plan
   assert.match('expected' in found ? found.expected : found.id, expected);
   const acts = planMutations(
     planStore(clients.s3, BUCKET),
-    planMeans(clients, BUCKET),
-    planChecks(clients, BUCKET),
+    createPlannerDependencies(clients, BUCKET),
+    createPlanChecks(clients, BUCKET),
   );
   const { facts } = JSON.parse(sample('stored/store/zones/zone03/manifest.json')) as { facts: object };
   const input = { zone: 'zone04', spec: { ...spec, zone: 4 }, facts: { ...facts, imageId } } as never;

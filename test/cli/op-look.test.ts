@@ -3,7 +3,7 @@ import { Client, Connection } from '@temporalio/client';
 import type { ConnectionOptions } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { follow } from '../../clients/terminal/follow.ts';
+import { followOperation } from '../../clients/terminal/follow.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { eventually, explained } from '../workflows/frame.ts';
@@ -121,9 +121,13 @@ test('who follows an operation that rests asks its worker once', async () => {
   Object.assign(process.env, toys.env);
   calls.length = 0;
   const seconds = 5;
-  const outcome = await follow({ client, context: loadContext() }, client.workflow.getHandle(run.id), {
-    wait: seconds * 1_000,
-  });
+  const outcome = await followOperation(
+    { client, context: loadContext() },
+    client.workflow.getHandle(run.id),
+    {
+      wait: seconds * 1_000,
+    },
+  );
   await connection.close();
   assert.equal(outcome.state, 'running');
   const count = (name: string): number => calls.filter((call) => call === name).length;
@@ -149,7 +153,7 @@ test('who follows an operation goes on when Temporal is away for a while', async
   });
   const client = new Client({ connection });
   Object.assign(process.env, toys.env);
-  const following = follow({ client, context: loadContext() }, client.workflow.getHandle(run.id));
+  const following = followOperation({ client, context: loadContext() }, client.workflow.getHandle(run.id));
   await new Promise((resolve) => setTimeout(resolve, 1_000));
   away = true;
   await eventually(

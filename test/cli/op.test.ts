@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
-import { valuesOf } from '../../clients/cli/shell/completion.ts';
-import { lookAtDiscovery } from '../../clients/zones/inspect.ts';
+import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
+import { queryDiscovery } from '../../clients/zones/inspect.ts';
 import { eventually } from '../workflows/frame.ts';
 import { zonewright, type CliResult } from './cli.ts';
 import { ranAs } from './in-process.ts';
@@ -71,8 +71,8 @@ test('op list shows what is open, by zone and state, and what has ended on deman
   assert.equal(all?.state, 'done');
   assert.ok(all?.endedAt);
   Object.assign(process.env, toys.env);
-  assert.ok((await valuesOf('operation', {})).includes(asking.id), 'offered by completion');
-  assert.deepEqual(await valuesOf('choice', { operation: asking.id }), ['approve', 'reject']);
+  assert.ok((await completePlaceholder('operation', {})).includes(asking.id), 'offered by completion');
+  assert.deepEqual(await completePlaceholder('choice', { operation: asking.id }), ['approve', 'reject']);
   const text = await op('list', '--state', 'blocked');
   assert.match(text.stdout, /^ID +TYPE +ZONE +STATE +ACTOR/);
   assert.match(text.stdout, new RegExp(`^${asking.id} +ToyZone +zone11 +blocked +alice`, 'm'));
@@ -196,7 +196,7 @@ test('the past is asked for by time; what is no type, time or outcome is refused
 });
 
 test('a question to a zone that no worker takes up names their queue', async () => {
-  await assert.rejects(lookAtDiscovery(toys.client, 'zone03'), {
+  await assert.rejects(queryDiscovery(toys.client, 'zone03'), {
     message: 'No worker takes up what waits in "zonewright"',
   });
   const left = () => toys.client.workflow.count("WorkflowType = 'LookAtDiscovery'");

@@ -4,14 +4,14 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { ZoneOverview } from '../../clients/overview/zone.ts';
 import { drawPlan } from '../../clients/pictures/plan.ts';
-import { widthOf } from '../../clients/pictures/svg.ts';
+import { textWidth } from '../../clients/pictures/svg.ts';
 import { drawTimeline, type ShownOperation } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import { fatesOf } from '../../clients/requests/update-plan.ts';
+import { machineChanges } from '../../clients/requests/update-plan.ts';
 import { examples } from '../../docs/pictures/examples.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { machineNames } from '../../domain/zone/state/manifest.ts';
-import { reachOf } from '../../domain/zone/layout/endpoints.ts';
+import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone as madeZone } from '../decisions/zones.ts';
@@ -30,7 +30,7 @@ const TEXT = /<text x="([\d.]+)" y="([\d.]+)" font-size="(\d+)"[^>]*?(?:text-anc
 function textsOf(picture: string): Box[] {
   return [...picture.matchAll(TEXT)].map(([, x = '', y = '', size = '', anchor = 'start', words = '']) => {
     const plain = words.replaceAll(/&\w+;/g, '&');
-    const width = widthOf(plain, Number(size));
+    const width = textWidth(plain, Number(size));
     const left = Number(x) - { start: 0, middle: width / 2, end: width }[anchor as 'start'];
     return { words, left, right: left + width, top: Number(y) - 0.75 * Number(size), bottom: Number(y) };
   });
@@ -90,7 +90,7 @@ function picture(count: number, nat: 'single' | 'per-availability-zone', publicP
   const overview: ZoneOverview = {
     health: 'healthy',
     versions: { kubernetes: '1.36.3' },
-    addresses: reachOf(manifest),
+    addresses: zoneEndpoints(manifest),
     machines,
     services: [web],
     backups: { last: null, proven: null },
@@ -126,7 +126,7 @@ test('a plan is drawn with what becomes of each machine', () => {
     workers: [{ instanceType: 'm6i.large', count: 1 }],
   });
   const update = planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData);
-  const drawn = drawPlan(spec, fatesOf(update, manifest));
+  const drawn = drawPlan(spec, machineChanges(update, manifest));
   isReadable(drawn);
   const words = textsOf(drawn).map((text) => text.words);
   const fateOf = (machine: string) =>

@@ -15,17 +15,17 @@ import { promisify } from 'node:util';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
-import { connect as connectAws } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients as connectAws } from '../../activities/cloud/aws/clients.ts';
 import { unregisterClient } from '../../activities/pki/oauth2-clients.ts';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
-import { send } from '../../clients/notify/send.ts';
+import { sendNotification } from '../../clients/notify/send.ts';
 import { FileHashes } from '../../clients/recipes/hashes.ts';
 import { fetchRemoteFile } from '../../clients/recipes/sources.ts';
 import { SlackBot } from '../../clients/slack/bot.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { connectionOf } from '../../connections/roles.ts';
+import { awsConnectionOf } from '../../connections/roles.ts';
 import { quotaOf } from '../../connections/service-quotas.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { inSpan, startTracing } from '../../connections/tracing.ts';
@@ -81,7 +81,7 @@ async function listen(server: Server): Promise<number> {
 }
 
 before(async () => {
-  const authority = await createAuthority(authorityProfile('services', DOMAIN), 1);
+  const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 1);
   ca = authority.certificatePem;
   setDefaultCACertificates([ca]);
   const tlsPort = await listen(
@@ -122,9 +122,9 @@ beforeEach(() => {
 });
 
 const notify = (slackUrl: string): Promise<void> =>
-  send(
-    { slackUrl } as Parameters<typeof send>[0],
-    { environment: 'dev', text: 'hello' } as Parameters<typeof send>[1],
+  sendNotification(
+    { slackUrl } as Parameters<typeof sendNotification>[0],
+    { environment: 'dev', text: 'hello' } as Parameters<typeof sendNotification>[1],
   );
 
 const contextOf = (aws: Partial<ZonewrightContext['aws']>): ZonewrightContext =>
@@ -195,7 +195,7 @@ test('credentials from IAM Identity Center come through the proxy', async () => 
 
 test('the AWS clients of workers go through the proxy, reuse connections, and send large uploads the same way', async () => {
   for (const endpoint of [`https://aws.${HOST}`, `http://aws.${HOST}`, directUrl]) {
-    const { sts, s3 } = connectAws({ ...connectionOf(contextOf({ endpoint })), requestTimeoutMs: 10_000 });
+    const { sts, s3 } = connectAws({ ...awsConnectionOf(contextOf({ endpoint })), requestTimeoutMs: 10_000 });
     for (let count = 0; count < 2; count += 1) await sts.send(new GetCallerIdentityCommand());
     await s3.send(new PutObjectCommand({ Bucket: 'bucket', Key: 'large', Body: Buffer.alloc(3 * 2 ** 20) }));
     s3.destroy();
@@ -259,9 +259,11 @@ test('gRPC clients of Temporal and etcd ignore the proxy', async (t) => {
   const temporal = { address: `127.0.0.1:${port}`, namespace: 'dev' };
   const connecting = connectTemporal({ name: 'dev', temporal } as ZonewrightContext);
   await connecting.then(({ connection }) => connection.close());
-  const { path } = await serverPair(root.files, await createAuthority(authorityProfile('etcd', DOMAIN), 1), [
-    'etcd',
-  ]);
+  const { path } = await serverPair(
+    root.files,
+    await createSelfSignedCa(authorityProfile('etcd', DOMAIN), 1),
+    ['etcd'],
+  );
   const [certFile, keyFile] = [`${path}.crt`, `${path}.key`];
   const etcd = connectEtcd(
     { endpoints: [], caFile: certFile, certFile, keyFile },

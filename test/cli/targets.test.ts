@@ -15,7 +15,7 @@ import { newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
 import { freePort } from '../../clients/access/free-port.ts';
-import { Exporter, serveMetrics } from '../../clients/metrics/exporter.ts';
+import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
@@ -60,7 +60,7 @@ test('Prometheus asks each instance by its name and is known to it; one that is 
   assert.deepEqual(JSON.parse(printed.stdout)[0].targets, ['1.web.zone.local:9100', '2.web.zone.local:9100']);
 
   Object.assign(process.env, toys.env);
-  const exporter = new Exporter({ client: toys.client, context: loadContext() }, assert.fail);
+  const exporter = new MetricsExporter({ client: toys.client, context: loadContext() }, assert.fail);
   const targets = `127.0.0.1:${await freePort()}`;
   const served = await serveMetrics(exporter, targets);
   t.after(() => served.close());

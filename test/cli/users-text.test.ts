@@ -4,14 +4,14 @@ import { suite, test } from 'node:test';
 import stringWidth from 'string-width';
 import { showLines } from '../../clients/cli/logs/commands.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
-import { commandsOf } from '../../clients/cli/run.ts';
-import { text as svgText, widthOf } from '../../clients/pictures/svg.ts';
-import { messageOf } from '../../clients/slack/blocks.ts';
-import { threadOf } from '../../clients/slack/thread.ts';
+import { flattenCommands } from '../../clients/cli/run.ts';
+import { svgText, textWidth } from '../../clients/pictures/svg.ts';
+import { renderOperationMessage } from '../../clients/slack/blocks.ts';
+import { threadReplies } from '../../clients/slack/thread.ts';
 import { explainText } from '../../clients/terminal/explanation.ts';
-import { table, type Output } from '../../clients/terminal/output.ts';
-import { PLAIN } from '../../clients/terminal/progress-tree.ts';
-import { picture } from '../../clients/terminal/screen.ts';
+import { formatTable, type Output } from '../../clients/terminal/output.ts';
+import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
+import { renderFrame } from '../../clients/terminal/screen.ts';
 import { explanationText, type Explanation } from '../../domain/explain.ts';
 import { grepExpression } from '../../domain/logs/logs.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -46,7 +46,7 @@ suite('the terminal', () => {
   });
 
   test('a cell stays in its row', () => {
-    assert.equal(table(['actor'], [[FORGED]]), `ACTOR\n${SHOWN}`);
+    assert.equal(formatTable(['actor'], [[FORGED]]), `ACTOR\n${SHOWN}`);
   });
 
   test('an unknown key stays in its line of the error', () => {
@@ -78,7 +78,7 @@ suite('the terminal', () => {
         explanation,
         unpolled: [],
       } as const;
-      const lines = picture(shown, { colors: PLAIN, now: 0, width: 50, height: 40 });
+      const lines = renderFrame(shown, { colors: NO_COLORS, now: 0, width: 50, height: 40 });
       for (const line of lines) assert.ok(stringWidth(line) <= 50 && !line.includes('\n'), line);
       assert.ok(lines.some((line) => stringWidth(line) >= 49));
       assert.ok(
@@ -90,7 +90,7 @@ suite('the terminal', () => {
     });
 
     test(`a table with ${name} is aligned and fits`, () => {
-      const lines = table(
+      const lines = formatTable(
         ['says', 'id'],
         [
           [`a ${words}`, '#1'],
@@ -130,7 +130,7 @@ suite('Slack', () => {
 
   test('every text of a message is verbatim', () => {
     const message = JSON.stringify(
-      messageOf({ operation: 'a', explanation, progress: undefined, startedAt: AT }),
+      renderOperationMessage({ operation: 'a', explanation, progress: undefined, startedAt: AT }),
     );
     assert.equal(message.match(/"verbatim":true/g)?.length, 3);
     assert.equal(message.match(/"type":"mrkdwn"/g)?.length, 3);
@@ -138,7 +138,7 @@ suite('Slack', () => {
   });
 
   test('a decision and a pause are one line each in the thread', () => {
-    const lines = threadOf(explanation, undefined, undefined).flatMap(({ text }) => text.split('\n'));
+    const lines = threadReplies(explanation, undefined, undefined).flatMap(({ text }) => text.split('\n'));
     assert.equal(lines.length, 2);
   });
 });
@@ -152,12 +152,12 @@ suite('pictures', () => {
   });
 
   test('a wide character takes the room of two', () => {
-    assert.equal(widthOf('日本', 12), widthOf('abcd', 12));
+    assert.equal(textWidth('日本', 12), textWidth('abcd', 12));
   });
 });
 
 suite('--grep', () => {
-  const parsers = commandsOf(buildProgram()).flatMap(({ options }) =>
+  const parsers = flattenCommands(buildProgram()).flatMap(({ options }) =>
     options.flatMap(({ long, parseArg }) => (long === '--grep' && parseArg ? [parseArg] : [])),
   );
 

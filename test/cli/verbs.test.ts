@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import type { Command } from 'commander';
 import { buildProgram } from '../../clients/cli/program.ts';
-import { commandsOf } from '../../clients/cli/run.ts';
+import { flattenCommands } from '../../clients/cli/run.ts';
 import { describeError } from '../../clients/terminal/failures.ts';
-import { conclude } from '../../clients/terminal/conclude.ts';
+import { reportOutcome } from '../../clients/terminal/conclude.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput, ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { freshPerson } from './cli.ts';
@@ -15,7 +15,7 @@ import { ran } from './in-process.ts';
 
 const wordsTo = (command: Command): string[] =>
   command.parent === null ? [] : [...wordsTo(command.parent), command.name()];
-const all = commandsOf(buildProgram());
+const all = flattenCommands(buildProgram());
 const verbs = all.filter(({ commands }) => commands.length === 0);
 
 /** Enough words for the arguments that a command must have. */
@@ -117,7 +117,7 @@ suite('exit codes', () => {
     ['was in the way of another', failed('Conflict'), {}, 3],
   ] as const)
     test(`an operation that ${what}: ${code}`, () =>
-      assert.equal(conclude(silent, outcome, options, String), code));
+      assert.equal(reportOutcome(silent, outcome, options, String), code));
 });
 
 test('every format of --json is documented', () => {

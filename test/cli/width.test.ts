@@ -1,9 +1,9 @@
 /** What is shown on terminals of 60, 80 and 120 columns: no line is longer, no id is cut, and a mark says what is. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { table } from '../../clients/terminal/output.ts';
-import { PLAIN } from '../../clients/terminal/progress-tree.ts';
-import { picture } from '../../clients/terminal/screen.ts';
+import { formatTable } from '../../clients/terminal/output.ts';
+import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
+import { renderFrame } from '../../clients/terminal/screen.ts';
 import type { StepView } from '../../domain/explain.ts';
 
 const AT = '2026-11-22T17:37:25';
@@ -88,7 +88,7 @@ for (const width of [60, 80, 120])
   suite(`${width} columns`, () => {
     for (const [command, [head = [], ...rows]] of Object.entries(TABLES))
       test(command, () => {
-        const text = table(head, rows, width);
+        const text = formatTable(head, rows, width);
         fits(text.split('\n'), width);
         for (const id of idsIn(rows.flat())) assert.ok(text.includes(id), `"${id}" in\n${text}`);
         for (const cell of rows.flat())
@@ -142,8 +142,8 @@ for (const width of [60, 80, 120])
         question,
       } as const;
       const shown = { progress: { steps }, explanation, unpolled: ['zone-zone05'] };
-      const lines = picture(shown as never, {
-        colors: PLAIN,
+      const lines = renderFrame(shown as never, {
+        colors: NO_COLORS,
         now: Date.parse(`${AT}Z`) + 60_000,
         width,
         height: 40,

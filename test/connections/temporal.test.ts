@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { createSecureServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { test, type TestContext } from 'node:test';
 import type { TLSSocket } from 'node:tls';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
 import { contextSchema } from '../../domain/context.ts';
@@ -19,7 +19,7 @@ const root = join(import.meta.dirname, '../..');
 
 /** A server on `localhost` that takes clients of its own authority, whom only the system of this computer is told of. */
 async function serve(authorityFile: string) {
-  const authority = await createAuthority(authorityProfile('etcd', 'example.com'), 1);
+  const authority = await createSelfSignedCa(authorityProfile('etcd', 'example.com'), 1);
   writeFileSync(authorityFile, authority.certificatePem);
   const pairOf = (commonName: string, usage: 'client' | 'server') => {
     const key = generateKeyPairSync('rsa', { modulusLength: 2048 })

@@ -1,8 +1,8 @@
 import { pageKey } from '../../domain/store/operation-text.ts';
-import { projectChange } from '../../domain/etcd/quorum.ts';
-import { unheld } from '../../domain/lock/leases.ts';
+import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
+import { initialLockState } from '../../domain/lock/leases.ts';
 import { LISTED_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
-import { mustBeLost, planWipe } from '../../domain/zone/operations/wipe.ts';
+import { mustBeWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
 import type { Answers } from './asked.ts';
 import { backupAnswers } from './backup-answers.ts';
 import { planAnswers } from './plan-answers.ts';
@@ -97,7 +97,7 @@ export const answers: Answers = {
   'etcd.health': ({ members = 1 }) => ({
     members: Array.from({ length: members }, (_, at) => ({ id: `${at}`, name: `${at}`, isLearner: false })),
   }),
-  'etcd.admits': ({ name, peerUrl }) => projectChange([], { change: 'add-learner', name, peerUrl }),
+  'etcd.admits': ({ name, peerUrl }) => projectMembershipChange([], { change: 'add-learner', name, peerUrl }),
   'etcd.releases': nothing,
   'etcd.spares': nothing,
   'etcd.remove': nothing,
@@ -112,12 +112,12 @@ export const answers: Answers = {
   },
   'page.read': (page, world) => world.pages[pageKey(page)] ?? '',
   'zone.lost': ({ zone, environment }, world) => {
-    mustBeLost(zone, world.manifest, undefined);
+    mustBeWipeable(zone, world.manifest, undefined);
     return planWipe(zone, world.left({ zone, environment }));
   },
   'zone.found': ({ zone, environment, remove }, world) => {
     const listed = world.left({ zone, environment }).filter(({ kind }) => LISTED_KINDS.includes(kind));
-    const found = { manifest: manifestOf(world), holding: unheld(zone), listed, watch: undefined };
+    const found = { manifest: manifestOf(world), holding: initialLockState(zone), listed, watch: undefined };
     return planAdoption({ ...found, schedules: [] }, remove);
   },
   'schedule.migrate': () => undefined,

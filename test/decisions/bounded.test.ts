@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { keeperId } from '../../domain/lock/leases.ts';
-import type { Standing } from '../../domain/lock/messages.ts';
+import type { QueuePosition } from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { servicesText } from '../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
@@ -150,7 +150,7 @@ suite('in a large zone', () => {
     // Told again, so many would make each new run as long as the last one.
     const told = runs.map((run) => eventsOf(run, 'signalExternalWorkflowExecutionInitiatedEventAttributes'));
     assert.ok(told.pop() === 300 && told.every((count) => count <= 1), told.join());
-    const { by } = await keeper.query<Standing, [string]>('standing', 'join-299.01234567');
+    const { by } = await keeper.query<QueuePosition, [string]>('standing', 'join-299.01234567');
     assert.equal(by?.ahead, 299);
   });
 });

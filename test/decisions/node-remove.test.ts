@@ -1,4 +1,4 @@
-import type { Blocked } from '../../domain/zone/kubernetes/drain.ts';
+import type { BlockedPod } from '../../domain/zone/kubernetes/drain.ts';
 import { fails, inTurn, USUAL, type Script } from './cloud.ts';
 import { decisions, type Case } from './decisions.ts';
 import { NOBODY_ANSWERS } from './run.ts';
@@ -11,7 +11,7 @@ const input = { machine: 'worker-1', instanceId: world.idOf(`${WORKER}instance`)
 
 const LOST: Script = { 'node.look': { lost: ['default/job'] } };
 /** A pod that stays on the node, until budgets are asked no more where one of them keeps it. */
-const staysBy = (by: Blocked['by']): Script => {
+const staysBy = (by: BlockedPod['by']): Script => {
   const blocked = [{ pod: 'default/web-1', by, because: 'it is so' }];
   return {
     'node.look': { evict: ['default/web-1'], blocked },

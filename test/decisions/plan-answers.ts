@@ -1,4 +1,4 @@
-import { planners, type PlanMeans } from '../../domain/planners.ts';
+import { planners, type PlannerDependencies } from '../../domain/planners.ts';
 import { pageOf, pageKey } from '../../domain/store/operation-text.ts';
 import { partOfPlan, planInput, splitPlan } from '../../domain/store/plan.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
@@ -11,7 +11,7 @@ import { backupAnswers } from './backup-answers.ts';
 import type { World } from './world.ts';
 import { manifestOf, sentTo } from './zone-store.ts';
 
-const meansOf = (world: World): PlanMeans => ({
+const meansOf = (world: World): PlannerDependencies => ({
   userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
   sources: {
     manifest: async () => manifestOf(world),

@@ -7,9 +7,9 @@ import { keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
 import {
   KEEPER_MESSAGES,
   KEEPER_TYPE,
-  type Answer,
-  type Settled,
-  type Standing,
+  type LockReply,
+  type SettleLockResult,
+  type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
@@ -20,7 +20,7 @@ import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
 
 /** What a keeper finds: somebody else is at work. */
-const HELD: Settled = {
+const HELD: SettleLockResult = {
   fence: { zone: 'any', epoch: 1, number: 1, operation: 'other.01234567' },
   heldBy: { workflowId: 'other', type: 'NodeJoin', since: '2026-01-01T00:00:00.000Z' },
   holders: 1,
@@ -119,7 +119,7 @@ export class Server {
 
   /** Nobody else works on the zones here. */
   async #admit({ operation, workflowId, zone }: AdmissionRequest): Promise<void> {
-    const answer: Answer = { kind: 'granted', operation, fence: { zone, epoch: 1, number: 1, operation } };
+    const answer: LockReply = { kind: 'granted', operation, fence: { zone, epoch: 1, number: 1, operation } };
     await this.client.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
     throw ApplicationFailure.create({ type: 'NotYet', message: 'asked', nextRetryDelay: '1 minute' });
   }
@@ -143,7 +143,7 @@ export class Server {
     const keeper = await this.client.workflow.start(KEEPER_TYPE, options);
     for (const request of requests) await keeper.signal(KEEPER_MESSAGES.ask, request);
     const standing = () =>
-      keeper.query<Standing, [string]>(KEEPER_MESSAGES.standing, requests.at(-1)?.operation ?? '');
+      keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, requests.at(-1)?.operation ?? '');
     await eventually(standing, ({ by }) => by !== undefined, 120_000);
     return keeper;
   }

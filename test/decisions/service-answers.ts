@@ -1,11 +1,11 @@
-import type { FoundService } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { laterAttributes } from '../../domain/services/plan/border-support.ts';
+import { newerAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Answers } from './asked.ts';
 import type { World } from './world.ts';
 
 /** What runs of a service: all that was asked for, announced and well. */
-function found(world: World, service: string): FoundService {
+function found(world: World, service: string): ServiceDescription {
   const generations = world.of('service-generation', service).map((plan) => {
     const { generation, version, first, count } = plan as PlanOf<'service-generation'>;
     return { generation, version, first, count, announced: count, up: count };
@@ -15,7 +15,7 @@ function found(world: World, service: string): FoundService {
   return {
     generations,
     autoscalers: [],
-    known: laterAttributes(),
+    known: newerAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }

@@ -9,7 +9,7 @@ import type { Owner } from '../../domain/resources/resource.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import type { RecordSetSeen } from '../../domain/zone/dns/environment-records.ts';
+import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
 
 export type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
 export type Effected = Pick<HandlerInput, 'owner' | 'plan' | 'known'>;
@@ -55,7 +55,7 @@ export class World {
   /** Zone that the names of the environment lead to, as its store says. */
   promoted: string | undefined;
   /** What stands in the hosted zone of the environment. */
-  recordSets: readonly RecordSetSeen[] = [];
+  recordSets: readonly Route53RecordSet[] = [];
   /** The zone that this one takes the place of: both have the same store. */
   beside: World | undefined;
   /** What operations wrote about themselves at their end. */

@@ -2,17 +2,17 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { zoneStateOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { destroyHash, nextToGo } from '../../domain/zone/operations/destroy.ts';
+import { destroyHash, nextToDelete } from '../../domain/zone/operations/destroy.ts';
 import {
-  aboutZone,
+  zoneOverview,
   mustBeActive,
   newManifest,
-  partsOf,
+  selectEntries,
   refsOf,
-  withMade,
+  withEntry,
   withMigrated,
   withNeeds,
-  withoutMade,
+  withoutEntries,
   withState,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
@@ -67,17 +67,17 @@ export const zoneStore: Pick<Answers, OfManifest> = {
     change(world, input.operation, (manifest) => withMigrated(manifest, input)),
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
-      const noted = made.reduce((all, entry) => withMade(all, entry, at), withNeeds(manifest, needs));
+      const noted = made.reduce((all, entry) => withEntry(all, entry, at), withNeeds(manifest, needs));
       return state === undefined ? noted : withState(noted, state, at);
     }),
   'manifest.forget': ({ steps, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
-      const less = withoutMade(manifest, steps, at);
+      const less = withoutEntries(manifest, steps, at);
       return state === undefined ? less : withState(less, state, at);
     }),
-  'manifest.about': (_name, world) => aboutZone(manifestOf(world)),
+  'manifest.about': (_name, world) => zoneOverview(manifestOf(world)),
   'manifest.workers': (_name, world) => workerInstances(manifestOf(world)),
-  'manifest.parts': (wanted, world) => partsOf(manifestOf(world), wanted),
+  'manifest.parts': (wanted, world) => selectEntries(manifestOf(world), wanted),
   'manifest.summary': (_name, world) => {
     const manifest = manifestOf(world);
     const { zone, domain, environment, state, createdAt, made, shared } = manifest;
@@ -93,7 +93,7 @@ export const zoneStore: Pick<Answers, OfManifest> = {
       destroyHash: destroyHash(manifest),
     };
   },
-  'manifest.nextToGo': ({ limit }, world) => nextToGo(manifestOf(world)).slice(0, limit),
+  'manifest.nextToGo': ({ limit }, world) => nextToDelete(manifestOf(world)).slice(0, limit),
   'services.copy': (_zones, world) => {
     const services = specsOf({ recorded: world.services });
     const { digest } = servicesText(services);

@@ -1,5 +1,5 @@
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
-import { newManifest, withMade, withState } from '../../domain/zone/state/manifest.ts';
+import { newManifest, withEntry, withState } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -21,7 +21,7 @@ export function activeZone(changes: Partial<ZoneSpecInput> = {}): World {
     const resolved = resolveOutputs(planned.plan, refs) as Effected['plan'];
     const ref = world.create(kind, { owner, plan: resolved });
     refs.set(step, ref);
-    manifest = withMade(manifest, { step, kind, owner, plan: resolved, ref }, AT);
+    manifest = withEntry(manifest, { step, kind, owner, plan: resolved, ref }, AT);
   }
   world.manifest = withState(manifest, 'active', AT);
   return world;
@@ -37,7 +37,7 @@ export function withTwin(world: World, machine: string, twin: string): World {
     const part = { owner: renamed(owner), plan: renamed(plan) };
     const ref = copy.create(kind, part as Effected);
     const entry = { ...part, kind, step: part.owner.step, ref };
-    if (copy.manifest) copy.manifest = withMade(copy.manifest, entry, AT);
+    if (copy.manifest) copy.manifest = withEntry(copy.manifest, entry, AT);
   }
   return copy;
 }

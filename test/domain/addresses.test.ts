@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-  contains,
+  cidrContains,
   formatAddress,
   formatCidr,
-  overlaps,
+  cidrsOverlap,
   parseAddress,
   parseCidr,
-  partOf,
-  sizeOf,
+  subnetOf,
+  cidrSize,
 } from '../../domain/network/cidr.ts';
 import {
   ENVIRONMENTS,
   nodePodCidr,
   nodePodRanges,
   slotAddress,
-  slotsOf,
+  slotCount,
   zoneAddresses,
   zoneCidr,
   ZONES,
@@ -64,11 +64,11 @@ test('zones of all environments fill the space without overlap', () => {
   for (let environment = 0; environment < ENVIRONMENTS; environment++) {
     for (let zone = 0; zone < ZONES; zone++) {
       const cidr = zoneCidr(environment, zone);
-      assert.ok(contains(space, parseCidr(cidr)));
+      assert.ok(cidrContains(space, parseCidr(cidr)));
       seen.add(cidr);
     }
   }
-  assert.equal(seen.size * sizeOf(parseCidr('172.16.0.0/23')), sizeOf(space));
+  assert.equal(seen.size * cidrSize(parseCidr('172.16.0.0/23')), cidrSize(space));
 });
 
 test('zoneAddresses() splits the VPC into six subnets and leaves two free', () => {
@@ -84,7 +84,7 @@ test('zoneAddresses() splits the VPC into six subnets and leaves two free', () =
       ['private-c', '172.16.7.64/26', 'us-east-1a'],
     ],
   );
-  for (const { cidr } of subnets) assert.ok(contains(parseCidr(vpcCidr), parseCidr(cidr)));
+  for (const { cidr } of subnets) assert.ok(cidrContains(parseCidr(vpcCidr), parseCidr(cidr)));
 });
 
 test('zoneAddresses() finds API and DNS in the service range', () => {
@@ -118,11 +118,11 @@ test('no two slots share an address and none takes what AWS keeps', () => {
   const addresses = zoneAddresses(given);
   const seen = new Set<string>();
   for (const role of ROLES) {
-    for (let slot = 0; slot < slotsOf(role); slot++) {
+    for (let slot = 0; slot < slotCount(role); slot++) {
       const { subnet, privateIp } = slotAddress(addresses, role, slot);
       const range = parseCidr(addresses.subnets.find(({ name }) => name === subnet)!.cidr);
       const offset = parseAddress(privateIp) - range.first;
-      assert.ok(offset >= 4 && offset <= sizeOf(range) - 2, `${role} ${slot}: ${privateIp}`);
+      assert.ok(offset >= 4 && offset <= cidrSize(range) - 2, `${role} ${slot}: ${privateIp}`);
       assert.ok(!seen.has(privateIp), privateIp);
       seen.add(privateIp);
     }
@@ -167,7 +167,7 @@ test('parseCidr() reads the whole space and its ends', () => {
   assert.deepEqual(parseCidr('0.0.0.0/0'), { first: 0, prefix: 0 });
   assert.deepEqual(parseCidr('255.255.255.255/32'), { first: 2 ** 32 - 1, prefix: 32 });
   assert.equal(formatAddress(2 ** 32 - 1), '255.255.255.255');
-  assert.equal(formatCidr(partOf(parseCidr('0.0.0.0/0'), 1, 1)), '128.0.0.0/1');
+  assert.equal(formatCidr(subnetOf(parseCidr('0.0.0.0/0'), 1, 1)), '128.0.0.0/1');
 });
 
 for (const [a, b, expected] of [
@@ -178,6 +178,6 @@ for (const [a, b, expected] of [
   ['0.0.0.0/0', '255.255.255.255/32', true],
 ] as const) {
   test(`${a} and ${b} ${expected ? 'overlap' : 'do not overlap'}`, () => {
-    assert.equal(overlaps(parseCidr(a), parseCidr(b)), expected);
+    assert.equal(cidrsOverlap(parseCidr(a), parseCidr(b)), expected);
   });
 }

@@ -8,7 +8,7 @@ import { zoneQueue } from '../../domain/queues.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { BORDER_NEEDS, mustBeServed } from '../../domain/zone/state/border-needs.ts';
+import { BORDER_NEEDS, mustHaveCapableBorders } from '../../domain/zone/state/border-needs.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findReleases, type ReleaseSources, type Tags } from '../../domain/zone/state/releases.ts';
 import { isDeclared } from '../decisions/declared.ts';
@@ -113,7 +113,7 @@ async function allowedOn(release: string, machine: string, tags = tagsOf(release
   const manifest = manifestOf(release);
   const borders = () => findReleases(manifest, sources(tags), 'border');
   const outcomes = await Promise.allSettled(
-    TYPES.map((type) => mustBeServed(manifest, { type, machine }, borders)),
+    TYPES.map((type) => mustHaveCapableBorders(manifest, { type, machine }, borders)),
   );
   return TYPES.filter((_, at) => outcomes[at]?.status === 'fulfilled');
 }
@@ -155,7 +155,7 @@ test("the border's own image decides, not the zone's", async () => {
     found.map(({ release }) => release),
     [RELEASE, '0.1.0', '0.1.0', '0.1.0'],
   );
-  await mustBeServed({ ...manifest, made }, { type: 'EtcdRestore' }, () =>
+  await mustHaveCapableBorders({ ...manifest, made }, { type: 'EtcdRestore' }, () =>
     findReleases({ made }, mixed, 'border'),
   );
 });

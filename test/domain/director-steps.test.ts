@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
 import { joinSteps } from '../../domain/zone/operations/join.ts';
-import type { ManifestEntry, ZoneAbout } from '../../domain/zone/state/manifest.ts';
+import type { ManifestEntry, ZoneOverview } from '../../domain/zone/state/manifest.ts';
 import { planRemove } from '../../domain/zone/operations/remove.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
-const about = (...machines: string[]): ZoneAbout => ({
+const about = (...machines: string[]): ZoneOverview => ({
   zone: 'zone03',
   environment: 'prod.example.com',
   domain: 'zone03.prod.example.com',

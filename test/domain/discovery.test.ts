@@ -1,12 +1,17 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { definitionKey, memberKey, parseNodeKey, presenceKey } from '../../domain/discovery/keys.ts';
+import {
+  definitionKey,
+  memberKey,
+  parseNodeKey,
+  instanceRegistrationKey,
+} from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
-import { project } from '../../domain/discovery/projection.ts';
-import { settle, SILENCE_MS } from '../../domain/discovery/pending-changes.ts';
-import type { Entry, Member, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
+import { projectRegistrations } from '../../domain/discovery/projection.ts';
+import { nextRoutingTable, SILENT_NODE_GRACE_MS } from '../../domain/discovery/pending-changes.ts';
+import type { EtcdEntry, Member, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
 
-const entry = (key: string, value: unknown, created = 1): Entry => ({
+const entry = (key: string, value: unknown, created = 1): EtcdEntry => ({
   key,
   value: typeof value === 'string' ? value : JSON.stringify(value),
   created,
@@ -18,16 +23,16 @@ const MEMBERS = [
 ];
 const WEB = entry(definitionKey('web'), { scheme: 'http', port: 8080, publicNames: ['shop.example.com'] });
 const projected = (
-  presence: readonly Entry[],
-  definitions: readonly Entry[] = [WEB],
+  presence: readonly EtcdEntry[],
+  definitions: readonly EtcdEntry[] = [WEB],
   current: ServiceViews = new Map(),
 ) => {
-  const { services, problems, live } = project(presence, MEMBERS, definitions, current);
+  const { services, problems, live } = projectRegistrations(presence, MEMBERS, definitions, current);
   return { services: Object.fromEntries(services), problems, live: [...live] };
 };
 
 test('what cannot be read is named, and is not as if it were gone', () => {
-  const { unread, problems } = project(
+  const { unread, problems } = projectRegistrations(
     [],
     [...MEMBERS, entry(memberKey('c'), '{"podCidr":')],
     [WEB, entry(definitionKey('db'), { scheme: 'gopher' })],
@@ -61,7 +66,7 @@ suite('keys of nodes', () => {
   }
 
   test('an instance and the agent itself are told apart, even where a service is called agent', () => {
-    assert.deepEqual(parseNodeKey(presenceKey('a', 'agent', 0)), {
+    assert.deepEqual(parseNodeKey(instanceRegistrationKey('a', 'agent', 0)), {
       kind: 'instance',
       node: 'a',
       service: 'agent',
@@ -75,8 +80,8 @@ suite('projection', () => {
   test('what is announced is projected by number', () => {
     const { services, problems, live } = projected([
       entry('/nodes/a/agent', {}),
-      entry(presenceKey('a', 'web', 7), at('10.64.0.5:8080')),
-      entry(presenceKey('b', 'web', 8), at('10.64.1.5:8080')),
+      entry(instanceRegistrationKey('a', 'web', 7), at('10.64.0.5:8080')),
+      entry(instanceRegistrationKey('b', 'web', 8), at('10.64.1.5:8080')),
     ]);
     assert.deepEqual(services['web'], {
       scheme: 'http',
@@ -89,30 +94,45 @@ suite('projection', () => {
   for (const [what, key, value, reason] of [
     [
       'an address of another node',
-      presenceKey('a', 'web', 1),
+      instanceRegistrationKey('a', 'web', 1),
       at('10.64.1.5:80'),
       /outside of the node's pod range 10\.64\.0\.0\/24/,
     ],
-    ['an address outside of all', presenceKey('a', 'web', 1), at('169.254.169.254:80'), /outside/],
-    ['an octet that is none', presenceKey('a', 'web', 1), at('10.64.0.500:80'), /is not an address and port/],
-    ['port 0', presenceKey('a', 'web', 1), at('10.64.0.5:0'), /has no port/],
-    ['port 70000', presenceKey('a', 'web', 1), at('10.64.0.5:70000'), /has no port/],
+    [
+      'an address outside of all',
+      instanceRegistrationKey('a', 'web', 1),
+      at('169.254.169.254:80'),
+      /outside/,
+    ],
+    [
+      'an octet that is none',
+      instanceRegistrationKey('a', 'web', 1),
+      at('10.64.0.500:80'),
+      /is not an address and port/,
+    ],
+    ['port 0', instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:0'), /has no port/],
+    ['port 70000', instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:70000'), /has no port/],
     [
       'a second line',
-      presenceKey('a', 'web', 1),
+      instanceRegistrationKey('a', 'web', 1),
       at('10.64.0.5:80\n  server x 1.2.3.4:1'),
       /cannot read its value at "address"/,
     ],
-    ['what is no JSON', presenceKey('a', 'web', 1), 'hello', /its value is not JSON/],
-    ['what is no object', presenceKey('a', 'web', 1), [], /cannot read its value/],
-    ['an unknown node', presenceKey('c', 'web', 1), at('10.64.0.5:80'), /node "c" is no member/],
-    ['an unknown service', presenceKey('a', 'db', 1), at('10.64.0.5:80'), /service "db" is not defined/],
+    ['what is no JSON', instanceRegistrationKey('a', 'web', 1), 'hello', /its value is not JSON/],
+    ['what is no object', instanceRegistrationKey('a', 'web', 1), [], /cannot read its value/],
+    ['an unknown node', instanceRegistrationKey('c', 'web', 1), at('10.64.0.5:80'), /node "c" is no member/],
+    [
+      'an unknown service',
+      instanceRegistrationKey('a', 'db', 1),
+      at('10.64.0.5:80'),
+      /service "db" is not defined/,
+    ],
     ['a malformed key', '/nodes/a/web/one', at('10.64.0.5:80'), /"one" is not the number/],
   ] as const) {
     test(`${what} is skipped and named`, () => {
       const { services, problems } = projected([
         entry(key, value),
-        entry(presenceKey('a', 'web', 2), at('10.64.0.6:80')),
+        entry(instanceRegistrationKey('a', 'web', 2), at('10.64.0.6:80')),
       ]);
       assert.deepEqual(services['web']?.hosts, { 2: '10.64.0.6:80' });
       assert.deepEqual(
@@ -123,8 +143,8 @@ suite('projection', () => {
   }
 
   test('an instance that a living node holds is taken over by none, in whatever order they come', () => {
-    const held = entry(presenceKey('b', 'web', 1), at('10.64.1.5:80'), 5);
-    const thief = entry(presenceKey('a', 'web', 1), at('10.64.0.5:80'), 9);
+    const held = entry(instanceRegistrationKey('b', 'web', 1), at('10.64.1.5:80'), 5);
+    const thief = entry(instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:80'), 9);
     const anew = { ...held, created: 12 };
     const routed: ServiceView = { scheme: 'http', names: [], hosts: { 1: '10.64.1.5:80' } };
     for (const [presence, current] of [
@@ -188,7 +208,7 @@ suite('projection', () => {
   });
 
   test('definitions and members that cannot be read are named', () => {
-    const { problems } = project(
+    const { problems } = projectRegistrations(
       [],
       [entry(memberKey('x'), { podCidr: 'all' })],
       [
@@ -282,14 +302,14 @@ suite('what routers read next', () => {
       live: ['b'],
       silent: { a: ago(1000) },
       hosts: { 1: A, 2: B },
-      lookAt: NOW + SILENCE_MS - 1000,
+      lookAt: NOW + SILENT_NODE_GRACE_MS - 1000,
     },
     {
       what: 'and goes after it',
       current: { 1: A, 2: B },
       wanted: { 2: B },
       live: ['b'],
-      silent: { a: ago(SILENCE_MS) },
+      silent: { a: ago(SILENT_NODE_GRACE_MS) },
       hosts: { 2: B },
     },
     {
@@ -297,7 +317,7 @@ suite('what routers read next', () => {
       current: { 1: A, 2: B },
       wanted: {},
       live: [],
-      silent: { a: ago(SILENCE_MS * 9), b: ago(SILENCE_MS * 9) },
+      silent: { a: ago(SILENT_NODE_GRACE_MS * 9), b: ago(SILENT_NODE_GRACE_MS * 9) },
       hosts: { 1: A, 2: B },
       frozen: true,
     },
@@ -352,7 +372,7 @@ suite('what routers read next', () => {
   for (const one of cases) {
     const { what, current, wanted, live, silent = {}, unread = {}, hosts, frozen = false, lookAt } = one;
     test(what, () => {
-      const settled = settle({
+      const settled = nextRoutingTable({
         members,
         unread: { services: new Set(unread.services), members: new Set(unread.members) },
         problems: [],

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-  selects,
+  selectorMatches,
   type BudgetView,
   type LabelSelector,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import {
   blockedKey,
   blockedText,
-  loadOf,
-  overdue,
-  planWithdrawals,
-  type Blocked,
+  nodeLoadOf,
+  stuckTerminating,
+  planDeregistrations,
+  type BlockedPod,
 } from '../../domain/zone/kubernetes/drain.ts';
-import { cameLater, type PodView } from '../../domain/zone/kubernetes/pods.ts';
+import { createdAfterCordon, type PodView } from '../../domain/zone/kubernetes/pods.ts';
 
 const NOW = Date.parse('2026-01-01T12:00:00.000Z');
 const at = (seconds: number): string => new Date(NOW + seconds * 1_000).toISOString();
@@ -54,7 +54,7 @@ test('what a node carries: what must go, what stays, what is lost, and what bloc
     pod('ended', { phase: 'Succeeded' }),
     pod('leaving', { endsBy: at(30) }),
   ];
-  assert.deepEqual(loadOf(pods, [budget()], NOW), {
+  assert.deepEqual(nodeLoadOf(pods, [budget()], NOW), {
     blocked: [{ pod: 'default/web-1', by: 'eviction', because: NEEDS }],
     evict: ['default/leaving', 'default/lone', 'default/web-1'],
     lost: ['default/lone'],
@@ -77,21 +77,21 @@ const EXPRESSIONS: readonly (readonly [LabelSelector['matchExpressions'], boolea
 ];
 for (const [matchExpressions = [], expected] of EXPRESSIONS) {
   test(`{app: web} and ${JSON.stringify(matchExpressions)}: ${expected}`, () =>
-    assert.equal(selects({ matchExpressions }, { app: 'web' }), expected));
+    assert.equal(selectorMatches({ matchExpressions }, { app: 'web' }), expected));
 }
 
 test('a pod blocks once its time to end is over, and who holds it is named', () => {
   const held = { finalizers: ['example.net/reporter'] };
-  assert.equal(overdue(pod('web', held), NOW), undefined);
-  assert.equal(overdue(pod('web', { ...held, endsBy: at(600) }), NOW), undefined);
-  const late = overdue(pod('web', { ...held, endsBy: at(-60) }), NOW);
+  assert.equal(stuckTerminating(pod('web', held), NOW), undefined);
+  assert.equal(stuckTerminating(pod('web', { ...held, endsBy: at(600) }), NOW), undefined);
+  const late = stuckTerminating(pod('web', { ...held, endsBy: at(-60) }), NOW);
   assert.equal(late?.by, 'end');
   assert.match(late.because, /^it was to end by .*; finalizer example\.net\/reporter holds it$/);
 });
 
 test('a pod that came after the cordon stays; clocks may differ a little', () => {
-  assert.equal(cameLater(pod('web', { createdAt: at(5) }), at(0)), false);
-  assert.equal(cameLater(pod('web', { createdAt: at(15) }), at(0)), true);
+  assert.equal(createdAfterCordon(pod('web', { createdAt: at(5) }), at(0)), false);
+  assert.equal(createdAfterCordon(pod('web', { createdAt: at(15) }), at(0)), true);
 });
 
 const instances = (...changes: readonly Partial<PodView>[]): readonly PodView[] =>
@@ -104,7 +104,7 @@ interface Withdrawal {
   readonly here: number;
   readonly budget?: Partial<BudgetView>;
   readonly skipBudgets?: true;
-  readonly then: readonly ('withdraw' | 'evict' | Blocked['by'])[];
+  readonly then: readonly ('withdraw' | 'evict' | BlockedPod['by'])[];
 }
 const WITHDRAWALS: readonly Withdrawal[] = [
   {
@@ -166,7 +166,7 @@ const WITHDRAWALS: readonly Withdrawal[] = [
 for (const one of WITHDRAWALS) {
   test(`instances are withdrawn together as far as others serve: ${one.when}`, () => {
     const going = one.instances.slice(0, one.here);
-    const steps = planWithdrawals(going, one.instances, [budget(one.budget)], one.skipBudgets === true);
+    const steps = planDeregistrations(going, one.instances, [budget(one.budget)], one.skipBudgets === true);
     const said = going.map(({ uid }) => steps.get(uid));
     assert.deepEqual(
       said.map((step) => (typeof step === 'object' ? step.by : step)),
@@ -176,7 +176,7 @@ for (const one of WITHDRAWALS) {
 }
 
 test('what blocks is said for a few pods, and told apart by all of them', () => {
-  const blocked = ['a', 'b', 'c'].map((name): Blocked => ({
+  const blocked = ['a', 'b', 'c'].map((name): BlockedPod => ({
     pod: `default/${name}`,
     by: 'eviction',
     because: 'it is so',

@@ -16,7 +16,7 @@ import { monthlyCosts } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { recipeSchema, recipeSources } from '../../domain/recipe.ts';
-import { applyText, planApply } from '../../domain/services/plan/apply.ts';
+import { applyPlanText, planApply } from '../../domain/services/plan/apply.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
@@ -208,7 +208,7 @@ test('services', () => {
   return fc.assert(
     property(example('services.yml'), servicesSchema, (services) => {
       const plan = planApply({ ground, services, running: {}, options, prune: false });
-      assert.ok(applyText(plan, ground));
+      assert.ok(applyPlanText(plan, ground));
     }),
     settings,
   );

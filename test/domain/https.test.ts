@@ -1,17 +1,17 @@
 /** HTTPS for public names: what a zone's file changes when it says so, and which certificates there shall be when. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { publicHosts, retryAfter } from '../../domain/discovery/https.ts';
+import { publicHosts, nextOrderAttemptAt } from '../../domain/discovery/https.ts';
 import type { ServiceView } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { endpointsIn } from '../../domain/services/spec/endpoints.ts';
+import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
-import { definitionIn } from '../../domain/services/plan/roll.ts';
+import { definitionForDomain } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { urlsOf } from '../../domain/services/state/urls.ts';
+import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { activeZone, planOf, zoneSpec } from './zone-fixtures.ts';
 
 const DOMAIN = 'zone03.prod.example.com';
@@ -68,9 +68,9 @@ const known = { service_credentials: [{ name: 'web' }] };
 test('an endpoint without a scheme is https where there are certificates, and published nowhere else', () => {
   const definedIn = (spec: Parameters<typeof activeZone>[0]) => {
     const ground = zoneStateOf({ ...activeZone(spec), made: [] }, undefined);
-    const { web } = endpointsIn(ground, read(known));
-    const definition = definitionIn('web', web!, ground.publicDomain ?? ground.domain);
-    return [definition.scheme, definition.publicNames, urlsOf('web', definition, ground)];
+    const { web } = resolveEndpoints(ground, read(known));
+    const definition = definitionForDomain('web', web!, ground.publicDomain ?? ground.domain);
+    return [definition.scheme, definition.publicNames, serviceUrls('web', definition, ground)];
   };
   assert.deepEqual(definedIn({}), ['tcp', [], []]);
   assert.deepEqual(definedIn({ https: { ...https, domain: 'example.com' } }), [
@@ -83,7 +83,7 @@ test('an endpoint without a scheme is https where there are certificates, and pu
 test('a service that routers could not know by its certificate is refused there', () => {
   const ground = zoneStateOf({ ...activeZone({ https }), made: [] }, undefined);
   assert.throws(
-    () => endpointsIn(ground, read({})),
+    () => resolveEndpoints(ground, read({})),
     (error) => error instanceof InvalidInput && /web\.public_endpoints\[0\]\.scheme/.test(error.message),
   );
 });
@@ -116,11 +116,14 @@ test('a service for who is signed in is reached by its own names alone, and runs
   const endpoint = (more: object) => ({ name: 'www', port: 8443, scheme: 'http', ...more });
   const staff = read({ public_endpoints: [endpoint({ enable_sso_proxy: true })] });
   const ground = zoneStateOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
-  const definition = definitionIn('web', endpointsIn(ground, staff)['web']!, DOMAIN);
+  const definition = definitionForDomain('web', resolveEndpoints(ground, staff)['web']!, DOMAIN);
   assert.equal(definition.signIn, true);
-  assert.deepEqual(urlsOf('web', definition, ground), [`https://web.${DOMAIN}/`, `https://www.${DOMAIN}/`]);
+  assert.deepEqual(serviceUrls('web', definition, ground), [
+    `https://web.${DOMAIN}/`,
+    `https://www.${DOMAIN}/`,
+  ]);
   assert.throws(
-    () => endpointsIn(zoneStateOf({ ...activeZone({ https }), made: [] }, undefined), staff),
+    () => resolveEndpoints(zoneStateOf({ ...activeZone({ https }), made: [] }, undefined), staff),
     /web\.public_endpoints\[0\]\.enable_sso_proxy: true .*no "signIn"/,
   );
   const open = endpoint({ name: 'open' });
@@ -160,7 +163,7 @@ test('there is a certificate for each name that services are asked for by, and f
 
 test('who was refused asks ever more seldom, and not before the authority says', () => {
   const now = Date.parse('2030-01-31T12:00:00Z');
-  const wait = (error: string, failures: number) => (retryAfter(error, failures, now) - now) / MINUTE;
+  const wait = (error: string, failures: number) => (nextOrderAttemptAt(error, failures, now) - now) / MINUTE;
   assert.deepEqual(
     [1, 2, 3, 4, 20].map((failures) => wait('dns', failures)),
     [5, 10, 20, 40, 24 * 60],

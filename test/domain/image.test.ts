@@ -4,10 +4,10 @@ import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
 import { imageRelease } from '../../domain/zone/state/releases.ts';
-import { kubernetesOf } from '../../domain/recipe.ts';
+import { testedKubernetesVersion } from '../../domain/recipe.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
-import { storeKeys } from '../../domain/store/keys.ts';
+import { storeKeyStatement } from '../../domain/store/keys.ts';
 
 const content: BakeContent = {
   accountId: '123456789012',
@@ -72,7 +72,7 @@ test('planBake() gives the machines no more than the recipe and the folder of th
     statements: [
       { Effect: 'Allow', Action: ['s3:GetObject'], Resource: ['arn:aws:s3:::store/recipes/x.tar.gz'] },
       { Effect: 'Allow', Action: ['s3:PutObject'], Resource: ['arn:aws:s3:::store/bakes/y/*'] },
-      storeKeys({ region: content.region, bucket: 'store' }),
+      storeKeyStatement({ region: content.region, bucket: 'store' }),
     ],
   });
   const elsewhere = planBake({ ...input, content: { ...content, region: 'us-gov-west-1' } });
@@ -108,7 +108,9 @@ test('an image names the release that packed its agents', () => {
 });
 
 test('an image names the Kubernetes that its recipe tests for', async () => {
-  const kubernetes = kubernetesOf((await readRecipe('builtin:zone', { toolNames: undefined })).recipe);
+  const kubernetes = testedKubernetesVersion(
+    (await readRecipe('builtin:zone', { toolNames: undefined })).recipe,
+  );
   assert.equal(kubernetes, '1.36');
   const recipe = { ...content.recipe, kubernetes };
   const [image] = planBake({ ...input, content: { ...content, recipe } }).image;

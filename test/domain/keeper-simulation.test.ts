@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { isOpen, next } from '../../domain/lock/leases.ts';
+import { isFenceValid, nextLockState } from '../../domain/lock/leases.ts';
 import type { Scope } from '../../domain/lock/scope.ts';
 import { isExhaustive } from '../sampling.ts';
 import { exploreAll, exploreSome, type Explored } from './keeper/explore.ts';
@@ -19,8 +19,8 @@ import {
 } from './keeper/model.ts';
 
 const RULES: Rules = {
-  next,
-  isOpen,
+  next: nextLockState,
+  isOpen: isFenceValid,
   waits: true,
   lifeOf: ({ state, unsure }) => {
     if (state === 'asks' || state === 'works') return 'at work';
@@ -156,4 +156,4 @@ const agree = (one: Pick<Fence, 'number' | 'operation'>, other: Pick<Fence, 'num
   one.number === other.number && one.operation === other.operation;
 
 const twice: Rules['next'] = (holding, requests, findings) =>
-  next(next(holding, requests, findings), requests, findings);
+  nextLockState(nextLockState(holding, requests, findings), requests, findings);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
-import { laterAttributes } from '../../domain/services/plan/border-support.ts';
+import { newerAttributes } from '../../domain/services/plan/border-support.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
@@ -49,7 +49,7 @@ test('a border that says nothing is asked for nothing that came later', () => {
 
 test('one of this version knows all, and one in between what it says', () => {
   for (const service of Object.keys(SERVICES) as (keyof typeof SERVICES)[])
-    assert.ok(plan(service, laterAttributes()));
+    assert.ok(plan(service, newerAttributes()));
   assert.ok(plan('surge', ['strategy.surge']));
   assert.throws(() => plan('port', ['strategy.surge']), /host_port/);
 });

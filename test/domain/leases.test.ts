@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { keptBy, notOfNow } from '../../domain/lock/epoch.ts';
+import { owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
   fenceOf,
   isHolder,
-  isOpen,
-  next,
-  unheld,
+  isFenceValid,
+  nextLockState,
+  initialLockState,
   type AdmissionRequest,
-  type Findings,
-  type Holding,
-  type Life,
+  type LockObservations,
+  type LockState,
+  type Liveness,
 } from '../../domain/lock/leases.ts';
 
 const AT = '2026-01-01T12:00:00.000Z';
@@ -28,19 +28,19 @@ const request = (name: string, at = 0, more: Partial<AdmissionRequest> = {}): Ad
 });
 
 /** What is found out about operations; who is not named is at work. */
-const found = (lives: Readonly<Record<string, Life>> = {}, quiet?: string): Findings => ({
-  lives: { get: (operation: string) => lives[operation] ?? 'at work' } as ReadonlyMap<string, Life>,
+const found = (lives: Readonly<Record<string, Liveness>> = {}, quiet?: string): LockObservations => ({
+  lives: { get: (operation: string) => lives[operation] ?? 'at work' } as ReadonlyMap<string, Liveness>,
   quiet,
   at: AT,
 });
 
 /** As the keeper goes on: until nothing changes. */
-function settled(holding: Holding, requests: readonly AdmissionRequest[], findings = found()): Holding {
-  const then = next(holding, requests, findings);
+function settled(holding: LockState, requests: readonly AdmissionRequest[], findings = found()): LockState {
+  const then = nextLockState(holding, requests, findings);
   return then === holding ? holding : settled(then, requests, findings);
 }
-const heldBy = (...requests: AdmissionRequest[]): Holding => settled(unheld('zone03'), requests);
-const holders = ({ holders: all }: Holding) => all.map(({ operation }) => operation);
+const heldBy = (...requests: AdmissionRequest[]): LockState => settled(initialLockState('zone03'), requests);
+const holders = ({ holders: all }: LockState) => all.map(({ operation }) => operation);
 
 describe('admission', () => {
   test('of several the one who asked first comes in, and nobody beside it', () => {
@@ -52,7 +52,7 @@ describe('admission', () => {
 
   test('who holds the zone keeps its lease when it asks again', () => {
     const holding = heldBy(request('a'));
-    assert.equal(next(holding, [request('a'), request('b', 1)], found()), holding);
+    assert.equal(nextLockState(holding, [request('a'), request('b', 1)], found()), holding);
     assert.equal(isHolder(holding, request('a')), true);
   });
 
@@ -62,7 +62,11 @@ describe('admission', () => {
   });
 
   test('who closed while it stood in line does not come in', () => {
-    const holding = settled(unheld('zone03'), [request('a'), request('b', 1)], found({ 'a.1': 'lost' }));
+    const holding = settled(
+      initialLockState('zone03'),
+      [request('a'), request('b', 1)],
+      found({ 'a.1': 'lost' }),
+    );
     assert.deepEqual(holders(holding), ['b.1']);
   });
 });
@@ -72,7 +76,7 @@ describe('an adoption', () => {
 
   test('waits for who is at work, comes in before all others, and begins a new epoch', () => {
     const held = heldBy(request('a'));
-    assert.equal(next(held, [request('b', 1), adoption], found()), held);
+    assert.equal(nextLockState(held, [request('b', 1), adoption], found()), held);
     const then = settled(held, [request('b', 1), adoption], found({ 'a.1': 'ended' }));
     assert.deepEqual(fenceOf(then), { zone: 'zone03', epoch: 2, number: 3, operation: 'adoption.1' });
     assert.equal(then.adopted, AT);
@@ -80,21 +84,21 @@ describe('an adoption', () => {
 
   test('takes the zone from another Temporal with its lease, and not before', () => {
     const theirs = { ...heldBy(request('a')), namespace: 'theirs' };
-    const letGo = next(theirs, [adoption], found({ 'a.1': 'lost' }));
-    assert.deepEqual([letGo.operation, keptBy(theirs, letGo, 'mine')], ['', 'theirs']);
-    const given = next(letGo, [adoption], found({ 'a.1': 'lost' }, letGo.since));
-    assert.deepEqual([given.operation, keptBy(letGo, given, 'mine')], ['adoption.1', 'mine']);
-    assert.equal(keptBy(unheld('zone03'), heldBy(request('a')), 'mine'), 'mine');
+    const letGo = nextLockState(theirs, [adoption], found({ 'a.1': 'lost' }));
+    assert.deepEqual([letGo.operation, owningNamespace(theirs, letGo, 'mine')], ['', 'theirs']);
+    const given = nextLockState(letGo, [adoption], found({ 'a.1': 'lost' }, letGo.since));
+    assert.deepEqual([given.operation, owningNamespace(letGo, given, 'mine')], ['adoption.1', 'mine']);
+    assert.equal(owningNamespace(initialLockState('zone03'), heldBy(request('a')), 'mine'), 'mine');
   });
 
   test('closes the zone to whoever was started before, and to other Temporals', () => {
     const now = { zone: 'zone03', adopted: AT, namespace: 'mine' };
     const later = { type: 'NodeJoin', askedAt: '2026-01-01T12:00:09.000Z' };
-    assert.equal(notOfNow(now, later, 'mine'), undefined);
-    assert.match(notOfNow(now, later, 'yours') ?? '', /another Temporal keeps it/);
+    assert.equal(staleEpochReason(now, later, 'mine'), undefined);
+    assert.match(staleEpochReason(now, later, 'yours') ?? '', /another Temporal keeps it/);
     const waited = { ...later, startedAt: '2026-01-01T11:59:59.000Z' };
-    assert.match(notOfNow(now, waited, 'mine') ?? '', /it was adopted at 2026-01-01T12:00:00.000Z/);
-    assert.equal(notOfNow(now, adoption, 'yours'), undefined);
+    assert.match(staleEpochReason(now, waited, 'mine') ?? '', /it was adopted at 2026-01-01T12:00:00.000Z/);
+    assert.equal(staleEpochReason(now, adoption, 'yours'), undefined);
   });
 });
 
@@ -118,9 +122,9 @@ describe('the end of a lease', () => {
   const b = request('b', 1);
 
   test('locks out who carried it before anybody else comes in', () => {
-    const letGo = next(held, [b], found({ 'a.1': 'ended' }));
+    const letGo = nextLockState(held, [b], found({ 'a.1': 'ended' }));
     assert.deepEqual([letGo.operation, letGo.number, holders(letGo)], ['', 2, ['a.1']]);
-    const then = next(letGo, [b], found({ 'a.1': 'ended' }));
+    const then = nextLockState(letGo, [b], found({ 'a.1': 'ended' }));
     assert.deepEqual([then.operation, then.number, holders(then)], ['b.1', 3, ['b.1']]);
   });
 
@@ -142,8 +146,8 @@ describe('the end of a lease', () => {
   });
 
   test('counts anew when somebody was reset in the moment in which it ended', () => {
-    const letGo = next(held, [b], found({ 'a.1': 'ended' }));
-    assert.equal(next(letGo, [b], found({ 'a.1': 'at work' })), letGo);
+    const letGo = nextLockState(held, [b], found({ 'a.1': 'ended' }));
+    assert.equal(nextLockState(letGo, [b], found({ 'a.1': 'at work' })), letGo);
   });
 
   test('asks for quiet for one child that was lost, too', () => {
@@ -157,7 +161,7 @@ describe('operations on services', () => {
   const on = (name: string, at: number, ...services: string[]) => request(name, at, { services });
   const [web, api, again] = [on('web', 1, 'web'), on('api', 2, 'api'), on('again', 3, 'web')];
   const both = heldBy(web, api, again);
-  const turnOf = (holding: Holding, name: string) =>
+  const turnOf = (holding: LockState, name: string) =>
     holding.holders.find(({ operation }) => operation === `${name}.1`)?.turn;
 
   test('work side by side, each on its own, under one lease of the zone', () => {
@@ -180,13 +184,13 @@ describe('operations on services', () => {
   });
 
   test('end one by one, and the next on the same service comes in while the others go on', () => {
-    const over = next(both, [again], found({ 'web.1': 'ended' }));
+    const over = nextLockState(both, [again], found({ 'web.1': 'ended' }));
     const carried = fenceOf(both, turnOf(both, 'web'));
-    assert.deepEqual([isOpen(both, carried), isOpen(over, carried)], [true, false]);
+    assert.deepEqual([isFenceValid(both, carried), isFenceValid(over, carried)], [true, false]);
     const then = settled(over, [again], found({ 'web.1': 'ended' }));
     assert.deepEqual(holders(then), ['api.1', 'again.1']);
     assert.deepEqual(turnOf(then, 'again'), { number: 4, operation: 'again.1' });
-    assert.ok(isOpen(then, fenceOf(both, turnOf(both, 'api'))), 'who goes on notices nothing');
+    assert.ok(isFenceValid(then, fenceOf(both, turnOf(both, 'api'))), 'who goes on notices nothing');
   });
 
   test('leave their service closed while requests of who was lost may be under way', () => {
@@ -201,7 +205,7 @@ describe('operations on services', () => {
   });
 
   test('are closed to a fence of the whole zone, as an earlier release would give it', () => {
-    assert.equal(isOpen(both, fenceOf(both)), false);
+    assert.equal(isFenceValid(both, fenceOf(both)), false);
   });
 
   test('leave the zone free when the last of them has ended', () => {

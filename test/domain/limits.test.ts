@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { startFields } from '../../clients/requests/start-options.ts';
+import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { readYamlFile } from '../../clients/yaml-file.ts';
 import { readLimited } from '../../connections/read-limited.ts';
-import { inputLimitIssue, LIMITS, WITHIN } from '../../domain/input/limits.ts';
+import { inputLimitIssue, LIMITS, LIMIT_MESSAGES } from '../../domain/input/limits.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { lexemesWithinLimits } from '../../domain/input/yaml-limits.ts';
@@ -15,7 +15,8 @@ import { parseYaml } from '../../domain/input/yaml.ts';
 const lines = (count: number, line: (at: number) => string): string =>
   Array.from({ length: count }, (_, at) => line(at)).join('\n');
 const nested = (levels: number, inner = '1'): string => `${'['.repeat(levels)}${inner}${']'.repeat(levels)}`;
-const names = (limit: keyof typeof LIMITS) => (error: unknown) => String(error).includes(WITHIN[limit]);
+const names = (limit: keyof typeof LIMITS) => (error: unknown) =>
+  String(error).includes(LIMIT_MESSAGES[limit]);
 
 suite('a file', () => {
   const cases: readonly (readonly [keyof typeof LIMITS, string, (amount: number) => string])[] = [
@@ -62,7 +63,7 @@ suite('a file', () => {
 });
 
 suite('before a file is parsed', () => {
-  const check = (text: string) => lexemesWithinLimits(text, (limit) => new Error(WITHIN[limit]));
+  const check = (text: string) => lexemesWithinLimits(text, (limit) => new Error(LIMIT_MESSAGES[limit]));
   const aliases = (count: number): string => `\nb: [${'*a,'.repeat(count)}]`;
   // Each anchor has 1,000 keys and values, or 100,000 characters.
   const cases: readonly (readonly [keyof typeof LIMITS, string, number, (amount: number) => string])[] = [
@@ -114,7 +115,7 @@ suite('the input of an operation', () => {
   for (const [limit, inputOf] of cases)
     test(limit, () => {
       assert.equal(inputLimitIssue(inputOf(LIMITS[limit])), undefined);
-      assert.equal(inputLimitIssue(inputOf(LIMITS[limit] + 1))?.expected, WITHIN[limit]);
+      assert.equal(inputLimitIssue(inputOf(LIMITS[limit] + 1))?.expected, LIMIT_MESSAGES[limit]);
     });
 
   test('a key that would be dropped', () => {
@@ -123,13 +124,13 @@ suite('the input of an operation', () => {
 
   test('--reason is refused before anything is planned', () => {
     const given = (name: string) => (name === 'reason' ? 'x'.repeat(10_001) : undefined);
-    assert.throws(() => startFields(given), /--reason: 10,001 characters — expected .*limit of 10,000/);
+    assert.throws(() => parseStartOptions(given), /--reason: 10,001 characters — expected .*limit of 10,000/);
   });
 });
 
 test('docs/files.md states every limit', () => {
   const page = readFileSync(join(import.meta.dirname, '../../docs/files.md'), 'utf8');
-  for (const expected of Object.values(WITHIN)) {
+  for (const expected of Object.values(LIMIT_MESSAGES)) {
     const [, figure = '?'] = /limit of ([\d,]+ \w+)/.exec(expected) ?? [];
     assert.ok(page.includes(figure), figure);
   }

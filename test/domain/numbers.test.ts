@@ -4,7 +4,11 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
 import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/plan/roll.ts';
-import { shapeOf, versionOf, withoutHandler } from '../../domain/services/kubernetes/shape.ts';
+import {
+  serviceShapeOf,
+  serviceVersionOf,
+  specificationNotes,
+} from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
@@ -66,7 +70,9 @@ test('percentages in batch and canary are of num_instances and rounded up, also 
   const strategy = { batch: '25%', canary: { instances: '1%' } };
   assert.deepEqual(planRoll(request(10, { strategy })).batches, [1, 4, 7, 10]);
   const wanted = request(20, { strategy });
-  const running = [{ generation: 1, version: versionOf(shapeOf(wanted.spec)), first: 1, count: 12 }];
+  const running = [
+    { generation: 1, version: serviceVersionOf(serviceShapeOf(wanted.spec)), first: 1, count: 12 },
+  ];
   assert.deepEqual(planChange({ ...wanted, running })?.batches, [5, 8]);
 });
 
@@ -97,6 +103,9 @@ test('what Kubernetes would refuse, or no container could run with, is refused',
 });
 
 test('a plan points out memory that was probably meant as mebibytes', () => {
-  assert.match(withoutHandler('web', withResources({ memory: 2048 }).spec).join(), /"2048" is less than 1Mi/);
-  assert.deepEqual(withoutHandler('web', withResources({ memory: '1Mi' }).spec), []);
+  assert.match(
+    specificationNotes('web', withResources({ memory: 2048 }).spec).join(),
+    /"2048" is less than 1Mi/,
+  );
+  assert.deepEqual(specificationNotes('web', withResources({ memory: '1Mi' }).spec), []);
 });

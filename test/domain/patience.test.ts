@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { nextLookMs } from '../../domain/patience.ts';
+import { nextPollDelayMs } from '../../domain/patience.ts';
 
 /** Attempts of a wait that is given up, where an attempt takes no time. */
 function attempts(lastsMs: number, next: (ageMs: number) => number): number {
@@ -19,14 +19,14 @@ const WAITS = [
 for (const { what, pollMs, lastsMs, steadily, now } of WAITS)
   test(`attempts of a wait for ${what}: ${now} instead of ${steadily}`, () => {
     assert.deepEqual(
-      [attempts(lastsMs, () => pollMs), attempts(lastsMs, (age) => nextLookMs(pollMs, age))],
+      [attempts(lastsMs, () => pollMs), attempts(lastsMs, (age) => nextPollDelayMs(pollMs, age))],
       [steadily, now],
     );
   });
 
 test('a young wait looks as often as it asks to, an old one every five minutes', () => {
-  assert.equal(nextLookMs(1_000, 45_000), 1_000);
-  assert.equal(nextLookMs(1_000, 10 * MINUTE), 12_000);
-  assert.equal(nextLookMs(1_000, DAY), 5 * MINUTE);
-  assert.equal(nextLookMs(HOUR, DAY), HOUR);
+  assert.equal(nextPollDelayMs(1_000, 45_000), 1_000);
+  assert.equal(nextPollDelayMs(1_000, 10 * MINUTE), 12_000);
+  assert.equal(nextPollDelayMs(1_000, DAY), 5 * MINUTE);
+  assert.equal(nextPollDelayMs(HOUR, DAY), HOUR);
 });

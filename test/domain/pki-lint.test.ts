@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
-import { signKey, strongKey } from '../../activities/pki/sign-request.ts';
-import { groupOf } from '../../domain/access.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
+import { signPublicKey, requireStrongKey } from '../../activities/pki/sign-request.ts';
+import { accessGroup } from '../../domain/access.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfiles } from '../../domain/pki/authorities.ts';
 import { ROLES } from '../../domain/pki/facts.ts';
@@ -26,7 +26,7 @@ const facts = {
 const person = {
   id: 'alice',
   commonName: 'alice@example.com',
-  organization: groupOf('view'),
+  organization: accessGroup('view'),
   dnsNames: [],
   ipAddresses: [],
   usages: ['client'] as const,
@@ -45,13 +45,13 @@ test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, asy
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
   const authorities = await Promise.all(
-    authorityProfiles(DOMAIN).map((profile) => createAuthority(profile, profile.lifetimeDays)),
+    authorityProfiles(DOMAIN).map((profile) => createSelfSignedCa(profile, profile.lifetimeDays)),
   );
   const [authority] = authorities;
   assert.ok(authority);
   const profiles = [...ROLES.flatMap((role) => certificateProfiles({ ...facts, role })), person];
   const signed = profiles.map((profile) =>
-    signKey(strongKey(publicKey, profile.id), {
+    signPublicKey(requireStrongKey(publicKey, profile.id), {
       profile,
       authority,
       notBefore: new Date(),

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import forge from 'node-forge';
-import { createAuthority, newSerial, serialFor } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial, deriveSerial } from '../../activities/pki/authority.ts';
 import {
-  existingPair,
+  validateKeyPair,
   isIssuedFor,
   parseCertificate,
   type KeyPair,
@@ -65,7 +65,7 @@ function request(bits: number, commonName: string): { key: string; publicKey: st
 }
 
 before(async () => {
-  authority = await createAuthority({ commonName: 'kubernetes-ca', organization: facts.domain }, 3650);
+  authority = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: facts.domain }, 3650);
   const made = request(2048, 'system:masters');
   [machineKey, machinePublicKey, csrPem] = [made.key, made.publicKey, made.csr];
 });
@@ -119,10 +119,10 @@ test('openssl verifies server and client certificates for their purpose, and onl
 
 test('signCsr() gives the same bytes for the same request, serial and time', () => {
   const parts = { csrPem, profile: profile('scheduler'), authority, notBefore: new Date(1_700_000_000_999) };
-  const serial = serialFor('i-0123456789abcdef0', 'scheduler', csrPem);
+  const serial = deriveSerial('i-0123456789abcdef0', 'scheduler', csrPem);
   assert.equal(signCsr({ ...parts, serial }), signCsr({ ...parts, serial }));
   assert.equal(parseCertificate(signCsr({ ...parts, serial })).serial, serial);
-  assert.notEqual(serial, serialFor('i-0123456789abcdef1', 'scheduler', csrPem));
+  assert.notEqual(serial, deriveSerial('i-0123456789abcdef1', 'scheduler', csrPem));
 });
 
 test('signCsr() refuses a request signed with another key, a weak key, and what is no request', () => {
@@ -163,17 +163,17 @@ test('serials that X.509 does not allow are refused', () => {
 
 test('existingPair() adopts a whole pair and refuses half of one, or two of different pairs', () => {
   const pem = signed('scheduler');
-  assert.equal(existingPair('x', undefined, undefined), undefined);
-  assert.deepEqual(existingPair('x', pem, machineKey), { certificatePem: pem, keyPem: machineKey });
+  assert.equal(validateKeyPair('x', undefined, undefined), undefined);
+  assert.deepEqual(validateKeyPair('x', pem, machineKey), { certificatePem: pem, keyPem: machineKey });
   assert.throws(
-    () => existingPair('authority "etcd"', pem, undefined),
+    () => validateKeyPair('authority "etcd"', pem, undefined),
     /its certificate exists, its key does not/,
   );
   assert.throws(
-    () => existingPair('authority "etcd"', undefined, machineKey),
+    () => validateKeyPair('authority "etcd"', undefined, machineKey),
     /its key exists, its certificate does not/,
   );
-  assert.throws(() => existingPair('x', pem, authority.keyPem), /not that of its certificate/);
+  assert.throws(() => validateKeyPair('x', pem, authority.keyPem), /not that of its certificate/);
 });
 
 test('parseCertificate() says what a certificate says', () => {

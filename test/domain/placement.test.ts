@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import {
   eligibleWorkers,
   placeService,
-  placeWithout,
+  placeOnRemainingWorkers,
   type WorkerNode,
 } from '../../domain/services/plan/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
@@ -45,7 +45,7 @@ test('one worker more or less changes one place at most, and only where it must'
     assert.ok(lost(without, withIt).length <= (isTaken && others.length >= count ? 1 : 0));
     assert.deepEqual(lost(withIt, without), isTaken ? [one!.machine] : [], 'whoever stays keeps what it has');
     // Who steps in for a worker that goes is who would have been chosen without it.
-    assert.deepEqual(placeWithout(service, withIt, others), without);
+    assert.deepEqual(placeOnRemainingWorkers(service, withIt, others), without);
   });
   fc.assert(property, settings);
 });
@@ -96,6 +96,6 @@ test('a machine that is made anew in its slot is another place: nothing runs the
   const [first, second] = [worker(0), worker(1)];
   const anew = { ...first, instanceId: 'i-new' };
   const before = { group: 'all', nodes: { 'worker-0': 'i-0', 'worker-1': 'i-1' } };
-  const { nodes } = placeWithout('web', before, [anew, second]);
+  const { nodes } = placeOnRemainingWorkers('web', before, [anew, second]);
   assert.deepEqual(nodes, { 'worker-0': 'i-new', 'worker-1': 'i-1' });
 });

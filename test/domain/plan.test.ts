@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import {
   dependenciesOf,
   layersOf,
-  mustFit,
-  mustRef,
+  validateSteps,
+  requireOutput,
   output,
   outputsUsed,
   resolveOutputs,
@@ -85,10 +85,10 @@ test('a plan that names what a kind does not give does not compile', () => {
 
 test('mustRef() gives what a step made, and names what is missing', () => {
   const refs = new Map([['role', { id: 'AROA1', roleName: 'a' }]]);
-  assert.equal(mustRef(refs, ROLE), 'AROA1');
-  assert.equal(mustRef(refs, ROLE, 'roleName'), 'a');
-  assert.throws(() => mustRef(refs, ROLE, 'arn'), /Cannot use "arn" of step "role": it has none/);
-  assert.throws(() => mustRef(refs, 'nowhere'), /"id" of step "nowhere"/);
+  assert.equal(requireOutput(refs, ROLE), 'AROA1');
+  assert.equal(requireOutput(refs, ROLE, 'roleName'), 'a');
+  assert.throws(() => requireOutput(refs, ROLE, 'arn'), /Cannot use "arn" of step "role": it has none/);
+  assert.throws(() => requireOutput(refs, 'nowhere'), /"id" of step "nowhere"/);
 });
 
 const astray = (field: string): PlannedStep => ({
@@ -100,15 +100,15 @@ const astray = (field: string): PlannedStep => ({
 });
 
 test('mustFit() refuses a plan whose steps use what no other gives, before anything is made', () => {
-  mustFit([vpc('a'), astray('id')]);
+  validateSteps([vpc('a'), astray('id')]);
   assert.throws(
-    () => mustFit([vpc('a'), astray('arn')]),
+    () => validateSteps([vpc('a'), astray('arn')]),
     /step "b": it uses "arn" of step "a", which its kind "vpc"/,
   );
-  assert.throws(() => mustFit([astray('id')]), /needs unknown step "a"/);
-  mustFit([astray('arn')], new Map([['a', { id: 'vpc-1', arn: 'arn:1' }]]));
+  assert.throws(() => validateSteps([astray('id')]), /needs unknown step "a"/);
+  validateSteps([astray('arn')], new Map([['a', { id: 'vpc-1', arn: 'arn:1' }]]));
   assert.throws(
-    () => mustFit([astray('arn')], new Map([['a', { id: 'vpc-1' }]])),
+    () => validateSteps([astray('arn')], new Map([['a', { id: 'vpc-1' }]])),
     /"arn" of step "a", which what is there does not have/,
   );
 });

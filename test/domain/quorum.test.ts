@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import {
-  missedWhileAway,
-  projectChange,
+  quorumLossWhileDown,
+  projectMembershipChange,
   type EtcdMember,
   type MembershipChange,
 } from '../../domain/etcd/quorum.ts';
@@ -141,7 +141,7 @@ const said = (change: MembershipChange): string =>
 suite('quorum, projected', () => {
   for (const { members, change, because = [], first = [], after, keptDuring } of CASES) {
     test(`${members}: ${said(change)} is ${because.length === 0 ? 'allowed' : 'refused'}`, () => {
-      const projection = projectChange(cluster(members), change);
+      const projection = projectMembershipChange(cluster(members), change);
       assert.equal(projection.allowed, because.length === 0, projection.reasons.join('; '));
       assert.equal(projection.reasons.length, because.length, projection.reasons.join('; '));
       for (const [at, expected] of because.entries()) assert.match(projection.reasons[at] ?? '', expected);
@@ -163,10 +163,13 @@ suite('quorum, projected', () => {
     for (const word of [1, 2, 3, 4, 5, 6, 7].flatMap(words)) {
       for (const at of Array(word.length).keys()) {
         for (const change of [remove(at), promote(at)]) {
-          const { allowed, before, after, first } = projectChange(cluster(word), change);
+          const { allowed, before, after, first } = projectMembershipChange(cluster(word), change);
           if (allowed) assert.ok(before.kept && after.kept && after.voters > 0, `${word} ${said(change)}`);
           for (const id of first) {
-            assert.ok(projectChange(cluster(word), remove(Number(id))).allowed, `${word}: ${id} can go`);
+            assert.ok(
+              projectMembershipChange(cluster(word), remove(Number(id))).allowed,
+              `${word}: ${id} can go`,
+            );
           }
           looked += 1;
         }
@@ -186,5 +189,5 @@ test('whose machine is replaced under it is missed where no majority is left mea
     ['VVv', 0, '1 of 3 voters would be healthy (director-2 not), 2 needed'],
   ] as const;
   for (const [members, id, missed] of table)
-    assert.equal(missedWhileAway(cluster(members), String(id)), missed, members);
+    assert.equal(quorumLossWhileDown(cluster(members), String(id)), missed, members);
 });

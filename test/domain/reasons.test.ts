@@ -7,9 +7,14 @@ import {
 } from '@temporalio/common';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { endedText } from '../../domain/failures/exit-reason.ts';
-import { reasonOf, remarked, shortened } from '../../domain/failures/failure.ts';
-import { whyNotUp, type ContainerSeen, type PodEvent, type PodSeen } from '../../domain/failures/pod.ts';
+import { programExitText } from '../../domain/failures/exit-reason.ts';
+import { reasonOf, withRemark, truncateMiddle } from '../../domain/failures/failure.ts';
+import {
+  whyPodIsNotReady,
+  type ContainerStatusView,
+  type PodEvent,
+  type PodStatusView,
+} from '../../domain/failures/pod.ts';
 
 const thrown = (name: string, message: string, more: object = {}): Error =>
   Object.assign(new Error(message), { name, ...more });
@@ -120,7 +125,10 @@ const FAILURES: readonly (readonly [unknown, string])[] = [
   [new RangeError(''), 'RangeError'],
 ];
 
-const container = (state: ContainerSeen['state'], more: Partial<ContainerSeen> = {}): PodSeen => ({
+const container = (
+  state: ContainerStatusView['state'],
+  more: Partial<ContainerStatusView> = {},
+): PodStatusView => ({
   phase: 'Running',
   containerStatuses: [
     { name: 'web', image: 'shop/web:2', ready: false, restartCount: 0, ...(state && { state }), ...more },
@@ -136,7 +144,7 @@ const BACK_OFF = {
 const NOT_FOUND =
   'rpc error: code = NotFound desc = failed to pull and unpack image "docker.io/shop/web:2": docker.io/shop/web:2: not found';
 
-const PODS: readonly (readonly [PodSeen, readonly PodEvent[], string])[] = [
+const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] = [
   [
     container(BACK_OFF, { restartCount: 3, lastState: crashed(127, 'sh: tcpsvd: not found\n') }),
     [],
@@ -249,7 +257,7 @@ test('each failure has its sentence', () => {
 });
 
 test('each pod that does not run says why', () => {
-  for (const [pod, events, sentence] of PODS) assert.equal(whyNotUp(pod, events), sentence);
+  for (const [pod, events, sentence] of PODS) assert.equal(whyPodIsNotReady(pod, events), sentence);
 });
 
 test('a program that failed is named with its last words, not with what it said before', () => {
@@ -261,7 +269,7 @@ test('a program that failed is named with its last words, not with what it said 
     '',
   ];
   const ended = (code: number, lines: readonly string[]) =>
-    endedText({ command: 'apt-get install x', code, said: lines });
+    programExitText({ command: 'apt-get install x', code, said: lines });
   assert.equal(
     ended(100, ['Hit:1 http://deb', ...said]),
     '"apt-get install x" ended with 100: Reading package lists... / Building dependency tree... / E: Unable to locate package x',
@@ -270,12 +278,12 @@ test('a program that failed is named with its last words, not with what it said 
 });
 
 test('what is too long loses its middle: the cause comes last', () => {
-  const text = shortened(`Cannot start web: ${'x'.repeat(900)}: not found`, 60);
+  const text = truncateMiddle(`Cannot start web: ${'x'.repeat(900)}: not found`, 60);
   assert.ok(text.length <= 60);
   assert.match(text, /^Cannot start web: x+ … x+: not found$/);
 });
 
 test('what became of an operation is said before the evidence', () => {
-  assert.equal(remarked('it failed', 'nothing was made'), 'it failed (nothing was made)');
-  assert.equal(remarked('it failed\na log', 'nothing was made'), 'it failed (nothing was made)\na log');
+  assert.equal(withRemark('it failed', 'nothing was made'), 'it failed (nothing was made)');
+  assert.equal(withRemark('it failed\na log', 'nothing was made'), 'it failed (nothing was made)\na log');
 });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { packRecipe } from '../../clients/recipes/pack.ts';
 import type { ImageTarget } from '../../clients/recipes/sources.ts';
-import { kubernetesOf } from '../../domain/recipe.ts';
+import { testedKubernetesVersion } from '../../domain/recipe.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-builtin-'));
 after(() => rmSync(home, { recursive: true }));
@@ -107,7 +107,7 @@ test("Kubernetes is the version that is asked for, or else the recipe's, and the
     const { recipe, read } = await unpacked(folder, asked);
     assert.equal(read('root/usr/local/bin/kubelet'), `kubelet x86_64 ${version}`);
     assert.ok(read('recipe.json').includes(`"expect": "Kubernetes v${version}"`));
-    assert.equal(kubernetesOf(recipe), version.slice(0, 4));
+    assert.equal(testedKubernetesVersion(recipe), version.slice(0, 4));
   }
 });
 

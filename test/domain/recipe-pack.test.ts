@@ -19,7 +19,7 @@ import { join, relative } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { packRecipe } from '../../clients/recipes/pack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import type { Extra } from '../../domain/recipe.ts';
+import type { ImageFeature } from '../../domain/recipe.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-recipe-'));
 after(() => rmSync(home, { recursive: true }));
@@ -292,7 +292,7 @@ test('two files for one place are refused', async () => {
 
 test('says what only some images of the folder have, where it is left out', async () => {
   const made = makeFolder(`${HEAD}files: [{to: /x, tool: tool, for: monitoring}]`);
-  const lacks = async (extras: Extra[]) => (await packRecipe(made, { ...options, extras })).lacks;
+  const lacks = async (extras: ImageFeature[]) => (await packRecipe(made, { ...options, extras })).lacks;
   assert.deepEqual(await lacks([]), ['monitoring']);
   assert.deepEqual(await lacks(['monitoring']), []);
 });

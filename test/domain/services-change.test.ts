@@ -5,11 +5,11 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import {
-  added,
+  addedInstances,
   changeText,
-  ended,
+  removedInstances,
   isRoll,
-  mustChange,
+  planRequiredChange,
   planChange,
   type ChangeRequest,
 } from '../../domain/services/plan/change.ts';
@@ -19,7 +19,7 @@ import { instancesText } from '../../domain/services/state/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { placeService } from '../../domain/services/plan/placement.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
@@ -62,9 +62,12 @@ suite('a service that runs', () => {
     ['another drain', specOf({ drain_seconds: 7 }), 'no instance of web', 'no instance of web'],
   ] as const)
     test(`${what}: no other instance is touched`, () => {
-      const plan = mustChange(running({ spec }));
+      const plan = planRequiredChange(running({ spec }));
       assert.ok(!isRoll(plan));
-      assert.deepEqual([instancesText('web', added(plan)), instancesText('web', ended(plan))], [come, go]);
+      assert.deepEqual(
+        [instancesText('web', addedInstances(plan)), instancesText('web', removedInstances(plan))],
+        [come, go],
+      );
       assert.match(changeText(plan, first.spec), /^web: web@1…[35] stay \(/);
     });
 
@@ -74,7 +77,7 @@ suite('a service that runs', () => {
       { restart: true },
       { running: [first.next, { ...first.next, generation: 2, first: 6 }] },
     ]) {
-      const plan = mustChange(running(more));
+      const plan = planRequiredChange(running(more));
       assert.ok(isRoll(plan));
       assert.equal(plan.next.first, more.running ? 11 : 6);
     }
@@ -105,7 +108,7 @@ suite('a service that runs on some of the workers', () => {
       const workers = someWorkers(count);
       const wanted = placeService('web', workers, { count: 2 });
       const { placement, plan } = placed(2, { workers });
-      const stays = isSame(wanted, placement);
+      const stays = isEqualJson(wanted, placement);
       assert.equal(plan === undefined, stays);
       if (plan) assert.match(changeText(plan, undefined), / {2}nodes .*\(now on worker-\d+, worker-\d+\)/);
       return !stays;

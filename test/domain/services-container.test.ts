@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 
 const shaped = (more: object = {}) => {
   const containers = [{ name: 'app', image: 'app:1', port: 80, ...more }];
-  return shapeOf(parse(servicesSchema, { web: { containers } }, 'services.yml')['web']!);
+  return serviceShapeOf(parse(servicesSchema, { web: { containers } }, 'services.yml')['web']!);
 };
 const made = (more: object = {}) => {
   const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape: shaped(more) });
@@ -40,10 +40,10 @@ test('processors are kept free, memory is kept free and limited', () => {
 });
 
 test('another environment or share is another version; without either it is as it always was', () => {
-  const first = versionOf(shaped());
+  const first = serviceVersionOf(shaped());
   for (const more of [{ environment: { A: '1' } }, { resources: { cpu: 1 } }])
-    assert.notEqual(versionOf(shaped(more)), first);
-  assert.equal(versionOf(shaped({ environment: undefined })), first);
+    assert.notEqual(serviceVersionOf(shaped(more)), first);
+  assert.equal(serviceVersionOf(shaped({ environment: undefined })), first);
 });
 
 for (const [more, message] of [

@@ -7,16 +7,20 @@ import { planApply } from '../../domain/services/plan/apply.ts';
 import {
   CREDENTIALS_ANNOTATION,
   serviceProfiles,
-  wantedSchema,
+  credentialsAnnotationSchema,
 } from '../../domain/services/spec/credentials.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { isForWorker, placeService, placeWithout } from '../../domain/services/plan/placement.ts';
+import {
+  isPlacedOrStandby,
+  placeService,
+  placeOnRemainingWorkers,
+} from '../../domain/services/plan/placement.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
-import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { whyNotUp } from '../../domain/failures/pod.ts';
+import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
 import { planJoin } from '../../domain/zone/operations/join.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { someWorkers } from './workers.ts';
@@ -84,12 +88,12 @@ test('the longest name of a service has room in a certificate', () => {
 
 test('each container sees them as its own user, and no container of a service without them', () => {
   const made = (credentials: readonly object[]) => {
-    const shape = shapeOf(spec(credentials, { user: 1000 }));
+    const shape = serviceShapeOf(spec(credentials, { user: 1000 }));
     return statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape }).spec.template;
   };
   const { metadata, spec: pod } = made([{ name: 'web' }]);
   const { annotations = {} } = metadata as { annotations?: Record<string, string> };
-  const wanted = wantedSchema.parse(JSON.parse(annotations[CREDENTIALS_ANNOTATION] ?? ''));
+  const wanted = credentialsAnnotationSchema.parse(JSON.parse(annotations[CREDENTIALS_ANNOTATION] ?? ''));
   assert.deepEqual([wanted.service, wanted.users], ['web', [1000]]);
   assert.deepEqual(pod.containers[0]?.volumeMounts, [
     { name: 'credentials-1000', mountPath: '/etc/credentials', readOnly: true },
@@ -102,10 +106,10 @@ test('each container sees them as its own user, and no container of a service wi
 
 test('other credentials are another version; without any it is as it always was', () => {
   const versions = [[], [{ name: 'web' }], [{ name: 'web', extra_san: ['api'] }]].map((credentials) =>
-    versionOf(shapeOf(spec(credentials))),
+    serviceVersionOf(serviceShapeOf(spec(credentials))),
   );
   assert.equal(new Set(versions).size, 3);
-  assert.equal('credentials' in shapeOf(spec([])), false);
+  assert.equal('credentials' in serviceShapeOf(spec([])), false);
 });
 
 test('the plan says which there will be', () => {
@@ -148,20 +152,20 @@ test('certificates are for the workers of a service, and for who steps in while 
   for (const leaving of placed) {
     const remaining = workers.filter(({ instanceId }) => instanceId !== leaving);
     // The record follows once the machine is gone, and knows of no cordons.
-    const recorded = placeWithout('web', placement, remaining);
+    const recorded = placeOnRemainingWorkers('web', placement, remaining);
     for (const { instanceId: one } of workers)
       for (const { instanceId: other } of workers) {
         const isOpen = (id: string) => placed.includes(id) || ![one, other].includes(id);
         const open = remaining.filter(({ instanceId }) => isOpen(instanceId));
-        for (const id of Object.values(placeWithout('web', placement, open).nodes)) {
+        for (const id of Object.values(placeOnRemainingWorkers('web', placement, open).nodes)) {
           steppedIn.add(id);
-          assert.ok(isForWorker('web', placement, workers, id), `${id} for ${leaving}`);
-          assert.ok(isForWorker('web', recorded, remaining, id), `${id} once ${leaving} is gone`);
+          assert.ok(isPlacedOrStandby('web', placement, workers, id), `${id} for ${leaving}`);
+          assert.ok(isPlacedOrStandby('web', recorded, remaining, id), `${id} once ${leaving} is gone`);
         }
       }
   }
   assert.ok(steppedIn.size > 4);
-  assert.ok(workers.some(({ instanceId }) => !isForWorker('web', placement, workers, instanceId)));
+  assert.ok(workers.some(({ instanceId }) => !isPlacedOrStandby('web', placement, workers, instanceId)));
 });
 
 test('who waits for them is told so', () => {
@@ -169,7 +173,7 @@ test('who waits for them is told so', () => {
     'MountVolume.SetUp failed for volume "credentials-65534" : hostPath type check failed: /var/lib/zonewright/credentials/web/0123456789ab/user-65534 is not a directory';
   const state = { waiting: { reason: 'ContainerCreating' } };
   const pod = { containerStatuses: [{ name: 'app', ready: false, restartCount: 0, state }] };
-  const said = whyNotUp(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
+  const said = whyPodIsNotReady(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
   assert.equal(said, "its node waits for the service's credentials to be signed");
 });
 

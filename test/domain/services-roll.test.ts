@@ -1,22 +1,22 @@
 import { imageRules } from '../../domain/zone/spec/image-rules.ts';
-import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Reach } from '../../domain/discovery/claims.ts';
+import type { RoutingClaims } from '../../domain/discovery/claims.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { applyText, planApply } from '../../domain/services/plan/apply.ts';
-import { mustChange } from '../../domain/services/plan/change.ts';
+import { applyPlanText, planApply } from '../../domain/services/plan/apply.ts';
+import { planRequiredChange } from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { disruptionBudget, statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import {
-  highest,
+  highestInstanceNumber,
   planRoll,
   rollOptionsSchema,
   rollText,
@@ -111,7 +111,7 @@ test('a version that runs already, no worker and no port are refused', () => {
   const { definition: definedAs, spec: specified } = first;
   const same = { ...request({ running: [first.next] }), definedAs, specified };
   assert.throws(
-    () => mustChange(same),
+    () => planRequiredChange(same),
     (error) =>
       error instanceof ZonewrightError &&
       error.type === 'Conflict' &&
@@ -218,7 +218,10 @@ test('applying starts, rolls, adjusts and leaves alone; what the file does not n
     again().gone.map(({ service }) => service),
     ['gone'],
   );
-  assert.match(applyText(again(), ground()), /gone: runs, and the file does not name it; --prune stops it/);
+  assert.match(
+    applyPlanText(again(), ground()),
+    /gone: runs, and the file does not name it; --prune stops it/,
+  );
   assert.notEqual(again(services(), true).hash, again().hash);
   assert.equal(again(services({ min_available: 1 })).adjustments[0]?.minAvailable, 1);
   assert.equal(again(services({}, 'web:3')).rolls[0]?.next.first, 6);
@@ -253,7 +256,7 @@ test('pods are not root, may ask the kernel for little, and write to no more of 
     generation: 1,
     version: 'v',
     first: 1,
-    shape: shapeOf(spec!),
+    shape: serviceShapeOf(spec!),
   }).spec;
   const [container] = template.spec.containers;
   assert.deepEqual(container?.volumeMounts, [
@@ -279,8 +282,8 @@ test('instances that may not share a node are no more than there are nodes, and 
   const expected =
     /num_instances: 4 — expected at most 3, the workers that it may run on: it has one_per_node/;
   assert.throws(() => planRoll(request({ spec: spec(4) })), expected);
-  const running = [of(1, 1, 3, versionOf(shapeOf(spec(3))))];
-  assert.throws(() => mustChange(request({ spec: spec(4), running })), expected);
+  const running = [of(1, 1, 3, serviceVersionOf(serviceShapeOf(spec(3))))];
+  assert.throws(() => planRequiredChange(request({ spec: spec(4), running })), expected);
   assert.equal(planRoll(request({ spec: spec('all') })).next.count, 3);
   assert.equal(planRoll(request()).object.spec.template.spec.affinity.podAntiAffinity, undefined);
 });
@@ -294,7 +297,7 @@ test('a folder that is made for a container is that of who writes there; what is
       generation: 1,
       version: 'v',
       first: 1,
-      shape: shapeOf(file['web']!),
+      shape: serviceShapeOf(file['web']!),
     }).spec.template.spec;
     return initContainers;
   };
@@ -333,8 +336,8 @@ test('a plan holds all that its text says: notes, differences, and where those r
     'test',
   );
   const first = planApply({ ground: ground(), services: file, running: {}, options, prune: false });
-  assert.match(applyText(first, ground()), /nodes +worker-0, worker-1, worker-2\n/);
-  assert.match(applyText(first, ground()), /note: worse: image "app" has neither tag nor digest/);
+  assert.match(applyPlanText(first, ground()), /nodes +worker-0, worker-1, worker-2\n/);
+  assert.match(applyPlanText(first, ground()), /note: worse: image "app" has neither tag nor digest/);
   assert.equal(first.notes['worse']?.length, 1);
   const [{ next, definition, placement, spec } = assert.fail()] = first.rolls;
   const web = {
@@ -354,19 +357,22 @@ test('a plan holds all that its text says: notes, differences, and where those r
       options,
       prune: false,
     });
-  assert.match(applyText(again({}), ground({ web })), /as they are: web \(on worker-0, worker-1, worker-2\)/);
+  assert.match(
+    applyPlanText(again({}), ground({ web })),
+    /as they are: web \(on worker-0, worker-1, worker-2\)/,
+  );
   assert.deepEqual(again({}).placements, { web: placement });
   assert.deepEqual(again({ drain_seconds: 7 }).changes, { web: ['drain_seconds: 60 → 7'] });
 });
 
 test('what another service of the zone has is refused, whichever file it came from', () => {
-  const running = (definition: Reach) => ({
+  const running = (definition: RoutingClaims) => ({
     shop: {
       generations: [of(1, 1, 2)],
       definition: { scheme: 'http' as const, port: 80, drainSeconds: 60, ...definition },
     },
   });
-  const apply = (definition: Reach, file = services()) =>
+  const apply = (definition: RoutingClaims, file = services()) =>
     planApply({ ground: ground(), services: file, running: running(definition), options, prune: true });
   assert.equal(apply({ publicNames: ['shop2.zone03.example.com'] }).rolls.length, 1);
   assert.throws(
@@ -392,5 +398,5 @@ test('instances as people write them', () => {
     ].map(([first = 0, count = 0]) => instancesText('web', { first, count })),
     ['web@3…7', 'web@3', 'no instance of web'],
   );
-  assert.equal(highest([of(1, 1, 3), of(2, 9, 1)]), 9);
+  assert.equal(highestInstanceNumber([of(1, 1, 3), of(2, 9, 1)]), 9);
 });

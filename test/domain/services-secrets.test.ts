@@ -3,17 +3,21 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { whyNotUp } from '../../domain/failures/pod.ts';
+import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
-import { secretsAmong, withValue, withVersions } from '../../domain/services/state/secret-versions.ts';
-import { SECRETS_ANNOTATION, wantedSecretsSchema } from '../../domain/services/spec/secrets.ts';
+import {
+  secretNamesInKeys,
+  withSecretVersion,
+  resolveSecretVersions,
+} from '../../domain/services/state/secret-versions.ts';
+import { SECRETS_ANNOTATION, secretsAnnotationSchema } from '../../domain/services/spec/secrets.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from './zone-fixtures.ts';
@@ -26,7 +30,7 @@ const read = (secrets: unknown, more: object = {}): ServicesSpec => {
   return parse(servicesSchema, { web: { secrets, containers } }, 'services.yml');
 };
 const given = (secrets: unknown, more: object = {}) =>
-  withVersions(read(secrets, more), KNOWN, 'services.yml')['web']!;
+  resolveSecretVersions(read(secrets, more), KNOWN, 'services.yml')['web']!;
 
 test('a plan means the latest value unless the file names another', () => {
   const versions = (secrets: unknown) => given(secrets).secrets?.map(({ version }) => version);
@@ -106,17 +110,19 @@ test('another value, or another place for it, is another version; without any it
     ['database-password'],
     [{ name: 'database-password', version: OLD }],
     [{ name: 'database-password', path: '/etc/app/password' }],
-  ].map((secrets) => versionOf(shapeOf(given(secrets))));
+  ].map((secrets) => serviceVersionOf(serviceShapeOf(given(secrets))));
   assert.equal(new Set(versions).size, 4);
-  for (const none of [undefined, []]) assert.equal('secrets' in shapeOf(given(none)), false);
+  for (const none of [undefined, []]) assert.equal('secrets' in serviceShapeOf(given(none)), false);
 });
 
 test('each container sees them as its own user, also where it wants to', () => {
-  const shape = shapeOf(given([{ name: 'token', path: '/etc/app/token', mode: '0440' }], { user: 1000 }));
+  const shape = serviceShapeOf(
+    given([{ name: 'token', path: '/etc/app/token', mode: '0440' }], { user: 1000 }),
+  );
   const { metadata, spec } = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape })
     .spec.template;
   const { annotations = {} } = metadata as { annotations?: Record<string, string> };
-  assert.deepEqual(wantedSecretsSchema.parse(JSON.parse(annotations[SECRETS_ANNOTATION] ?? '')), {
+  assert.deepEqual(secretsAnnotationSchema.parse(JSON.parse(annotations[SECRETS_ANNOTATION] ?? '')), {
     service: 'web',
     secrets: [{ name: 'token', version: OLD, mode: '0440' }],
     users: [1000],
@@ -151,7 +157,7 @@ test('a secret that was set again is a change of the plan, and replaces the inst
   const ground = { ...zoneStateOf({ ...zone, made }, undefined), workers: someWorkers(1) };
   const before = given([{ name: 'database-password', version: OLD }]);
   const plan = (spec: ServicesSpec[string]) => {
-    const runs = { generation: 1, version: versionOf(shapeOf(before)), first: 1, count: 1 };
+    const runs = { generation: 1, version: serviceVersionOf(serviceShapeOf(before)), first: 1, count: 1 };
     const definition = {
       scheme: 'tcp' as const,
       publicNames: [],
@@ -185,11 +191,11 @@ test('a secret that was set again is a change of the plan, and replaces the inst
 test('ten values are kept, the latest last, and older ones that are in use', () => {
   const value = (n: number) => ({ version: String(n).padStart(12, '0'), setAt: '', setBy: '', sealed: '' });
   const inUse = new Set([value(2).version]);
-  let stored = withValue(undefined, value(0), inUse);
-  for (let n = 1; n < 15; n++) stored = withValue(stored, value(n), inUse);
+  let stored = withSecretVersion(undefined, value(0), inUse);
+  for (let n = 1; n < 15; n++) stored = withSecretVersion(stored, value(n), inUse);
   const kept = stored.values.map(({ version }) => Number(version));
   assert.deepEqual(kept, [2, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
-  assert.deepEqual(secretsAmong(['secrets/a.json', 'secrets/b.c.json', 'secrets/.json']), ['a', 'b.c']);
+  assert.deepEqual(secretNamesInKeys(['secrets/a.json', 'secrets/b.c.json', 'secrets/.json']), ['a', 'b.c']);
 });
 
 test('who waits for them is told so', () => {
@@ -197,7 +203,7 @@ test('who waits for them is told so', () => {
     'hostPath type check failed: /run/zonewright/secrets/web/0123456789ab/user-1 is not a directory';
   const state = { waiting: { reason: 'ContainerCreating' } };
   const pod = { containerStatuses: [{ name: 'app', ready: false, restartCount: 0, state }] };
-  const said = whyNotUp(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
+  const said = whyPodIsNotReady(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
   assert.equal(said, "its node waits for the service's secrets");
 });
 
@@ -213,7 +219,7 @@ test('a client of the provider comes as two secrets, with a version that another
   const shop = versioned([{ name: 'shop' }]);
   const version = shop.oauth2_clients?.[0]?.version ?? '';
   assert.deepEqual(
-    shapeOf(shop).secrets?.map((one) => [one.name, one.version]),
+    serviceShapeOf(shop).secrets?.map((one) => [one.name, one.version]),
     [
       ['shop.client-id', version],
       ['shop.client-secret', version],

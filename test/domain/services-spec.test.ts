@@ -5,10 +5,14 @@ import { test } from 'node:test';
 import { parse as parseYaml } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { shapeOf, versionOf, withoutHandler } from '../../domain/services/kubernetes/shape.ts';
+import {
+  serviceShapeOf,
+  serviceVersionOf,
+  specificationNotes,
+} from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
-import { taken } from '../../domain/services/spec/validation.ts';
-import { words } from '../../domain/services/spec/shell-words.ts';
+import { claimConflictErrors } from '../../domain/services/spec/validation.ts';
+import { splitStoredWords } from '../../domain/services/spec/shell-words.ts';
 import { parseYaml as readYaml } from '../../domain/input/yaml.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -75,20 +79,20 @@ web:
     - {name: app, image: "registry.example.com:5000/team/app@sha256:${'a'.repeat(64)}", port: 80, host_port: 8080, args: "--name 'a b'", volumes: {/srv/data: /data}}
 `);
   assert.deepEqual(parse(servicesSchema, all, 'again'), all);
-  const shape = shapeOf(all['web']!);
+  const shape = serviceShapeOf(all['web']!);
   assert.deepEqual([shape.args['app'], shape.port], [['--name', 'a b'], 80]);
 });
 
 test('what is parsed and does nothing yet is said in one sentence each', () => {
   const { myservice } = read(STATIC);
-  const said = withoutHandler('myservice', myservice!);
+  const said = specificationNotes('myservice', myservice!);
   assert.equal(said.length, 2);
   assert.match(said.join('\n'), /type of public_endpoints/);
   assert.match(
     said.join('\n'),
     /"myservice" is https.* and is not published: the zone's file has no "https"/,
   );
-  const other = withoutHandler('myservice', read(CONTAINERS)['myservice']!).join('\n');
+  const other = specificationNotes('myservice', read(CONTAINERS)['myservice']!).join('\n');
   assert.match(other, /image "redis" has neither tag nor digest/);
   assert.doesNotMatch(other, /myapp/);
 });
@@ -238,7 +242,7 @@ for (const [name, yaml, message] of [
 }
 
 test('the version changes with what instances are made of, and with nothing else', () => {
-  const version = (yaml: string) => versionOf(shapeOf(read(yaml)['web']!));
+  const version = (yaml: string) => serviceVersionOf(serviceShapeOf(read(yaml)['web']!));
   const first = version(`web: {${app()}}`);
   assert.match(first, /^[0-9a-f]{12}$/);
   assert.equal(version(`web: {num_instances: 7, scheduling_group: g, drain_seconds: 1, ${app()}}`), first);
@@ -251,7 +255,7 @@ test('the group "all" is every worker', () => {
 });
 
 test('words are parted as a shell parts them', () => {
-  assert.deepEqual(words(`a  'b c' "d \\" e"f \\g ''`), ['a', 'b c', 'd " ef', 'g', '']);
+  assert.deepEqual(splitStoredWords(`a  'b c' "d \\" e"f \\g ''`), ['a', 'b c', 'd " ef', 'g', '']);
 });
 
 test('the examples are right', async () => {
@@ -263,6 +267,6 @@ test('the examples are right', async () => {
   const files = await readdir(join(root, 'examples/services'));
   const all = await Promise.all(files.map((name) => example(`services/${name}`)));
   const services = { ...(await example('services.yml')), ...Object.assign({}, ...all) } as ServicesSpec;
-  assert.deepEqual(taken(services), [], 'one zone can run them all');
+  assert.deepEqual(claimConflictErrors(services), [], 'one zone can run them all');
   assert.deepEqual((await example('services/unit.yml'))['hello']?.containers, []);
 });

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
-import { instancesText, numbersOf } from '../../domain/services/state/instances.ts';
-import { movesOf } from '../../domain/services/plan/moves.ts';
+import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
+import { planRollMoves } from '../../domain/services/plan/moves.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/plan/roll.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
@@ -123,12 +123,12 @@ test('however little room there is, no more run and no more are missing than may
     fc.property(fc.integer({ min: 1, max: 40 }), generations, rooms, (count, old, { surge, missing }) => {
       fc.pre(surge + missing >= 6 && missing <= count);
       const had = old.reduce((sum, one) => sum + one.count, 0);
-      const left = new Set(old.flatMap(numbersOf));
+      const left = new Set(old.flatMap(instanceNumbers));
       let started = 0;
-      for (const move of movesOf('web', count, old, { surge, missing })) {
+      for (const move of planRollMoves('web', count, old, { surge, missing })) {
         if ('start' in move) started = move.start;
         else
-          for (const number of move.stop.flatMap(numbersOf))
+          for (const number of move.stop.flatMap(instanceNumbers))
             assert.ok(left.delete(number), `${number} twice`);
         assert.ok(left.size + started <= Math.max(count + surge, had));
         assert.ok(left.size + started >= Math.min(count - missing, had));
@@ -156,7 +156,7 @@ test('no room, or so little that a roll had no end, is refused', () => {
     () => planRoll(request({ surge: 0 })),
     /surge: 0 — expected at least 1, where max_unavailable/,
   );
-  const many = (surge: number) => movesOf('web', 300, [of(1, 1, 300)], { surge, missing: 1 });
+  const many = (surge: number) => planRollMoves('web', 300, [of(1, 1, 300)], { surge, missing: 1 });
   assert.throws(() => many(3), /surge: 3 — expected at least 15/);
   assert.ok(many(15).length <= 40);
 });

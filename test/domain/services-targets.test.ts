@@ -1,7 +1,7 @@
 /** Whom Prometheus is told to ask, by `monitoring_endpoints`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { followsInstances, targetsOf } from '../../domain/services/state/metrics-targets.ts';
+import { hasDynamicTargets, scrapeTargets } from '../../domain/services/state/metrics-targets.ts';
 import { recordedService } from './recorded-service.ts';
 
 const zone = (...monitoring_endpoints: object[]) => ({
@@ -12,13 +12,13 @@ const SERVING = { web: { hosts: { 2: '10.64.0.5:80' } } };
 
 test('without a type all that there are to be are asked, over TLS, whoever serves', () => {
   const one = zone({ port: 9100 });
-  assert.deepEqual(targetsOf(one, SERVING), [
+  assert.deepEqual(scrapeTargets(one, SERVING), [
     {
       targets: ['1.web.zone.local:9100', '2.web.zone.local:9100', '3.web.zone.local:9100'],
       labels: { job: 'web', __scheme__: 'https', service: 'web', zone: 'zone03' },
     },
   ]);
-  assert.equal(followsInstances(one), false);
+  assert.equal(hasDynamicTargets(one), false);
 });
 
 test('"dynamic" means those that serve, each endpoint for itself', () => {
@@ -26,11 +26,11 @@ test('"dynamic" means those that serve, each endpoint for itself', () => {
     { port: 9100, type: 'static' },
     { port: 81, type: 'dynamic', scheme: 'http', job_name: 'w' },
   );
-  assert.equal(followsInstances(two), true);
-  const [, dynamic] = targetsOf(two, SERVING);
+  assert.equal(hasDynamicTargets(two), true);
+  const [, dynamic] = scrapeTargets(two, SERVING);
   assert.deepEqual(dynamic, {
     targets: ['2.web.zone.local:81'],
     labels: { job: 'w', __scheme__: 'http', service: 'web', zone: 'zone03' },
   });
-  assert.deepEqual(targetsOf(two, {})[1]?.targets, []);
+  assert.deepEqual(scrapeTargets(two, {})[1]?.targets, []);
 });

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { placeOf } from '../../domain/services/kubernetes/unit.ts';
+import { placeholderContainer } from '../../domain/services/kubernetes/unit.ts';
 import { someWorkers } from './workers.ts';
 
 const planOf = (more: object = {}) => {
@@ -56,7 +56,8 @@ test('a port that is only watched, or only asked for health, is its port, too', 
 test('the place is kept until nobody listens any more', async (context) => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const [program = '', ...args] = placeOf((server.address() as AddressInfo).port).args as readonly string[];
+  const [program = '', ...args] = placeholderContainer((server.address() as AddressInfo).port)
+    .args as readonly string[];
   const place = spawn(program, args, { detached: true, stdio: 'ignore' });
   context.after(() => {
     server.close();

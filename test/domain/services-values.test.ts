@@ -13,7 +13,11 @@ import { changeText, planChange, type ServiceChange } from '../../domain/service
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
-import { shapeOf, versionOf, withoutHandler } from '../../domain/services/kubernetes/shape.ts';
+import {
+  serviceShapeOf,
+  serviceVersionOf,
+  specificationNotes,
+} from '../../domain/services/kubernetes/shape.ts';
 import { someWorkers } from './workers.ts';
 
 const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;
@@ -49,7 +53,7 @@ function expand(text: string, variables: ReadonlyMap<string, string>): string {
 }
 
 /** What the kubelet gives the first container of a service. */
-function seenBy(spec: ServiceSpec, shape = shapeOf(spec)) {
+function seenBy(spec: ServiceSpec, shape = serviceShapeOf(spec)) {
   const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape });
   const pod = (JSON.parse(JSON.stringify(set)) as typeof set).spec.template.spec;
   const { env, args = [], volumeMounts } = pod.containers[0]!;
@@ -155,7 +159,7 @@ suite('generated values', () => {
         // Such a variable expands to its own reference.
         fc.pre(Object.entries(given.environment).every(([key, value]) => value !== `$(${key})`));
         const spec = serviceSchema.parse({ containers: [{ ...APP, ...given }] });
-        const { escaped = false, ...unescaped } = shapeOf(spec);
+        const { escaped = false, ...unescaped } = serviceShapeOf(spec);
         const { args, environment } = seenBy(spec, unescaped);
         assert.equal(escaped, !isDeepStrictEqual([args, environment], [given.args, given.environment]));
       }),
@@ -206,7 +210,13 @@ test('a container called "constructor" gets no arguments or port that it did not
   const spec = await readText(
     JSON.stringify({ web: { containers: [{ name: 'constructor', image: 'a:1' }, APP] } }),
   );
-  const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape: shapeOf(spec) });
+  const set = statefulSet({
+    service: 'web',
+    generation: 1,
+    version: 'v',
+    first: 1,
+    shape: serviceShapeOf(spec),
+  });
   const { args, ports } = set.spec.template.spec.containers[0]!;
   assert.deepEqual([args, ports], [undefined, undefined]);
 });
@@ -277,10 +287,10 @@ suite('plans', () => {
   });
 
   test('a reference to a variable gets a note, and a command substitution does not', () => {
-    assert.deepEqual(withoutHandler('web', stored({ args: ['--id=$(ZONEWRIGHT_INSTANCE)'] })), [
+    assert.deepEqual(specificationNotes('web', stored({ args: ['--id=$(ZONEWRIGHT_INSTANCE)'] })), [
       `web: container "app" gets $(ZONEWRIGHT_INSTANCE) as written; for the variable's value, start it with sh -c and write "$ZONEWRIGHT_INSTANCE"`,
     ]);
-    assert.deepEqual(withoutHandler('web', stored({ args: ['sh', '-c', 'echo $(hostname) $$'] })), []);
+    assert.deepEqual(specificationNotes('web', stored({ args: ['sh', '-c', 'echo $(hostname) $$'] })), []);
   });
 
   // The versions were computed by the code of 0.2.0.
@@ -293,11 +303,11 @@ suite('plans', () => {
     [{ environment: { A: '$(B) $(A)', B: '1$' } }, '08c825e0bba8'],
   ] as const)
     test(`${JSON.stringify(more)}, which 0.2.0 passed on intact, keeps its version`, async () => {
-      assert.equal(versionOf(shapeOf(await read(more))), version);
+      assert.equal(serviceVersionOf(serviceShapeOf(await read(more))), version);
     });
 
   test('a stored service with an open quote keeps its version, so that it can be scaled', () => {
-    assert.equal(versionOf(shapeOf(stored({ args: "--title Bob's shop" }))), '6e43fa363a4a');
+    assert.equal(serviceVersionOf(serviceShapeOf(stored({ args: "--title Bob's shop" }))), '6e43fa363a4a');
   });
 
   for (const [more, version] of [
@@ -313,6 +323,9 @@ suite('plans', () => {
       const text = changeText(plan(spec, version)!, spec);
       assert.match(text, /^web: replace .*\n {2}(args|variable|volume) .*note: an earlier release changed/s);
       const next = stored({ ...more, image: 'app:2' });
-      assert.doesNotMatch(changeText(plan(next, versionOf(shapeOf(spec)), spec)!, spec), /earlier release/);
+      assert.doesNotMatch(
+        changeText(plan(next, serviceVersionOf(serviceShapeOf(spec)), spec)!, spec),
+        /earlier release/,
+      );
     });
 });

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
-import { checksOf, verdictOf } from '../../domain/etcd/proof.ts';
-import { holdingSchema } from '../../domain/lock/leases.ts';
+import { proofChecks, proofVerdict } from '../../domain/etcd/proof.ts';
+import { lockStateSchema } from '../../domain/lock/leases.ts';
 import { parseStored, storedFormat } from '../../domain/store/formats.ts';
 import { newManifest, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { backup } from './backup-fixture.ts';
@@ -67,8 +67,8 @@ test('migrations run in order from the format of the document, which is 1 if abs
 
 test('a fence that has lost only its holders is not mistaken for one of 0.1.0', () => {
   const fence = { zone: 'zone03', epoch: 1, number: 4, operation: 'roll.1' };
-  assert.deepEqual(parseStored(holdingSchema, fence, 'the fence').holders, []);
-  assert.throws(() => parseStored(holdingSchema, { ...fence, since: 'noon' }, 'the fence'), /holders/);
+  assert.deepEqual(parseStored(lockStateSchema, fence, 'the fence').holders, []);
+  assert.throws(() => parseStored(lockStateSchema, { ...fence, since: 'noon' }, 'the fence'), /holders/);
 });
 
 test('a snapshot record of 0.1.0 supports only the hash comparison that it recorded', () => {
@@ -80,7 +80,7 @@ test('a snapshot record of 0.1.0 supports only the hash comparison that it recor
   const record = parseStored(snapshotRecordSchema, { ...rest, hashes }, 'the record');
   const verdictFor = (hash: string, compactRevision: string): string => {
     const restored = { revision, nonce: rest.nonce, keys: rest.keys, hash: { hash, compactRevision } };
-    return verdictOf(checksOf(record, { object: rest, restored }));
+    return proofVerdict(proofChecks(record, { object: rest, restored }));
   };
   assert.equal(verdictFor('after', '20'), 'proven');
   assert.equal(verdictFor('before', '20'), 'not proven');

@@ -10,7 +10,7 @@ import { workerPolicy, type Policy, type PolicyStatement } from '../../domain/ia
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { matchesPattern } from '../../sandbox/aws/proxy/call.ts';
 import reference from '../../sandbox/aws/iam-actions.json' with { type: 'json' };
-import { evaluate } from '../../sandbox/aws/iam/policy.ts';
+import { evaluatePolicies } from '../../sandbox/aws/iam/policy.ts';
 import { planOf, zoneFacts } from './zone-fixtures.ts';
 
 const place = { region: 'us-east-1', accountId: '123456789012', bucket: zoneFacts().bucket };
@@ -175,7 +175,7 @@ test('what roles of machines may is within their boundary', () => {
     for (const action of Action)
       for (const resource of Resource) {
         const request = { action, resource: resource.replaceAll('*', 'x'), context };
-        assert.equal(evaluate(boundary, request), 'allowed', `${action} ${resource}`);
+        assert.equal(evaluatePolicies(boundary, request), 'allowed', `${action} ${resource}`);
       }
 });
 
@@ -232,7 +232,7 @@ suite('workers may not', () => {
     boolean,
   ])[])
     test(what, () => {
-      const verdict = evaluate([workerPolicy(host, place)], { action, resource, context });
+      const verdict = evaluatePolicies([workerPolicy(host, place)], { action, resource, context });
       assert.equal(verdict === 'allowed', expected);
     });
 });

@@ -10,13 +10,13 @@ import { readPrices } from '../../clients/prices.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
 import { readCatalogs } from '../../clients/services/read-catalogs.ts';
 import { readServices } from '../../clients/services/read-services.ts';
-import { readPolicy } from '../../clients/slack/policy.ts';
+import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { contextNames, loadContext } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import { changesOf } from '../../domain/zone/spec/tags.ts';
+import { diffTags } from '../../domain/zone/spec/tags.ts';
 import { jsonSchemas } from '../../schema/schemas.ts';
 import { ran } from '../cli/in-process.ts';
 
@@ -220,7 +220,7 @@ suite('an ordinary form means the same as the strict one', () => {
   });
 
   test('in a Slack policy and a price list', async () => {
-    assert.deepEqual(readPolicy(file('channel: C012AB3CD\nrules:\n---\n')).rules, []);
+    assert.deepEqual(readSlackPolicy(file('channel: C012AB3CD\nrules:\n---\n')).rules, []);
     const prices = await readPrices(
       file('asOf: 2026-01-19\nregions: { us-east-1: { natGateway: "0.045", instances: } }'),
     );
@@ -298,6 +298,6 @@ suite('a value that can never match is refused', () => {
 
 test('a tag or label called like a method of Object is kept, and can be removed', async () => {
   const { tags } = await zone({ tags: '{ constructor: a, toString: b }' });
-  assert.deepEqual(changesOf({}, tags), { constructor: 'a', toString: 'b' });
-  assert.deepEqual(changesOf(tags, {}), { constructor: null, toString: null });
+  assert.deepEqual(diffTags({}, tags), { constructor: 'a', toString: 'b' });
+  assert.deepEqual(diffTags(tags, {}), { constructor: null, toString: null });
 });

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planAdoption, type Found, type Listed } from '../../domain/zone/operations/adopt.ts';
-import { withMade, withoutMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { planAdoption, type AdoptionInput, type ListedResource } from '../../domain/zone/operations/adopt.ts';
+import { withEntry, withoutEntries, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';
 const manifest = activeZone().manifest ?? assert.fail('no manifest');
-const listedOf = ({ made }: ZoneManifest): Listed[] =>
+const listedOf = ({ made }: ZoneManifest): ListedResource[] =>
   made.flatMap(({ kind, ref, owner }) =>
     ref === undefined ? [] : [{ kind, id: ref.id, step: owner.step, operation: owner.operation }],
   );
-const found = (changes: Partial<Found> = {}): Found => ({
+const found = (changes: Partial<AdoptionInput> = {}): AdoptionInput => ({
   manifest,
   holding: { holders: [] },
   listed: listedOf(manifest),
@@ -46,7 +46,7 @@ test('machines that only one of manifest and tags knows are named, each with wha
   assert.deepEqual(gone.missing, [
     { what: `worker-0 (${id})`, remedy: 'zonewright node replace zone03 worker-0' },
   ]);
-  const unknown = withoutMade(manifest, ['machines/worker-0/instance'], AT);
+  const unknown = withoutEntries(manifest, ['machines/worker-0/instance'], AT);
   const plan = planAdoption(found({ manifest: unknown }), false);
   assert.deepEqual(
     plan.strays.map((one) => [one.id, one.operation]),
@@ -61,7 +61,7 @@ test('a host, of which EC2 knows nothing, is not taken for gone', () => {
   assert.ok(instance?.ref);
   const ref = { ...instance.ref, id: 'i-ffff0123456789ab' };
   const listed = listedOf(manifest).filter(({ step }) => step !== instance.step);
-  const withHost = withMade(manifest, { ...instance, kind: 'host', ref }, AT);
+  const withHost = withEntry(manifest, { ...instance, kind: 'host', ref }, AT);
   assert.deepEqual(planAdoption(found({ manifest: withHost, listed }), false).missing, []);
 });
 
@@ -71,7 +71,7 @@ test('what an operation has only begun is its machine, which is removed, and no 
   const { ref: _, ...begun } = instance;
   const step = 'machines/worker-5/instance';
   const owner = { ...begun.owner, step, operation: 'join-zone03-worker-5.1' };
-  const half = withMade(manifest, { ...begun, step, owner }, AT);
+  const half = withEntry(manifest, { ...begun, step, owner }, AT);
   const late = { kind: 'instance' as const, id: 'i-0123', step, operation: owner.operation };
   const plan = planAdoption(found({ manifest: half, listed: [...listedOf(manifest), late] }), true);
   assert.deepEqual(plan.halfMade, [{ what: 'worker-5', remedy: 'zonewright node remove zone03 worker-5' }]);

@@ -1,7 +1,7 @@
 import { parse } from '../../domain/input/parse.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { resources } from '../../domain/resources/index.ts';
-import { newManifest, withMade, withState, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { newManifest, withEntry, withState, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
@@ -65,7 +65,7 @@ export function activeZone(
   const made = plan.steps.reduce(
     (so, { step, kind, name }) => {
       const owner = { environment: plan.environment, operation: 'create', step, incarnation: 1, name };
-      return withMade(so, { step, kind, owner, plan: {}, ref: refOf({ kind, name }, `id-of-${step}`) }, at);
+      return withEntry(so, { step, kind, owner, plan: {}, ref: refOf({ kind, name }, `id-of-${step}`) }, at);
     },
     newManifest(plan, spec, at, facts),
   );

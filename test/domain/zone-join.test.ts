@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { layersOf } from '../../domain/plan.ts';
 import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/operations/join.ts';
-import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import {
-  aboutZone,
+  zoneOverview,
   machineNames,
-  partsOf,
-  withMade,
+  selectEntries,
+  withEntry,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
@@ -78,10 +78,10 @@ test('the same zone and request have the same hash; another part, slot or pool h
   assert.equal(new Set(hashes).size, 3);
   assert.equal(plan(pools, { pool: 0 }).hash, hashes[0]);
   const subnet = pools.made.find(({ step }) => step === 'network/subnet-private-a')!;
-  const moved = withMade(pools, { ...subnet, ref: { id: 'subnet-other' } }, AT);
+  const moved = withEntry(pools, { ...subnet, ref: { id: 'subnet-other' } }, AT);
   assert.notEqual(plan(moved, { pool: 0 }).hash, hashes[0]);
   // A worker that joined meanwhile changes nothing for another slot.
-  const grown = withMade(pools, { ...subnet, step: 'machines/worker-3/instance', kind: 'instance' }, AT);
+  const grown = withEntry(pools, { ...subnet, step: 'machines/worker-3/instance', kind: 'instance' }, AT);
   assert.equal(plan(grown, { pool: 0, machine: 'worker-7' }).hash, hashes[2]);
 });
 
@@ -126,7 +126,7 @@ test('a zone is full when its addresses, its pod range or its three directors ar
   assert.throws(() => plan(small), { type: 'Conflict', message: /its 2 slots are taken/ });
   const part = small.made.find(({ kind }) => kind === 'instance')!;
   const directors = [1, 2].reduce(
-    (so, slot) => withMade(so, { ...part, step: `machines/director-${slot}/instance` }, AT),
+    (so, slot) => withEntry(so, { ...part, step: `machines/director-${slot}/instance` }, AT),
     small,
   );
   assert.throws(() => plan(directors, { role: 'director' }), {
@@ -136,25 +136,25 @@ test('a zone is full when its addresses, its pod range or its three directors ar
 });
 
 test('machineNamed() reads names of machines and nothing else', () => {
-  assert.deepEqual(machineNamed('worker-10'), { role: 'worker', slot: 10 });
+  assert.deepEqual(parseMachineName('worker-10'), { role: 'worker', slot: 10 });
   for (const name of ['worker', 'worker-', 'worker-01', 'Worker-1', 'king-1', 'worker-1-2'])
-    assert.equal(machineNamed(name), undefined, name);
+    assert.equal(parseMachineName(name), undefined, name);
 });
 
 test('a removal pins the instance, and lists exactly the parts of its machine', () => {
   const manifest = zone();
   const instanceId = 'id-of-machines/worker-1/instance';
   const request = { machine: 'worker-1', instanceId, force: false, last: false };
-  const parts = partsOf(manifest, { prefixes: ['machines/worker-1/'] });
-  const removal = planRemove(aboutZone(manifest), parts, request);
+  const parts = selectEntries(manifest, { prefixes: ['machines/worker-1/'] });
+  const removal = planRemove(zoneOverview(manifest), parts, request);
   assert.equal(removal.node, `${instanceId}.worker.zone.local`);
   assert.ok(
     removal.parts.length > 5 && removal.parts.every(({ step }) => step.startsWith('machines/worker-1/')),
   );
-  assert.equal(planRemove(aboutZone(manifest), parts, request).hash, removal.hash);
-  assert.notEqual(planRemove(aboutZone(manifest), parts, { ...request, force: true }).hash, removal.hash);
+  assert.equal(planRemove(zoneOverview(manifest), parts, request).hash, removal.hash);
+  assert.notEqual(planRemove(zoneOverview(manifest), parts, { ...request, force: true }).hash, removal.hash);
   const refused = (about: ZoneManifest, change: Partial<typeof request>, message: RegExp) =>
-    assert.throws(() => planRemove(aboutZone(about), parts, { ...request, ...change }), {
+    assert.throws(() => planRemove(zoneOverview(about), parts, { ...request, ...change }), {
       type: 'Conflict',
       message,
     });
@@ -162,9 +162,9 @@ test('a removal pins the instance, and lists exactly the parts of its machine', 
   refused({ ...manifest, state: 'destroying' }, {}, /it is destroying/);
   const alone = without(manifest, 'worker-0');
   refused(alone, {}, /it is the last worker/);
-  assert.equal(planRemove(aboutZone(alone), parts, { ...request, last: true }).machine, 'worker-1');
+  assert.equal(planRemove(zoneOverview(alone), parts, { ...request, last: true }).machine, 'worker-1');
   assert.throws(
-    () => planRemove(aboutZone(manifest), [], { ...request, machine: 'worker-9' }),
+    () => planRemove(zoneOverview(manifest), [], { ...request, machine: 'worker-9' }),
     /has no such machine/,
   );
 });
@@ -181,12 +181,12 @@ test('a machine that was only begun keeps its slot, and can be removed without a
     type: 'Conflict',
     message: /slot is taken/,
   });
-  const parts = partsOf(manifest, { prefixes: ['machines/worker-1/'] });
+  const parts = selectEntries(manifest, { prefixes: ['machines/worker-1/'] });
   const request = { machine: 'worker-1', force: false, last: false };
-  const removal = planRemove(aboutZone(manifest), parts, request);
+  const removal = planRemove(zoneOverview(manifest), parts, request);
   assert.deepEqual([removal.instanceId, removal.node], ['', undefined]);
   assert.deepEqual(removal.parts, [{ step: 'machines/worker-1/instance', kind: 'instance', id: 'begun' }]);
-  assert.throws(() => planRemove(aboutZone(manifest), parts, { ...request, instanceId: 'i-0123' }), {
+  assert.throws(() => planRemove(zoneOverview(manifest), parts, { ...request, instanceId: 'i-0123' }), {
     type: 'Conflict',
     message: /it is instance "none", expected "i-0123"/,
   });

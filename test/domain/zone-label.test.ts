@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { planLabels, wantedLabels } from '../../domain/zone/operations/label.ts';
-import { withMade } from '../../domain/zone/state/manifest.ts';
+import { planLabels, labelChangesSchema } from '../../domain/zone/operations/label.ts';
+import { withEntry } from '../../domain/zone/state/manifest.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { groupLabels } from '../../domain/zone/spec/node-labels.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -21,14 +21,17 @@ const web = (nodes: Record<string, string>) => ground({ web: { placement: { grou
 
 test('what Kubernetes refuses, and what is not for people to set, is refused with its place', () => {
   const refused = (labels: Record<string, string | null>, why: RegExp) =>
-    assert.throws(() => parse(wantedLabels, labels, 'the labels'), { type: 'InvalidInput', message: why });
+    assert.throws(() => parse(labelChangesSchema, labels, 'the labels'), {
+      type: 'InvalidInput',
+      message: why,
+    });
   refused({ '-a': 'b' }, /-a.*one of a Kubernetes label/);
   refused({ [`${'a'.repeat(64)}`]: 'b' }, /one of a Kubernetes label/);
   refused({ a: 'b c' }, /the value of a Kubernetes label/);
   refused({ 'node-role.kubernetes.io/master': '' }, /but for groups: "group\.node-restriction/);
   refused({ 'zonewright.dev/slot': '7' }, /which are set by zonewright/);
   refused({}, /at least one label/);
-  assert.deepEqual(parse(wantedLabels, { [FRONTENDS]: 'true', a: null }, 'the labels'), {
+  assert.deepEqual(parse(labelChangesSchema, { [FRONTENDS]: 'true', a: null }, 'the labels'), {
     [FRONTENDS]: 'true',
     a: null,
   });
@@ -38,7 +41,7 @@ test('the manifest places services by the groups that a node is given', () => {
   const plan = planLabels(manifest, web({}), { machine, labels: { [FRONTENDS]: 'true' } });
   assert.deepEqual(plan.before, { [FRONTENDS]: null });
   assert.match(plan.services['web'] ?? '', /may run here from its next change on/);
-  const labelled = withMade(manifest, plan.admission, manifest.updatedAt);
+  const labelled = withEntry(manifest, plan.admission, manifest.updatedAt);
   const groupsOf = (one: typeof manifest) =>
     zoneStateOf(one, undefined).workers.find((worker) => worker.machine === machine)?.groups;
   assert.deepEqual([groupsOf(manifest), groupsOf(labelled)], [[], ['frontends']]);

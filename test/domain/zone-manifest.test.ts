@@ -3,18 +3,18 @@ import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { dependenciesOf, layersOf } from '../../domain/plan.ts';
-import { nextToGo, planDestroy, SLOW_TO_END } from '../../domain/zone/operations/destroy.ts';
+import { nextToDelete, planDestroy, SLOW_TO_DELETE } from '../../domain/zone/operations/destroy.ts';
 import {
-  aboutZone,
+  zoneOverview,
   machineNames,
   manifestKey,
   refsOf,
   mustBeActive,
   newManifest,
-  partsOf,
-  withMade,
+  selectEntries,
+  withEntry,
   withNeeds,
-  withoutMade,
+  withoutEntries,
   withState,
   zoneManifestSchema,
   ZONE_STATES,
@@ -40,7 +40,7 @@ function manifestOf(seed: number, count = Infinity): ZoneManifest {
   const plan = planOf(someSpec(seed));
   const made = layersOf(plan.steps).flat().slice(0, count);
   return made.reduce(
-    (manifest, { step, kind }) => withMade(manifest, entry(step, kind), AT),
+    (manifest, { step, kind }) => withEntry(manifest, entry(step, kind), AT),
     newManifest(plan, zoneSpec(someSpec(seed)), AT),
   );
 }
@@ -62,10 +62,10 @@ test('a manifest that names an unknown kind is refused', () => {
 
 test('withMade() adds once, replaces in place, and withoutMade() succeeds on nothing', () => {
   const { ref: _, ...begun } = entry('a');
-  let manifest = withMade(manifestOf(1, 0), begun, LATER);
+  let manifest = withEntry(manifestOf(1, 0), begun, LATER);
   assert.deepEqual([...refsOf(manifest.made)], []);
-  for (const step of ['a', 'b']) manifest = withMade(manifest, entry(step), LATER);
-  manifest = withMade(manifest, entry('a', 'vpc', 'second'), LATER);
+  for (const step of ['a', 'b']) manifest = withEntry(manifest, entry(step), LATER);
+  manifest = withEntry(manifest, entry('a', 'vpc', 'second'), LATER);
   assert.deepEqual(
     [...refsOf(manifest.made)].map(([step, { id }]) => [step, id]),
     [
@@ -74,7 +74,7 @@ test('withMade() adds once, replaces in place, and withoutMade() succeeds on not
     ],
   );
   assert.equal(manifest.updatedAt, LATER);
-  manifest = withoutMade(withoutMade(manifest, ['a'], LATER), ['a'], LATER);
+  manifest = withoutEntries(withoutEntries(manifest, ['a'], LATER), ['a'], LATER);
   assert.deepEqual(
     manifest.made.map(({ step }) => step),
     ['b'],
@@ -104,7 +104,7 @@ for (let seed = 1; seed <= 15; seed++) {
     const manifest = manifestOf(seed, randomNumbers(seed)(plan.steps.length + 1));
     const left = new Set(manifest.made.map(({ step }) => step));
     for (const layer of planDestroy(manifest)) {
-      for (const { step } of layer.filter(({ kind }) => !SLOW_TO_END.includes(kind))) {
+      for (const { step } of layer.filter(({ kind }) => !SLOW_TO_DELETE.includes(kind))) {
         const user = [...left].find((other) => needs.get(other)?.includes(step));
         assert.equal(user, undefined, `${step} goes before ${user}`);
       }
@@ -118,7 +118,7 @@ for (let seed = 1; seed <= 15; seed++) {
 }
 
 test('planDestroy() takes steps that no plan knows in the reverse order of their making', () => {
-  const manifest = ['a', 'b', 'c'].reduce((so, step) => withMade(so, entry(step), AT), manifestOf(1, 0));
+  const manifest = ['a', 'b', 'c'].reduce((so, step) => withEntry(so, entry(step), AT), manifestOf(1, 0));
   assert.deepEqual(
     planDestroy(manifest).map((layer) => layer.map(({ step }) => step)),
     [['c'], ['b'], ['a']],
@@ -128,7 +128,7 @@ test('planDestroy() takes steps that no plan knows in the reverse order of their
 });
 
 test('planDestroy() ends on needs that go round', () => {
-  const manifest = ['a', 'b'].reduce((so, step) => withMade(so, entry(step), AT), manifestOf(1, 0));
+  const manifest = ['a', 'b'].reduce((so, step) => withEntry(so, entry(step), AT), manifestOf(1, 0));
   const round = { ...manifest, needs: { a: ['b'], b: ['a'] } };
   assert.deepEqual(
     planDestroy(round).map((layer) => layer.map(({ step }) => step)),
@@ -141,7 +141,7 @@ test('a manifest keeps what its plan was made from; one that an early version wr
   const manifest = newManifest(planOf(), zoneSpec(), AT, facts);
   const read = parse(zoneManifestSchema, JSON.parse(JSON.stringify(manifest)), 'the manifest');
   assert.deepEqual(read.facts, facts);
-  assert.equal(aboutZone(manifestOf(1)).facts, undefined);
+  assert.equal(zoneOverview(manifestOf(1)).facts, undefined);
 });
 
 test('parts are found by step and by prefix, machines by their names, in the order of their numbers', () => {
@@ -151,26 +151,26 @@ test('parts are found by step and by prefix, machines by their names, in the ord
     'machines/worker-2/instance',
     'machines/border-0/x',
   ];
-  const manifest = steps.reduce((so, step) => withMade(so, entry(step), AT), manifestOf(1, 0));
+  const manifest = steps.reduce((so, step) => withEntry(so, entry(step), AT), manifestOf(1, 0));
   assert.deepEqual(machineNames(manifest), ['border-0', 'worker-2', 'worker-10']);
-  const found = partsOf(manifest, { steps: ['network/vpc'], prefixes: ['machines/worker-1'] });
+  const found = selectEntries(manifest, { steps: ['network/vpc'], prefixes: ['machines/worker-1'] });
   assert.deepEqual(
     found.map(({ step }) => step),
     ['network/vpc', 'machines/worker-10/instance'],
   );
-  assert.deepEqual(partsOf(manifest, {}), []);
-  assert.deepEqual(aboutZone(manifest).machines, ['border-0', 'worker-2', 'worker-10']);
+  assert.deepEqual(selectEntries(manifest, {}), []);
+  assert.deepEqual(zoneOverview(manifest).machines, ['border-0', 'worker-2', 'worker-10']);
 });
 
 test('what joined later is unmade before what it needs, and its needs are forgotten with it', () => {
   const joined = 'machines/worker-7/instance';
   const plain = manifestOf(1);
-  const grown = withMade(withNeeds(plain, { [joined]: ['network/vpc'] }), entry(joined, 'instance'), AT);
+  const grown = withEntry(withNeeds(plain, { [joined]: ['network/vpc'] }), entry(joined, 'instance'), AT);
   const order = planDestroy(grown)
     .flat()
     .map(({ step }) => step);
   assert.ok(order.indexOf(joined) < order.indexOf('network/vpc'));
-  assert.deepEqual(withoutMade(grown, [joined], AT), { ...plain, updatedAt: AT });
+  assert.deepEqual(withoutEntries(grown, [joined], AT), { ...plain, updatedAt: AT });
 });
 
 test('operations change active zones only', () => {
@@ -191,8 +191,8 @@ test('planDestroy() ends all machines and NAT gateways first, at the same time',
 
 test('routes and what is inside a zone go along, and are forgotten once it is destroyed', () => {
   let manifest = withState(activeZone().manifest ?? assert.fail(), 'destroying', AT);
-  for (let next = nextToGo(manifest); next.length > 0; next = nextToGo(manifest))
-    manifest = withoutMade(
+  for (let next = nextToDelete(manifest); next.length > 0; next = nextToDelete(manifest))
+    manifest = withoutEntries(
       manifest,
       next.map(({ step }) => step),
       AT,

@@ -1,19 +1,19 @@
 /** What a zone's file may ask for beside the usual, as plans have it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { mustBeApart } from '../../clients/zones/place.ts';
+import { assertNoCidrOverlap } from '../../clients/zones/place.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planUpgrade } from '../../domain/upgrade.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { planJoin } from '../../domain/zone/operations/join.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
-import { withMade, withoutMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withEntry, withoutEntries, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planReplace } from '../../domain/zone/operations/replace.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { labelLines, portLines } from '../../domain/zone/operations/print-plan.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { evaluate, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
+import { evaluatePolicies, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
@@ -31,7 +31,9 @@ function may(manifest: ZoneManifest, role: string, action: string, resource: str
     Statement: (partOf(manifest, `access/role-${role}`).plan as PlanOf<'role'>).statements,
   } as PolicyDocument;
   const boundary = workerPolicy('zone', { ...zoneFacts(), region: manifest.region });
-  return [own, boundary].every((policy) => evaluate([policy], { action, resource, context }) === 'allowed');
+  return [own, boundary].every(
+    (policy) => evaluatePolicies([policy], { action, resource, context }) === 'allowed',
+  );
 }
 
 test('five directors are known to every machine, and no update changes how many slots there are', () => {
@@ -52,14 +54,17 @@ test('a range of its own has room for 500 workers, and is no other zone’s', ()
   const { machines } = planOf({ ...large, network: { cidr: '10.20.0.0/21' } });
   assert.equal(new Set(machines.map(({ privateIp }) => privateIp)).size, 502);
   const spec = zoneSpec({ zone: 4, network: { cidr: '172.16.0.0/20' } });
-  assert.throws(() => mustBeApart('file', spec, [zone()]), /does not overlap 172.16.6.0\/23 of zone03/);
-  mustBeApart('file', spec, [{ ...zone(), state: 'destroyed' }]);
+  assert.throws(
+    () => assertNoCidrOverlap('file', spec, [zone()]),
+    /does not overlap 172.16.6.0\/23 of zone03/,
+  );
+  assertNoCidrOverlap('file', spec, [{ ...zone(), state: 'destroyed' }]);
 });
 
 test('hosts are in no VPC of another zone, but two zones may have theirs in one network', () => {
   const cidr = '192.168.0.0/20';
   const apart = (spec: object, other: object) =>
-    mustBeApart('file', zoneSpec({ zone: 4, ...spec }), [{ ...zone(), spec: zoneSpec(other) }]);
+    assertNoCidrOverlap('file', zoneSpec({ zone: 4, ...spec }), [{ ...zone(), spec: zoneSpec(other) }]);
   assert.throws(() => apart({ hosts: { cidr } }, { network: { cidr } }), /hosts\.cidr.*of zone03/);
   assert.throws(
     () => apart({ network: { cidr } }, { hosts: { cidr } }),
@@ -93,7 +98,7 @@ test('labels that the file changes are changed in place, also by an update that 
   const all = ['worker-0 old- tier=b', 'worker-1 old- tier=b', 'worker-2 old-'];
   assert.deepEqual(said(manifest), all);
   const [first = assert.fail()] = update(manifest, { workers: workers('b') }).labels;
-  assert.deepEqual(said(withMade(manifest, first.admission, manifest.updatedAt)), all.slice(1));
+  assert.deepEqual(said(withEntry(manifest, first.admission, manifest.updatedAt)), all.slice(1));
   assert.deepEqual(said(manifest, { workers: workers('a').toReversed(), labels: { old: 'yes' } }), []);
 });
 
@@ -123,7 +128,7 @@ test('the data of a worker goes by "node remove" and with its zone, and by nothi
     [['worker-1', false]],
   );
   assert.throws(() => update(manifest, { workers: [pool, pool] }), /no pool has room for worker-1/);
-  const waiting = withoutMade(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
+  const waiting = withoutEntries(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
   const replace = (wish = {}) =>
     planReplace(waiting, { machine: 'worker-1', force: false, ...wish }, nodeUserData);
   assert.ok('machines/worker-1/data-volume' in replace().join.uses);

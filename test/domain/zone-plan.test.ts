@@ -5,7 +5,7 @@ import { readPrices } from '../../clients/prices.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { overlaps, parseCidr } from '../../domain/network/cidr.ts';
+import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import { dependenciesOf, layersOf, resolveOutputs, type PlannedStep } from '../../domain/plan.ts';
 import { resources, type Kind, type PlanOf } from '../../domain/resources/index.ts';
@@ -49,7 +49,7 @@ function checkPlan(plan: ZonePlan): void {
 function checkApart(cidrs: readonly string[]): void {
   const ranges = cidrs.map(parseCidr);
   for (const [at, range] of ranges.entries()) {
-    for (const other of ranges.slice(at + 1)) assert.ok(!overlaps(range, other), cidrs.join(' '));
+    for (const other of ranges.slice(at + 1)) assert.ok(!cidrsOverlap(range, other), cidrs.join(' '));
   }
 }
 

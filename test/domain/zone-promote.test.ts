@@ -1,30 +1,34 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { leadsTo } from '../../domain/environment.ts';
+import { whyZoneGetsTraffic } from '../../domain/environment.ts';
 import {
-  answersOf,
-  leadsAlready,
-  ledTo,
-  type RecordSetSeen,
+  expectedDnsAnswers,
+  recordsUnchanged,
+  wildcardTargets,
+  type Route53RecordSet,
 } from '../../domain/zone/dns/environment-records.ts';
-import { forgottenAfterSeconds, namesTo, planPromotion } from '../../domain/zone/operations/promote.ts';
+import {
+  oldRecordsTtlSeconds,
+  namesPointingAt,
+  planPromotion,
+} from '../../domain/zone/operations/promote.ts';
 import { activeZone } from './zone-fixtures.ts';
 
 const ENVIRONMENT = 'prod.example.com';
 const manifest = activeZone();
-const to = (zone: string, TTL = 60): RecordSetSeen => ({
+const to = (zone: string, TTL = 60): Route53RecordSet => ({
   Name: String.raw`\052.prod.example.com.`,
   Type: 'CNAME',
   TTL,
   ResourceRecords: [{ Value: `border.${zone}.${ENVIRONMENT}` }],
 });
-const apex = (Type: string, Value: string): RecordSetSeen => ({
+const apex = (Type: string, Value: string): Route53RecordSet => ({
   Name: `${ENVIRONMENT}.`,
   Type,
   TTL: 300,
   ResourceRecords: [{ Value }],
 });
-const plan = (sets: readonly RecordSetSeen[], names: readonly string[] = [], withdraw = false) =>
+const plan = (sets: readonly Route53RecordSet[], names: readonly string[] = [], withdraw = false) =>
   planPromotion(manifest, { names, withdraw }, sets);
 
 test('the wildcard becomes a CNAME of the borders, the domain itself their addresses', () => {
@@ -40,8 +44,8 @@ test('the wildcard becomes a CNAME of the borders, the domain itself their addre
     moved.before.map(({ name, type }) => `${name} ${type}`),
     [`*.${ENVIRONMENT} CNAME`, `${ENVIRONMENT} AAAA`],
   );
-  assert.equal(forgottenAfterSeconds(moved), 300);
-  assert.deepEqual(answersOf(moved).at(-1), { name: ENVIRONMENT, type: 'AAAA', values: [] });
+  assert.equal(oldRecordsTtlSeconds(moved), 300);
+  assert.deepEqual(expectedDnsAnswers(moved).at(-1), { name: ENVIRONMENT, type: 'AAAA', values: [] });
 });
 
 test('a name is moved once, however it is written', () => {
@@ -53,13 +57,13 @@ test('a name is moved once, however it is written', () => {
 });
 
 /** The wildcard as Route 53 has it once it is shared. */
-const part = (zone: string, Weight: number): RecordSetSeen => ({
+const part = (zone: string, Weight: number): Route53RecordSet => ({
   ...to(zone),
   SetIdentifier: zone,
   Weight,
   HealthCheckId: `check-${zone}`,
 });
-const sharing = (share: number, ...sets: RecordSetSeen[]) =>
+const sharing = (share: number, ...sets: Route53RecordSet[]) =>
   planPromotion(manifest, { names: [], withdraw: false, share }, sets);
 
 test('a share of those who come is led to a zone, and both are looked after', () => {
@@ -75,11 +79,11 @@ test('a share of those who come is led to a zone, and both are looked after', ()
     shared.checks?.map(({ domain }) => domain),
     [`border.zone03.${ENVIRONMENT}`, `border.zone02.${ENVIRONMENT}`],
   );
-  assert.deepEqual(ledTo(ENVIRONMENT, shared.records), {
+  assert.deepEqual(wildcardTargets(ENVIRONMENT, shared.records), {
     promoted: 'zone02',
     shares: { zone03: 10, zone02: 90 },
   });
-  assert.deepEqual(answersOf(shared), [
+  assert.deepEqual(expectedDnsAnswers(shared), [
     {
       name: `*.${ENVIRONMENT}`,
       type: 'CNAME',
@@ -99,7 +103,7 @@ test('names that were led elsewhere meanwhile stay there', () => {
 test('checks of another zone are not relied on, and all of it needs none', () => {
   const more = sharing(50, part('zone02', 90), part('zone03', 10));
   assert.deepEqual([more.checks?.length, more.records[0]?.weighted?.healthCheckId], [2, undefined]);
-  assert.ok(leadsAlready(sharing(10, part('zone02', 90), part('zone03', 10))));
+  assert.ok(recordsUnchanged(sharing(10, part('zone02', 90), part('zone03', 10))));
   const all = plan([part('zone02', 50), part('zone03', 50)]);
   assert.deepEqual([all.from, all.records.length, all.records[0]?.weighted], ['zone02', 1, undefined]);
 });
@@ -108,13 +112,13 @@ test('nobody has the rest: there is nothing to share', () => {
   for (const sets of [[], [to('zone03')]])
     assert.throws(() => sharing(10, ...sets), { type: 'Conflict', message: /lead to no other zone/ });
   const record = { format: 1, promoted: 'zone02', shares: { zone02: 90, zone03: 0 }, updatedAt: '' } as const;
-  assert.match(leadsTo('zone03', record) ?? '', /for 0 % of those who come/);
+  assert.match(whyZoneGetsTraffic('zone03', record) ?? '', /for 0 % of those who come/);
 });
 
 test('a second promotion has nothing to move; one that withdraws leaves nothing', () => {
-  assert.ok(leadsAlready(plan([to('zone03')])));
-  assert.ok(!leadsAlready(plan([to('zone02')])));
-  assert.ok(!leadsAlready(plan([])));
+  assert.ok(recordsUnchanged(plan([to('zone03')])));
+  assert.ok(!recordsUnchanged(plan([to('zone02')])));
+  assert.ok(!recordsUnchanged(plan([])));
   const withdrawn = plan([to('zone03')], [], true);
   assert.deepEqual([withdrawn.from, withdrawn.to, withdrawn.records], ['zone03', undefined, []]);
   const message = /names of "prod\.example\.com" lead to zone02, which keeps them/;
@@ -122,7 +126,7 @@ test('a second promotion has nothing to move; one that withdraws leaves nothing'
 });
 
 test('what cannot be moved back is not moved', () => {
-  const refused = (set: Partial<RecordSetSeen>, why: RegExp) =>
+  const refused = (set: Partial<Route53RecordSet>, why: RegExp) =>
     assert.throws(() => plan([{ ...to('zone02'), ...set }]), { type: 'Conflict', message: why });
   refused({ TTL: undefined, AliasTarget: {} }, /"\*\.prod\.example\.com" has an alias/);
   refused({ SetIdentifier: 'one' }, /has weighted records/);
@@ -133,14 +137,17 @@ test('what cannot be moved back is not moved', () => {
 test('names that still lead to a zone are found, by its borders and by their addresses', () => {
   const elsewhere = apex('AAAA', '2001:db8::1');
   const sets = [to('zone02'), { ...to('zone03'), Name: `www.${ENVIRONMENT}.` }, apex('A', '203.0.113.1')];
-  assert.deepEqual(namesTo(manifest, [...sets, elsewhere]), [`www.${ENVIRONMENT}`, ENVIRONMENT]);
+  assert.deepEqual(namesPointingAt(manifest, [...sets, elsewhere]), [`www.${ENVIRONMENT}`, ENVIRONMENT]);
 });
 
 test('a zone that names lead to, or may lead to, stays', () => {
   const record = { format: 1, updatedAt: '2026-01-01T00:00:00.000Z', promoted: 'zone02' } as const;
   const promotion = { zone: 'zone03', operation: 'promote.1' };
-  assert.match(leadsTo('zone02', record) ?? '', /it is the promoted one/);
-  assert.match(leadsTo('zone03', { ...record, promotion }) ?? '', /"promote\.1" began to promote it/);
-  assert.equal(leadsTo('zone03', record), undefined);
-  assert.equal(leadsTo('zone03', undefined), undefined);
+  assert.match(whyZoneGetsTraffic('zone02', record) ?? '', /it is the promoted one/);
+  assert.match(
+    whyZoneGetsTraffic('zone03', { ...record, promotion }) ?? '',
+    /"promote\.1" began to promote it/,
+  );
+  assert.equal(whyZoneGetsTraffic('zone03', record), undefined);
+  assert.equal(whyZoneGetsTraffic('zone03', undefined), undefined);
 });

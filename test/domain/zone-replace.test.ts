@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planLabels } from '../../domain/zone/operations/label.ts';
-import { withMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planReplace, type ReplaceRequest } from '../../domain/zone/operations/replace.ts';
 import { workerMoves } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -28,7 +28,7 @@ function plan(manifest: ZoneManifest, machine: string, wish: Partial<ReplaceRequ
 test('the new one is of the same pool, and has the labels that people gave to the old one', () => {
   const labels = { 'example.com/old': null, 'example.com/disk': 'ssd' };
   const labelled = planLabels(zone(), { recorded: {} }, { machine: 'worker-1', labels });
-  const { join, remove } = plan(withMade(zone(), labelled.admission, zone().updatedAt), 'worker-1');
+  const { join, remove } = plan(withEntry(zone(), labelled.admission, zone().updatedAt), 'worker-1');
   assert.deepEqual([join.machine.name, join.machine.instanceType], ['worker-2', 'm6i.large']);
   const admission = join.steps.find(({ kind }) => kind === 'node-admission');
   assert.ok(admission);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { skewOf } from '../../domain/zone/state/version-skew.ts';
+import { versionSkewProblem } from '../../domain/zone/state/version-skew.ts';
 
 const cases: readonly [string, 'director' | 'worker' | 'border', Record<string, string>, RegExp?][] = [
   ['an API server goes on by one', 'director', { 'director-0': '1.35', 'worker-0': '1.33' }],
@@ -16,5 +16,5 @@ const cases: readonly [string, 'director' | 'worker' | 'border', Record<string, 
 
 for (const [what, role, running, refusal] of cases)
   test(`${what}: ${refusal ? 'refused' : 'let through'}`, () => {
-    assert.match(skewOf(role, '1.36', running) ?? '', refusal ?? /^$/);
+    assert.match(versionSkewProblem(role, '1.36', running) ?? '', refusal ?? /^$/);
   });

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Dns } from '../../domain/network/dns.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { stillLed, unseenText } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, uncheckedRecordsText } from '../../domain/zone/dns/live-records.ts';
 import { activeZone, zoneFacts } from './zone-fixtures.ts';
 
 const { environmentHostedZoneId: _, ...facts } = zoneFacts();
 const { signal } = new AbortController();
 const ledBy = (resolve: Dns['resolve']) =>
-  stillLed(
+  findLiveRecords(
     { ...activeZone(), facts },
     { dns: { resolve }, signal, recordSets: () => assert.fail('They are kept elsewhere') },
     ['www.example.com'],
@@ -29,5 +29,8 @@ test('names that are kept elsewhere lead to a zone by the name of its borders, o
 test('where DNS is silent, nobody says that they lead elsewhere', async () => {
   const led = await ledBy(() => Promise.reject(new ZonewrightError('CloudUnavailable', 'nobody answers')));
   assert.deepEqual(led.names, []);
-  assert.match(unseenText('zone03', led) ?? '', /DNS does not answer, so any of them may lead to zone03/);
+  assert.match(
+    uncheckedRecordsText('zone03', led) ?? '',
+    /DNS does not answer, so any of them may lead to zone03/,
+  );
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planLabels } from '../../domain/zone/operations/label.ts';
-import { withMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { groupsIn } from '../../domain/zone/spec/node-labels.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planUpdate, updateOutline } from '../../domain/zone/operations/update.ts';
@@ -67,7 +67,7 @@ test('who gets a new image stays in its pool, with what people have labelled it 
     { machine: 'worker-1', labels: { 'example.com/disk': 'ssd' } },
   );
   const wanted = { spec: zoneSpec({ workers: workers.toReversed() }), imageId: 'ami-0fedcba9876543210' };
-  const plan = planUpdate(withMade(manifest, labelled.admission, manifest.updatedAt), wanted, nodeUserData);
+  const plan = planUpdate(withEntry(manifest, labelled.admission, manifest.updatedAt), wanted, nodeUserData);
   const groups = plan.moves
     .slice(-2)
     .map(({ join, remove }) => [remove?.machine, groupsIn(join?.machine.labels ?? {})]);
@@ -146,7 +146,7 @@ test('a change of ports that was ended half way is taken to whatever the next on
   const [half, ...others] = update(manifest, ports(81)).rules;
   assert.ok(half && others.length === 0);
   const next = (...wanted: number[]) =>
-    update(withMade(manifest, half, manifest.updatedAt), ports(...wanted))
+    update(withEntry(manifest, half, manifest.updatedAt), ports(...wanted))
       .rules.flatMap(ruleChanges)
       .map((line) => line.slice(0, 11));
   assert.deepEqual(next(81), ['+ in tcp 81', '− in tcp 80']);

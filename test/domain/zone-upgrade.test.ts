@@ -1,16 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterProblems } from '../../domain/cluster.ts';
-import { clusterMade, mustBeRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import {
+  summarizeClusterResources,
+  mustBeRecreatable,
+} from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import type { RecordSetSeen } from '../../domain/zone/dns/environment-records.ts';
-import { lastingOf } from '../../domain/zone/kubernetes/readiness.ts';
+import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
+import { longRunningObjects } from '../../domain/zone/kubernetes/readiness.ts';
 import { planUpgrade } from '../../domain/upgrade.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { recordedService } from './recorded-service.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
-const leadsTo = (zone: string): RecordSetSeen => ({
+const leadsTo = (zone: string): Route53RecordSet => ({
   Name: String.raw`\052.prod.example.com.`,
   Type: 'CNAME',
   TTL: 60,
@@ -23,7 +26,7 @@ const plan = ({
 }: {
   readonly zone?: number;
   readonly recorded?: Readonly<Record<string, RecordedService>>;
-  readonly sets?: readonly RecordSetSeen[];
+  readonly sets?: readonly Route53RecordSet[];
 }) =>
   planUpgrade(
     { manifest: activeZone(), ground: { recorded }, sets },
@@ -51,15 +54,15 @@ test('volumes whose loss nobody has agreed to are named, and of many the first',
     claim: `default/db-${at}`,
     recreatable,
   });
-  const harmless = clusterMade([volume(1, true)], 2);
+  const harmless = summarizeClusterResources([volume(1, true)], 2);
   assert.deepEqual(harmless, { volumes: 1, loadBalancers: 2 });
   mustBeRecreatable('zone03', harmless);
-  const one = clusterMade([volume(1, true), volume(2, false)], 0);
+  const one = summarizeClusterResources([volume(1, true), volume(2, false)], 0);
   assert.throws(() => mustBeRecreatable('zone03', one), {
     type: 'Conflict',
     message: /lost: pv-2 of default\/db-2;/,
   });
-  const many = clusterMade(
+  const many = summarizeClusterResources(
     Array.from({ length: 30 }, (_, at) => volume(at, false)),
     0,
   );
@@ -84,6 +87,6 @@ test('of what a zone has begun with, that is watched which may fall ill', () => 
     { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name: 'policies', namespace: 'kube-system' } },
     { apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'once' } },
   ];
-  const watched = lastingOf(objects, 'team').map(({ namespace, name }) => `${namespace}/${name}`);
+  const watched = longRunningObjects(objects, 'team').map(({ namespace, name }) => `${namespace}/${name}`);
   assert.deepEqual(watched, ['team/metrics', 'kube-system/policies']);
 });

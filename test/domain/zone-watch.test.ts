@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { judge, stillOff } from '../../domain/zone/operations/watch.ts';
-import { NO_MACHINE, troubled, type MachineOff } from '../../domain/zone/state/witnesses.ts';
+import { decideReplacement, trackDownMachines } from '../../domain/zone/operations/watch.ts';
+import { NO_MACHINE, findDownMachines, type MachineOff } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');
 const before = (ms: number) => new Date(NOW - ms).toISOString();
@@ -16,8 +16,8 @@ const RULES = { afterMs: 5 * MINUTE, most: 2 };
 const judged = (
   found: readonly MachineOff[],
   machines = 10,
-  past: Partial<Parameters<typeof judge>[2]> = {},
-) => judge(RULES, { machines, off: found }, { done: [], failed: {}, ...past }, NOW);
+  past: Partial<Parameters<typeof decideReplacement>[2]> = {},
+) => decideReplacement(RULES, { machines, off: found }, { done: [], failed: {}, ...past }, NOW);
 
 test('a machine is replaced once it has been off for long enough, the one that has been so for longest first', () => {
   assert.deepEqual(judged([]), {});
@@ -49,8 +49,11 @@ test('a slot whose machine is gone is said, and left to people', () => {
 test('a machine is off since it was first seen so, until it is on again', () => {
   const { since, ...one } = off(1, HOUR);
   const { since: _, ...other } = off(2, 0);
-  assert.deepEqual(stillOff([off(1, HOUR)], { off: [one, other] }, before(0)), [off(1, HOUR), off(2, 0)]);
-  assert.deepEqual(stillOff([off(1, HOUR)], { off: [] }, before(0)), []);
+  assert.deepEqual(trackDownMachines([off(1, HOUR)], { off: [one, other] }, before(0)), [
+    off(1, HOUR),
+    off(2, 0),
+  ]);
+  assert.deepEqual(trackDownMachines([off(1, HOUR)], { off: [] }, before(0)), []);
   assert.ok(since < before(0));
 });
 
@@ -60,8 +63,13 @@ const fresh = { done: [], failed: {} };
 test('one that runs is replaced by the word of two witnesses, and not while no API server is reached', () => {
   const silent = (impaired: string[], isBlind = false) => {
     const seen = { active: true, machines: 10, off: [], names, impaired };
-    const found = troubled(seen, { layers: [], silent: { border: ['i-1', 'i-of-no-manifest'] } });
-    return judge(RULES, { ...seen, isBlind, off: stillOff([], { off: found }, before(HOUR)) }, fresh, NOW);
+    const found = findDownMachines(seen, { layers: [], silent: { border: ['i-1', 'i-of-no-manifest'] } });
+    return decideReplacement(
+      RULES,
+      { ...seen, isBlind, off: trackDownMachines([], { off: found }, before(HOUR)) },
+      fresh,
+      NOW,
+    );
   };
   assert.deepEqual(silent([]), { because: 'a machine that runs is replaced by the word of two witnesses' });
   assert.equal(silent(['i-2']).replace, undefined, 'each speaks of another');
@@ -72,7 +80,12 @@ test('one that runs is replaced by the word of two witnesses, and not while no A
 
 test('a whole availability zone is asked about, however few machines it has', () => {
   const lost = (numbers: number[], ms = HOUR) =>
-    judge(RULES, { machines: 10, names, off: numbers.map((number) => off(number, ms)) }, fresh, NOW);
+    decideReplacement(
+      RULES,
+      { machines: 10, names, off: numbers.map((number) => off(number, ms)) },
+      fresh,
+      NOW,
+    );
   assert.equal(lost([1, 4, 8]).replace?.machine, 'worker-1');
   const { replace, ask, because } = lost([1, 4, 7]);
   assert.deepEqual([replace, ask?.machine], [undefined, 'worker-1']);
@@ -84,9 +97,9 @@ test('of hundreds that are silent only some are named, and none is replaced', ()
   const ids = Array.from({ length: 500 }, (_, at) => `i-${at}`);
   const names = Object.fromEntries(ids.map((id, at) => [id, `worker-${at}`]));
   const silent = { Kubernetes: ids.slice(0, 100), border: ids.slice(90, 110) };
-  const found = troubled({ active: true, machines: 500, off: [], names }, { layers: [], silent });
+  const found = findDownMachines({ active: true, machines: 500, off: [], names }, { layers: [], silent });
   assert.equal(found.length, 51);
-  const { replace, ask, because } = judged(stillOff([], { off: found }, before(HOUR)), 500);
+  const { replace, ask, because } = judged(trackDownMachines([], { off: found }, before(HOUR)), 500);
   assert.deepEqual([replace, ask?.machine], [undefined, 'worker-90']);
   assert.match(because ?? '', /^more than 50 of 500 machines are off at once/);
 });

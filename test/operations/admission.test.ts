@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
+import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { keeperId } from '../../domain/lock/leases.ts';
@@ -220,9 +220,9 @@ suite('admission to a zone', () => {
     withAws(lab.context, async ({ s3 }) => {
       const { bucket } = lab.context.store;
       const { signal } = new AbortController();
-      const seen = await readHolding(s3, bucket, zone, signal);
+      const seen = await readLockRecord(s3, bucket, zone, signal);
       const adopted = { ...seen.holding, epoch: 2, number, operation: '', holders: [] };
-      return writeHolding(s3, bucket, adopted, seen, signal);
+      return writeLockRecord(s3, bucket, adopted, seen, signal);
     });
 });
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { sweepQueries } from '../../activities/zone/sweep-queries.ts';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
@@ -30,7 +30,7 @@ suite('a kind of resource that is added', () => {
   before(async () => {
     lab = await openLaboratory();
     const { aws, store, temporal } = lab.context;
-    clients = connect({ ...aws, requestTimeoutMs: PACE.requestTimeoutMs });
+    clients = createAwsClients({ ...aws, requestTimeoutMs: PACE.requestTimeoutMs });
     const settings = { ...PACE, bucket: store.bucket };
     const effect = volumeEffect(clients);
     const workflowsPath = join(import.meta.dirname, 'toy-kind/workflow.ts');

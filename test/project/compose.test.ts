@@ -13,7 +13,7 @@ import { contextSchema } from '../../domain/context.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { releaseIndex } from '../../sandbox/addresses.ts';
-import { prepare } from '../../sandbox/prepare.ts';
+import { prepareSandbox } from '../../sandbox/prepare.ts';
 import { readState } from '../../sandbox/state.ts';
 import { obtain, TOOLS } from '../../toolchain/index.ts';
 import { HOSTS } from '../../workers/host.ts';
@@ -308,7 +308,7 @@ async function portsAfterBase(): Promise<[number, number]> {
   const home = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
   const base = 31_900; // below the ports of outgoing connections
   try {
-    await prepare(home, { basePort: base });
+    await prepareSandbox(home, { basePort: base });
     const state = readState(home);
     assert.ok(state);
     return [

@@ -5,18 +5,18 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
-import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
-import { offersFor } from '../../clients/cli/shell/completion.ts';
+import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
+import { listCompletions } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
-import { commandsOf } from '../../clients/cli/run.ts';
+import { flattenCommands } from '../../clients/cli/run.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
-import { startFields } from '../../clients/requests/start-options.ts';
+import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { readServices } from '../../clients/services/read-services.ts';
-import { readPolicy } from '../../clients/slack/policy.ts';
+import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import * as fields from '../../clients/terminal/deprecated-fields.ts';
 import {
   loadContext,
-  temporalFromMachines,
+  temporalForBorders,
   uiLink,
   type ZonewrightContext,
 } from '../../connections/contexts.ts';
@@ -25,7 +25,7 @@ import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { operations } from '../../domain/operations.ts';
 import { currentInput, inlineServices, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { changeRequest, mustChange, type ServiceChange } from '../../domain/services/plan/change.ts';
+import { changeRequest, planRequiredChange, type ServiceChange } from '../../domain/services/plan/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
@@ -52,7 +52,7 @@ function captureStderr(t: TestContext): () => string {
 async function received(...args: string[]): Promise<{ argument: unknown; options: Record<string, unknown> }> {
   const program = buildProgram();
   let found = { argument: undefined as unknown, options: {} };
-  for (const command of commandsOf(program).filter(({ commands }) => commands.length === 0))
+  for (const command of flattenCommands(program).filter(({ commands }) => commands.length === 0))
     command.action(() => void (found = { argument: command.processedArgs[0], options: command.opts() }));
   await program.parseAsync(args, { from: 'user' });
   return found;
@@ -93,14 +93,17 @@ suite('commands', () => {
     assert.doesNotMatch((await ran('op', '--help')).stdout, /skip/);
     assert.doesNotMatch((await ran('op', 'list', '--help')).stdout, /--state[^)]*"done"/);
     assert.doesNotMatch((await ran('service', 'list', '--help')).stdout, /--zone/);
-    assert.doesNotMatch(JSON.stringify(await offersFor(buildProgram(), ['op', ''])), /skip/);
-    assert.doesNotMatch(JSON.stringify(await offersFor(buildProgram(), ['service', 'list', '--'])), /--zone/);
+    assert.doesNotMatch(JSON.stringify(await listCompletions(buildProgram(), ['op', ''])), /skip/);
+    assert.doesNotMatch(
+      JSON.stringify(await listCompletions(buildProgram(), ['service', 'list', '--'])),
+      /--zone/,
+    );
   });
 
   test('--on-failure takes each choice', () => {
     for (const onFailure of ['ask', 'keep', 'roll-back'])
       assert.deepEqual(
-        startFields((name) => (name === 'on-failure' ? onFailure : undefined)),
+        parseStartOptions((name) => (name === 'on-failure' ? onFailure : undefined)),
         { onFailure },
       );
   });
@@ -150,9 +153,9 @@ suite('contexts and policies', () => {
     const stderr = captureStderr(t);
     const context = composeContext(t);
     assert.match(stderr(), /^deprecated: "temporal\.fromMachines" in context "compose"/);
-    assert.equal(temporalFromMachines(context).address, 'temporal.example.com:7233');
+    assert.equal(temporalForBorders(context).address, 'temporal.example.com:7233');
     const zoneProxy = { address: 'proxy:7234', listen: '0.0.0.0:7234', certFile: 'a', keyFile: 'b' };
-    assert.equal(temporalFromMachines({ ...context, zoneProxy }).address, 'proxy:7234');
+    assert.equal(temporalForBorders({ ...context, zoneProxy }).address, 'proxy:7234');
   });
 
   test('an aws worker hosts the keeper only with a context of 0.1.0', (t) => {
@@ -168,7 +171,7 @@ suite('contexts and policies', () => {
 
   test("links use the Slack policy's temporalUi, unless the context has a UI", (t) => {
     const stderr = captureStderr(t);
-    const { temporalUi } = readPolicy(sample('files/slack-policy/docs-slack-2.yaml'));
+    const { temporalUi } = readSlackPolicy(sample('files/slack-policy/docs-slack-2.yaml'));
     assert.match(stderr(), /^deprecated: "temporalUi"/);
     const context = composeContext(t);
     const run = { id: 'a', runId: 'b' };
@@ -233,7 +236,7 @@ suite('workflow inputs', () => {
     put('zones/zone03/backups/retention.json', JSON.stringify({ format: 1, rules: { ...none, last: 2 } }));
     const retain = (rules: typeof none): Promise<unknown> =>
       inActivity(() =>
-        backupsMutations(clients)['backup.retainAtLeast']({ bucket: 'store', zone: 'zone03', rules }),
+        retentionMutations(clients)['backup.retainAtLeast']({ bucket: 'store', zone: 'zone03', rules }),
       );
     assert.deepEqual(await retain({ ...none, daily: 4 }), { removed: ['day-1'] });
     assert.deepEqual(await retain(none), { removed: ['day-2', 'day-3'] });
@@ -252,7 +255,7 @@ function plan(service: string, described: object, { hostVolumes, known }: Circum
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const ground = zoneStateOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
   const wish = { service, spec, options: rollOptionsSchema.parse({}) };
-  return mustChange({ ...changeRequest(ground, wish, undefined), known });
+  return planRequiredChange({ ...changeRequest(ground, wish, undefined), known });
 }
 
 suite('services.yml', () => {

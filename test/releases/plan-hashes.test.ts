@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { withOldChangeFields } from '../../clients/terminal/deprecated-fields.ts';
-import { type PlanMeans, planners } from '../../domain/planners.ts';
+import { type PlannerDependencies, planners } from '../../domain/planners.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
@@ -24,7 +24,7 @@ const services = servicesSchema.parse({ web: { containers: [{ name: 'app', image
 const ground = zoneStateOf(activeZone().manifest!, {});
 const means = {
   sources: { ground: async () => ground, services: async () => services },
-} as unknown as PlanMeans;
+} as unknown as PlannerDependencies;
 
 function planRoll(options: object, approvedPlan?: string) {
   const wish = { service: 'web', spec: services['web']!, options: rollOptionsSchema.parse(options) };

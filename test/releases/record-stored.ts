@@ -9,13 +9,13 @@ import { dirname, join } from 'node:path';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
-import { environmentMutations, type EnvironmentNote } from '../../activities/dns/environment-mutations.ts';
+import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
+import { environmentMutations, type EnvironmentUpdate } from '../../activities/dns/environment-mutations.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { storeOf } from '../../activities/cloud/store/backups.ts';
-import { writeHolding } from '../../activities/cloud/store/locks.ts';
+import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
+import { writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
@@ -24,29 +24,29 @@ import { hostHandler } from '../../activities/machine/host-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { Leased } from '../../activities/runtime/wrappers.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
-import { keysOf, profilesOf } from '../../activities/pki/machine-document.ts';
+import { machineStoreKeys, machineCertificateProfiles } from '../../activities/pki/machine-document.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
-import { note, OUTBOX, type Outbox } from '../../clients/notify/outbox.ts';
-import type { Receiver } from '../../clients/notify/settings.ts';
+import { addToOutbox, OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
+import type { NotificationReceiver } from '../../clients/notify/settings.ts';
 import { writeArchive } from '../../clients/recipes/pack.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { sendServices } from '../../clients/services/send-services.ts';
-import { readResources, sendResources } from '../../clients/zones/initial-resources.ts';
+import { readResources, uploadInitialResources } from '../../clients/zones/initial-resources.ts';
 import { canonicalListing, recipeKey } from '../../domain/image/archive.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import * as values from '../../domain/discovery/values.ts';
 import { changeRetention, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { next, unheld } from '../../domain/lock/leases.ts';
+import { nextLockState, initialLockState } from '../../domain/lock/leases.ts';
 import { ROLES } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { keptScheduleSchema, scheduleKey } from '../../domain/schedules.ts';
+import { storedScheduleSchema, scheduleKey } from '../../domain/schedules.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
-import { secretKey, withValue } from '../../domain/services/state/secret-versions.ts';
+import { secretKey, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { planKey, splitPlan } from '../../domain/store/plan.ts';
 import { profileStep } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
@@ -55,7 +55,7 @@ import { layOut, placeMachine } from '../../domain/zone/layout/layout.ts';
 import { refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
-import { keptWatchSchema, watchKey, watchText } from '../../domain/zone/operations/watch.ts';
+import { storedWatchSchema, watchKey, watchText } from '../../domain/zone/operations/watch.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
@@ -159,7 +159,8 @@ async function recordCertificates({ cloud, bucket, manifest }: Recording): Promi
     const plan = machineCertificates.plan.parse(entry.plan);
     const profileName = String(refsOf(manifest.made).get(profileStep(plan.role))?.['profileName']);
     cloud.instances.set(plan.instanceId, { privateIp: String(plan.facts['privateIp']), profileName });
-    for (const { id } of profilesOf(plan)) cloud.put(keysOf(plan).request(id), signingRequest(keyPem, id));
+    for (const { id } of machineCertificateProfiles(plan))
+      cloud.put(machineStoreKeys(plan).request(id), signingRequest(keyPem, id));
     await certificates.create(plan, contextOf(entry.owner));
   }
 }
@@ -170,20 +171,29 @@ async function recordFence({
   manifest: { zone, updatedAt: at },
   run,
 }: Recording): Promise<void> {
-  const request = run('ApplyServices').inputOf<Parameters<typeof next>[1][number]>('keeper.ask');
-  const holding = next(unheld(zone), [request], { lives: new Map([[request.operation, 'at work']]), at });
-  await writeHolding(cloud.clients.s3, bucket, holding, { holding: unheld(zone), etag: undefined }, signal);
+  const request = run('ApplyServices').inputOf<Parameters<typeof nextLockState>[1][number]>('keeper.ask');
+  const holding = nextLockState(initialLockState(zone), [request], {
+    lives: new Map([[request.operation, 'at work']]),
+    at,
+  });
+  await writeLockRecord(
+    cloud.clients.s3,
+    bucket,
+    holding,
+    { holding: initialLockState(zone), etag: undefined },
+    signal,
+  );
 }
 
 async function recordBackup({ cloud: { clients }, bucket, manifest, run }: Recording): Promise<void> {
   const backup = run('EtcdBackupRestore');
   const { plan, owner } = backup.inputOf<{ plan: PlanOf<'etcd-backup'>; owner: Owner }>('etcd-backup.create');
   await etcdBackupHandler(clients, { bucket }).create(plan, contextOf(owner));
-  await backupsMutations(clients)['backup.settle'](backup.inputOf('backup.settle'));
-  await backupsMutations(clients)['backup.proven'](backup.inputOf('backup.proven'));
+  await retentionMutations(clients)['backup.settle'](backup.inputOf('backup.settle'));
+  await retentionMutations(clients)['backup.proven'](backup.inputOf('backup.proven'));
   await storeMutations(clients, { bucket })['record.write'](backup.inputOf('record.write'));
   const pin = { actor: 'alice', reason: 'before the upgrade', at: manifest.updatedAt };
-  await changeRetention(storeOf(clients.s3, bucket, signal), manifest.zone, (record) =>
+  await changeRetention(s3BackupStore(clients.s3, bucket, signal), manifest.zone, (record) =>
     withPin(withRules(record, { daily: 14 }), plan.claim.backup, pin),
   );
 }
@@ -235,7 +245,7 @@ async function recordServices({ cloud, bucket, manifest, write }: Recording, fol
     setBy: 'alice',
     sealed: randomBytes(32).toString('base64'),
   };
-  cloud.put(secretKey('token'), JSON.stringify(withValue(undefined, value, new Set())));
+  cloud.put(secretKey('token'), JSON.stringify(withSecretVersion(undefined, value, new Set())));
   const definitions = rolls.map(({ service, definition }) => [keys.definitionKey(service), definition]);
   await write('discovery.json', { ...Object.fromEntries(definitions), ...discoveryValues(at) });
 }
@@ -249,7 +259,7 @@ const discoveryValues = (at: string): Record<string, unknown> => ({
   }),
   [keys.borderKey('i-2')]: values.borderSchema.parse({ name: 'border-0', privateIp: '172.16.6.10' }),
   [keys.agentKey('node')]: values.agentSchema.parse({ bootId: 'boot', at }),
-  [keys.presenceKey('node', 'web', 1)]: values.presenceSchema.parse({
+  [keys.instanceRegistrationKey('node', 'web', 1)]: values.instanceRegistrationSchema.parse({
     address: '10.64.0.5:8080',
     pod: 'web-g1-1',
     uid: 'uid',
@@ -263,12 +273,12 @@ async function recordEnvironment({
   run,
 }: Recording): Promise<void> {
   // A worker takes the lease off the input before it calls the activity.
-  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentNote & Leased>(
+  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentUpdate & Leased>(
     'environment.note',
   );
   await environmentMutations(cloud.clients)['environment.note'](promotion);
   const [id, type] = [`backup-${zone}`, 'EtcdBackupRestore'];
-  const schedule = keptScheduleSchema.parse({
+  const schedule = storedScheduleSchema.parse({
     format: 1,
     id,
     type,
@@ -277,12 +287,12 @@ async function recordEnvironment({
     input: run(type).input,
   });
   cloud.put(scheduleKey(id), JSON.stringify(schedule));
-  const watch = keptWatchSchema.parse(run('ZoneWatch', 'replaced').input);
+  const watch = storedWatchSchema.parse(run('ZoneWatch', 'replaced').input);
   cloud.put(watchKey(watch.zone), watchText(watch));
   const outbox: Outbox = { format: 1, began: at, lookedAt: at, events: {} };
   const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;
-  note(outbox, 'failed', notification, [{ name: 'team', events: ['failed'] } as Receiver]);
-  cloud.put(OUTBOX, JSON.stringify(outbox));
+  addToOutbox(outbox, 'failed', notification, [{ name: 'team', events: ['failed'] } as NotificationReceiver]);
+  cloud.put(OUTBOX_KEY, JSON.stringify(outbox));
 }
 
 async function recordMachines({ cloud, bucket, manifest, write }: Recording): Promise<void> {
@@ -321,7 +331,11 @@ async function recordResources({ cloud, bucket }: Recording): Promise<void> {
     const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'settings' }, data: { a: 'b' } };
     await writeFile(join(folder, 'settings.yaml'), stringify(object));
     const source = { name: 'settings', path: 'settings.yaml', namespace: 'tools' };
-    await sendResources(cloud.clients, bucket, await readResources([source], folder, undefined as never));
+    await uploadInitialResources(
+      cloud.clients,
+      bucket,
+      await readResources([source], folder, undefined as never),
+    );
   } finally {
     await rm(folder, { recursive: true });
   }

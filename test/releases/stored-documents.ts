@@ -11,19 +11,19 @@ import { environmentRecordSchema } from '../../domain/environment.ts';
 import { backupClaimSchema, proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
 import { invitationSchema } from '../../domain/hosts.ts';
-import { holdingSchema } from '../../domain/lock/leases.ts';
+import { lockStateSchema } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema, machineConfigSchema } from '../../domain/machine-config.ts';
-import { keptScheduleSchema } from '../../domain/schedules.ts';
+import { storedScheduleSchema } from '../../domain/schedules.ts';
 import { servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { revisionsSchema } from '../../domain/services/state/revisions.ts';
 import { storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
 import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
-import { keptWatchSchema } from '../../domain/zone/operations/watch.ts';
+import { storedWatchSchema } from '../../domain/zone/operations/watch.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {
   manifest: [/\/manifest\.json$/, zoneManifestSchema],
-  fence: [/\/fence\.json$/, holdingSchema],
+  fence: [/\/fence\.json$/, lockStateSchema],
   backup: [/\/backup\.json$/, backupClaimSchema],
   snapshot: [/\/snapshot\.json$/, snapshotRecordSchema],
   proof: [/\/proofs\//, proofRecordSchema],
@@ -31,9 +31,9 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   services: [/\/services\.json$/, servicesRecordSchema],
   revisions: [/\/revisions\//, revisionsSchema],
   secret: [/^store\/secrets\//, storedSecretSchema],
-  schedule: [/^store\/schedules\//, keptScheduleSchema],
+  schedule: [/^store\/schedules\//, storedScheduleSchema],
   environment: [/^store\/environment\.json$/, environmentRecordSchema],
-  watch: [/^store\/watches\//, keptWatchSchema],
+  watch: [/^store\/watches\//, storedWatchSchema],
   'operation record': [/^store\/operations\/.*\/\d+\.json$/, recordSchema],
   'sealed key': [/\/key\.sealed$/, sealedKeySchema],
   'machine.json': [/^machine\//, machineConfigSchema],
@@ -45,7 +45,7 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   member: [/^discovery\/members\//, discovery.memberSchema],
   border: [/^discovery\/borders\//, discovery.borderSchema],
   agent: [/^discovery\/nodes\/.*\/agent$/, discovery.agentSchema],
-  presence: [/^discovery\/nodes\/.*\/\d+$/, discovery.presenceSchema],
+  presence: [/^discovery\/nodes\/.*\/\d+$/, discovery.instanceRegistrationSchema],
   'router report': [/^discovery\/routers\//, discovery.routerReportSchema],
 };
 

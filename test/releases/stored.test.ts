@@ -11,24 +11,24 @@ import { EC2Client } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { extract } from 'tar-stream';
 import { z } from 'zod';
-import { storeOf } from '../../activities/cloud/store/backups.ts';
-import { readHolding } from '../../activities/cloud/store/locks.ts';
+import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
+import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { readWatch } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
-import { renderedQueries } from '../../activities/zone/initial-resource-queries.ts';
+import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { listImages } from '../../clients/images/catalog.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { next } from '../../domain/lock/leases.ts';
+import { nextLockState } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
-import { applyText, planApply, type ApplyPlan } from '../../domain/services/plan/apply.ts';
-import type { Running } from '../../domain/services/state/record.ts';
+import { applyPlanText, planApply, type ApplyPlan } from '../../domain/services/plan/apply.ts';
+import type { RunningService } from '../../domain/services/state/record.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isDocument, readStored } from '../../domain/store/formats.ts';
@@ -107,7 +107,7 @@ for (const release of releases) {
     });
 
     test('the next operation gets the zone under a higher fence', async () => {
-      const { holding: stored } = await readHolding(cloudWith(samples).clients.s3, bucket, zone, signal);
+      const { holding: stored } = await readLockRecord(cloudWith(samples).clients.s3, bucket, zone, signal);
       const at = '2030-01-01T00:00:00.000Z';
       const request = {
         operation: 'new.1',
@@ -119,13 +119,13 @@ for (const release of releases) {
         wait: true,
       };
       const findings = { lives: new Map([['new.1', 'at work' as const]]), quiet: at, at };
-      const held = next(next(stored, [request], findings), [request], findings);
+      const held = nextLockState(nextLockState(stored, [request], findings), [request], findings);
       assert.deepEqual([held.operation, held.number], ['new.1', stored.number + 2]);
     });
 
     test('its backup is proven and can be restored', async () => {
       const [backup] = await readBackups(
-        storeOf(cloudWith(samples).clients.s3, bucket, signal),
+        s3BackupStore(cloudWith(samples).clients.s3, bucket, signal),
         zone,
         Date.now(),
       );
@@ -138,7 +138,7 @@ for (const release of releases) {
     });
 
     test('an unchanged services.yml plans no change', async () => {
-      const discovered = (service: string): Running['definition'] =>
+      const discovered = (service: string): RunningService['definition'] =>
         JSON.parse(samples.get(`discovery/definitions/${service}`) ?? '');
       // The command line plans from the record, and the operation from what the border finds.
       for (const definitionOf of [undefined, discovered]) {
@@ -181,11 +181,14 @@ for (const release of releases) {
           const services = await mustReadServices(clients.s3, { bucket, services: digest }, signal);
           assert.deepEqual(lostIn(services, JSON.parse(text)), []);
         } else if (path.startsWith('store/resources/')) {
-          const page = await new MockActivityEnvironment().run(renderedQueries(clients)['resources.page'], {
-            bucket,
-            digest,
-            from: 0,
-          });
+          const page = await new MockActivityEnvironment().run(
+            renderedResourceQueries(clients)['resources.page'],
+            {
+              bucket,
+              digest,
+              from: 0,
+            },
+          );
           assert.partialDeepStrictEqual(page, { namespace: 'tools' });
         } else if (path.endsWith('.tar.gz')) {
           assert.equal(await digestOfArchive(join(folderOf(release), path)), digest);
@@ -297,7 +300,7 @@ describe('what this checkout stores', () => {
 async function planServices(
   release: string,
   change: (web: ServiceSpec) => ServiceSpec,
-  definitionOf?: (service: string) => Running['definition'],
+  definitionOf?: (service: string) => RunningService['definition'],
 ): Promise<{ readonly plan: ApplyPlan; readonly text: string }> {
   const { clients } = cloudWith(readSamples(folderOf(release)));
   const ground = await readActiveZoneState(clients.s3, { bucket, zone }, signal);
@@ -313,7 +316,7 @@ async function planServices(
     options: rollOptionsSchema.parse({}),
     prune: false,
   });
-  return { plan, text: applyText(plan, ground) };
+  return { plan, text: applyPlanText(plan, ground) };
 }
 
 interface SampleMachine {

@@ -3,27 +3,27 @@ import assert from 'node:assert/strict';
 import { basename, dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
+import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
 import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
-import { asRecorded } from '../../activities/operation/clean-up-mutations.ts';
+import { readRecordedOutcome } from '../../activities/operation/clean-up-mutations.ts';
 import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
-import { storeOf } from '../../activities/cloud/store/backups.ts';
+import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readSchedules } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
-import { renderedQueries } from '../../activities/zone/initial-resource-queries.ts';
-import { readAuthority } from '../../activities/pki/authority-store.ts';
-import { findRecord, records } from '../../clients/operations/records.ts';
+import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
+import { readStoredCa } from '../../activities/pki/authority-store.ts';
+import { findRecord, readOperationRecords } from '../../clients/operations/records.ts';
 import { storedChecksum } from '../../clients/recipes/upload.ts';
 import { listManifests, listManifestsFor } from '../../clients/zones/manifests.ts';
-import { mayBeRemoved, type CutOff } from '../../domain/operations/terminated.ts';
+import { mayBeRemoved, type InterruptedOperation } from '../../domain/operations/terminated.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
-import { project } from '../../domain/discovery/projection.ts';
-import type { Entry } from '../../domain/discovery/values.ts';
+import { projectRegistrations } from '../../domain/discovery/projection.ts';
+import type { EtcdEntry } from '../../domain/discovery/values.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
-import { storedSecretSchema, withValue } from '../../domain/services/state/secret-versions.ts';
+import { storedSecretSchema, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readSamples } from './stored-documents.ts';
@@ -60,7 +60,7 @@ function withOldBackup(): MemoryCloud {
 }
 
 const retain = ({ clients }: MemoryCloud): Promise<unknown> =>
-  new MockActivityEnvironment().run(backupsMutations(clients)['backup.retain'], { bucket, zone });
+  new MockActivityEnvironment().run(retentionMutations(clients)['backup.retain'], { bucket, zone });
 
 function warningsOf(t: TestContext): string[] {
   const lines: string[] = [];
@@ -77,7 +77,7 @@ for (const file of ['backup.json', 'snapshot.json', 'proofs/later.json'])
     test(`a backup whose ${file} is ${text} is listed as unreadable, and is kept`, async () => {
       const cloud = withOldBackup();
       cloud.put(`${BACKUPS}old/${file}`, text);
-      const backups = await readBackups(storeOf(cloud.clients.s3, bucket, signal), zone, Date.now());
+      const backups = await readBackups(s3BackupStore(cloud.clients.s3, bucket, signal), zone, Date.now());
       assert.deepEqual(backups.map(({ state }) => state).toSorted(), ['proven', 'unreadable']);
       assert.ok(
         backups
@@ -96,7 +96,7 @@ test('retention removes nothing under rules that it cannot read or does not know
   amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 12 } });
   assert.deepEqual(await retain(cloud), { removed: [] });
   const atLeast = { bucket, zone, rules: { last: 1, hourly: 0, daily: 0, weekly: 0 } };
-  const retainAtLeast = backupsMutations(cloud.clients)['backup.retainAtLeast'];
+  const retainAtLeast = retentionMutations(cloud.clients)['backup.retainAtLeast'];
   assert.deepEqual(await new MockActivityEnvironment().run(retainAtLeast, atLeast), { removed: [] });
   cloud.put(RETENTION, '');
   await assert.rejects(retain(cloud), /retention\.json/);
@@ -123,7 +123,7 @@ test('an unreadable operation record is named, and the others are listed', async
   cloud.put('operations/broken.12345678/1.json', '{');
   const warnings = warningsOf(t);
   const types: string[] = [];
-  for await (const { type } of records(cloud.clients, bucket, {})) types.push(type);
+  for await (const { type } of readOperationRecords(cloud.clients, bucket, {})) types.push(type);
   assert.deepEqual(types, ['EtcdBackupRestore']);
   assert.match(warnings.join(), /operations\/broken\.12345678\/1\.json/);
   await assert.rejects(findRecord(cloud.clients, bucket, 'broken'), /expected JSON/);
@@ -133,9 +133,9 @@ test('clean-up removes nothing of an operation whose record is unreadable', asyn
   const { clients, put } = memoryCloud();
   const isRemovedWith = async (text: string): Promise<boolean> => {
     put('operations/bake.12345678/1.json', text);
-    const read = (): Promise<CutOff> =>
-      asRecorded({ s3: clients.s3, bucket, environment: 'dev' }, 'bake.12345678', signal);
-    return mayBeRemoved((await new MockActivityEnvironment().run(read)) as CutOff);
+    const read = (): Promise<InterruptedOperation> =>
+      readRecordedOutcome({ s3: clients.s3, bucket, environment: 'dev' }, 'bake.12345678', signal);
+    return mayBeRemoved((await new MockActivityEnvironment().run(read)) as InterruptedOperation);
   };
   assert.equal(await isRemovedWith('{"type":"BakeAmi","outcome":"done"}'), true);
   for (const text of ['{', '{"type":"BakeAmi"}', '{"format":2,"type":"BakeAmi","outcome":"done"}'])
@@ -168,7 +168,7 @@ test('a newer format in the metadata of an object is refused by name, by each re
     [
       /^resources\//,
       (key) =>
-        new MockActivityEnvironment().run(renderedQueries(clients)['resources.page'], {
+        new MockActivityEnvironment().run(renderedResourceQueries(clients)['resources.page'], {
           bucket,
           digest: digestIn(key),
           from: 0,
@@ -177,7 +177,7 @@ test('a newer format in the metadata of an object is refused by name, by each re
     [/^recipes\//, (key) => storedChecksum(s3, bucket, key)],
     [
       /etcd\/key\.sealed$/,
-      () => readAuthority(s3, { bucket, prefix: `zones/${zone}/pki`, profile: 'etcd' }, signal),
+      () => readStoredCa(s3, { bucket, prefix: `zones/${zone}/pki`, profile: 'etcd' }, signal),
     ],
   ];
   for (const [pattern, read] of readers) {
@@ -195,13 +195,13 @@ test('a newer format in the metadata of an object is refused by name, by each re
 });
 
 test('the projector names a discovery value of a newer format, and reads the others', () => {
-  const entry = (key: string, more: object): Entry => ({
+  const entry = (key: string, more: object): EtcdEntry => ({
     key,
     value: JSON.stringify({ scheme: 'http', port: 80, ...more }),
     created: 1,
   });
   const entries = [entry(definitionKey('api'), { format: 2 }), entry(definitionKey('web'), { format: 1 })];
-  const { definitions, problems, unread } = project([], [], entries, new Map());
+  const { definitions, problems, unread } = projectRegistrations([], [], entries, new Map());
   assert.deepEqual([[...definitions.keys()], [...unread.services]], [['web'], ['api']]);
   assert.match(JSON.stringify(problems), /definitions\/api.*upgrade zonewright/);
 });
@@ -221,7 +221,7 @@ test('fields of a newer release survive when a document is changed', async () =>
   await new MockActivityEnvironment().run(async () => {
     const acts = manifestMutations(clients, { dns: undefined as never });
     await acts['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
-    await changeRetention(storeOf(clients.s3, bucket, signal), zone, (record) =>
+    await changeRetention(s3BackupStore(clients.s3, bucket, signal), zone, (record) =>
       withRules(record, { last: 9 }),
     );
     await environmentMutations(clients)['environment.note']({ bucket, operation: 'next', updatedAt: at });
@@ -247,7 +247,7 @@ test('fields of a newer release survive when a document is changed', async () =>
     cloud.objects.get('secrets/token.json')?.text ?? '',
     'the secret',
   );
-  assert.partialDeepStrictEqual(withValue(secret, secret.values[0] ?? assert.fail(), new Set()), {
+  assert.partialDeepStrictEqual(withSecretVersion(secret, secret.values[0] ?? assert.fail(), new Set()), {
     later: true,
   });
 });

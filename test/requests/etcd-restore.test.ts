@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { prepareEtcdRestore } from '../../clients/requests/etcd-restore.ts';
-import type { Sources } from '../../clients/requests/sources.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
@@ -49,7 +49,8 @@ test('a backup that is proven in part is restored by its name, and the plan says
       store: { bucket },
       environment: { name: 'prod', domain: 'prod.example.com' },
     };
-    const prepare = (wanted: string) => prepareEtcdRestore({ context } as Sources, 'zone03', wanted);
+    const prepare = (wanted: string) =>
+      prepareEtcdRestore({ context } as RequestDependencies, 'zone03', wanted);
     assert.match((await prepare('1a2b3c4d')).plan, /in doubt +not compared: nonce: NOSPACE on member 1/);
     const { plan: without } = await prepare('1a2b3c4d');
     assert.match(without, /^services .* vanish: none$/m);

@@ -11,7 +11,7 @@ import {
   prepareRollingUpdate,
   prepareScale,
 } from '../../clients/requests/rolling-service-update.ts';
-import type { Sources } from '../../clients/requests/sources.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';
@@ -30,7 +30,7 @@ const extra_san = ['My_Web'];
 suite('a service that was recorded with what files are refused for now', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-recorded-'));
   let cloud: Awaited<ReturnType<typeof startCloud>>;
-  let sources: Sources;
+  let sources: RequestDependencies;
 
   before(async () => {
     cloud = await startCloud();
@@ -42,7 +42,7 @@ suite('a service that was recorded with what files are refused for now', () => {
       store: { bucket: BUCKET },
       environment: { name: 'prod', domain: 'prod.example.com' },
     };
-    sources = { context } as Sources;
+    sources = { context } as RequestDependencies;
     const web = recordedService('web', { num_instances: 2, service_credentials: [{ name: 'web' }] });
     const [credential = assert.fail()] = web.spec.service_credentials;
     const spec = { ...web.spec, service_credentials: [{ ...credential, extra_san }] };

@@ -7,7 +7,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { operationRequest } from '../../clients/requests/request.ts';
 import { startOnce } from '../../clients/slack/start-requests.ts';
-import { startFields } from '../../clients/requests/start-options.ts';
+import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { putSchedule } from '../../clients/schedules/put-schedule.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -37,7 +37,7 @@ async function inputOf(type: OperationType, handle: WorkflowHandle): Promise<Rec
   parse(operations[type].input, input, 'what was started');
   return input as Record<string, unknown>;
 }
-const optionsOf = (given: Record<string, string>) => startFields((name) => given[name]);
+const optionsOf = (given: Record<string, string>) => parseStartOptions((name) => given[name]);
 const refused = (message: RegExp) => (error: unknown) =>
   error instanceof ClientError && message.test(error.message);
 

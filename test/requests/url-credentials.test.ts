@@ -15,7 +15,7 @@ import { packRecipe } from '../../clients/recipes/pack.ts';
 import { prepareApplyServices } from '../../clients/requests/apply-services.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { prepareRollingUpdate } from '../../clients/requests/rolling-service-update.ts';
-import type { Sources } from '../../clients/requests/sources.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { prepareUpdateZone } from '../../clients/requests/update-zone.ts';
 import { uiLink } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -47,7 +47,7 @@ const privateUrls = (): string[] => [
 ];
 
 let cloud: Cloud;
-let sources: Sources;
+let sources: RequestDependencies;
 const warnings: string[] = [];
 
 before(async () => {
@@ -66,7 +66,11 @@ before(async () => {
   const script = `#!/bin/sh\necho "$@" >> ${folder}/arguments\nexec ${await obtain('helm')} "$@"\n`;
   writeFileSync(join(folder, 'helm'), script, { mode: 0o755 });
   const tool = async (name: string): Promise<string> => join(folder, name);
-  sources = { context, tool, progress: (line: string) => void warnings.push(line) } as unknown as Sources;
+  sources = {
+    context,
+    tool,
+    progress: (line: string) => void warnings.push(line),
+  } as unknown as RequestDependencies;
 });
 after(async () => {
   server.close();

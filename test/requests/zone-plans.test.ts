@@ -4,12 +4,12 @@ import { after, before, test } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import type { Client } from '@temporalio/client';
-import { recordSetOf } from '../../activities/cloud/aws/record-sets.ts';
+import { toRecordSet } from '../../activities/cloud/aws/record-sets.ts';
 import { prepareDestroyZone } from '../../clients/requests/destroy-zone.ts';
-import type { Sources } from '../../clients/requests/sources.ts';
+import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { prepareUpgradeZone } from '../../clients/requests/upgrade-zone.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
-import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
@@ -19,8 +19,8 @@ import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
 const bucket = 'plans-store';
-const NOTHING: ClusterMade = { volumes: 0, loadBalancers: 0 };
-const SOME: ClusterMade = { volumes: 3, loadBalancers: 2, kept: 'pv-1 of default/db' };
+const NOTHING: ClusterResources = { volumes: 0, loadBalancers: 0 };
+const SOME: ClusterResources = { volumes: 3, loadBalancers: 2, kept: 'pv-1 of default/db' };
 
 let cloud: Cloud;
 before(async () => {
@@ -49,7 +49,7 @@ async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHosted
 }
 
 /** @param made what the zone says that its cluster has made; without it Temporal is not reached */
-function sourcesWith(made?: ClusterMade): Sources {
+function sourcesWith(made?: ClusterResources): RequestDependencies {
   const context = {
     name: 'cloud',
     temporal: { address: '127.0.0.1:1', namespace: 'dev' },
@@ -66,7 +66,7 @@ function sourcesWith(made?: ClusterMade): Sources {
     workflowService: { deleteWorkflowExecution: async () => undefined },
   } as unknown as Client;
   const temporal = () => (made ? Promise.resolve(client) : Promise.reject(new Error('nobody listens')));
-  return { context, temporal } as Sources;
+  return { context, temporal } as RequestDependencies;
 }
 
 const upgrade = (made = NOTHING, loseVolumes = false) =>
@@ -101,7 +101,7 @@ test('an upgrade names the records that it does not move', async () => {
   const HostedZoneId = HostedZone?.Id?.replace('/hostedzone/', '');
   const Changes = ['*', 'shop'].map((label) => ({
     Action: 'CREATE' as const,
-    ResourceRecordSet: recordSetOf({
+    ResourceRecordSet: toRecordSet({
       name: `${label}.prod.example.com`,
       type: 'CNAME',
       ttlSeconds: 60,

@@ -7,7 +7,7 @@ import {
   obtainAll,
   obtainOptional,
   OPTIONAL_TOOLS,
-  outlook,
+  createProgressEstimator,
   status,
   TOOLS,
   type ToolName,
@@ -90,7 +90,7 @@ export async function obtainTools(
   const required = names.filter((name) => !OPTIONAL_TOOLS.includes(name));
   // curl, openssl and the like, which tests call by name.
   if (isRoot) required.push('test-packages');
-  const onProgress = outlook((line) => print(`tools: ${line}`));
+  const onProgress = createProgressEstimator((line) => print(`tools: ${line}`));
   await obtainAll(required, { onProgress });
   if (files.some(usesSandbox))
     await prefetchRecipeTools(await readZoneSpec(join(root, 'test/zone/zone.yaml')), onProgress);

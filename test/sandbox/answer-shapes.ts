@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import type { Call } from '../../sandbox/aws/proxy/call.ts';
+import type { AwsCall } from '../../sandbox/aws/proxy/call.ts';
 import { isObject, type XmlDocument, type XmlObject, type XmlValue } from '../../sandbox/aws/proxy/xml.ts';
 import { obtain } from '../../toolchain/index.ts';
 
@@ -38,7 +38,7 @@ const AS_PAGES_SAY: Readonly<Record<string, RegExp>> = {
 const XML = ['ec2', 'iam', 'sts', 'route53'];
 
 /** Finds what is wrong in answers: `DescribeVpcs.vpcSet[].colour: no such element`. */
-export async function answerShapes(): Promise<(call: Call, document: XmlDocument) => readonly string[]> {
+export async function answerShapes(): Promise<(call: AwsCall, document: XmlDocument) => readonly string[]> {
   const data = join(dirname(dirname(await obtain('moto'))), 'packages/botocore/data');
   const models = new Map<string, Model>();
   const modelOf = (service: string): Model => {

@@ -13,14 +13,14 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import { freePort } from '../../clients/access/free-port.ts';
-import type { Rule } from '../../sandbox/aws/proxy/call.ts';
+import type { ProxyRule } from '../../sandbox/aws/proxy/call.ts';
 import type { FaultInput, Faults } from '../../sandbox/aws/proxy/faults.ts';
-import { openFront, type OpenFront } from '../../sandbox/aws/proxy/open.ts';
-import { PROFILES, type Profile, type Quotas } from '../../sandbox/aws/proxy/profiles.ts';
+import { openAwsProxy, type AwsProxy } from '../../sandbox/aws/proxy/open.ts';
+import { PROFILES, type AwsProfile, type Quotas } from '../../sandbox/aws/proxy/profiles.ts';
 import type { ExitReason, Machines, MachineSpec } from '../../sandbox/machines/model.ts';
 import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { obtain } from '../../toolchain/index.ts';
-import { makeStore, storeArguments } from '../../toolchain/versitygw.ts';
+import { createS3StoreFolders, storeArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
 import { answerShapes } from './answer-shapes.ts';
 
@@ -43,7 +43,7 @@ const ADDRESSES = {
   resolver: '198.18.2.253',
 };
 /** AWS as usual, but for its slowness. */
-export const QUICK: Profile = {
+export const QUICK: AwsProfile = {
   ...PROFILES.usual,
   delays: {
     natMs: 300,
@@ -130,7 +130,7 @@ export class MemoryNetwork implements Network {
 export interface TestFront extends AsyncDisposable {
   readonly home: string;
   readonly url: string;
-  readonly front: OpenFront;
+  readonly front: AwsProxy;
   readonly machines: MemoryMachines;
   readonly network: MemoryNetwork;
   readonly ec2: EC2Client;
@@ -150,7 +150,7 @@ export interface TestFront extends AsyncDisposable {
 export async function startS3(home: string, largeObjects = false) {
   const port = await freePort();
   const root = { accessKeyId: 'root-of-s3', secretAccessKey: 'secret-of-s3' };
-  makeStore(home, largeObjects);
+  createS3StoreFolders(home, largeObjects);
   const settings = ['--port', `127.0.0.1:${port}`, '--region', REGION, '--quiet'];
   const child = await run(
     await obtain('versitygw'),
@@ -168,7 +168,7 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
   const s3 = await startS3(home);
   const faultsOf = await answerShapes();
   const misshapen = new Set<string>();
-  const watch: Rule = {
+  const watch: ProxyRule = {
     name: 'answers have the shape that AWS describes',
     actions: ['*'],
     apply: async (call, next) => {
@@ -178,7 +178,7 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     },
   };
   const [machines, network] = [new MemoryMachines(), new MemoryNetwork()];
-  const front = await openFront({
+  const front = await openAwsProxy({
     home,
     region: REGION,
     accountId: ACCOUNT,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { evaluate, type PolicyStatement, type Verdict } from '../../sandbox/aws/iam/policy.ts';
+import { evaluatePolicies, type PolicyStatement, type PolicyDecision } from '../../sandbox/aws/iam/policy.ts';
 
 const bucket = 'arn:aws:s3:::store';
 const userId = 'AROAEXAMPLE:i-0123456789abcdef0';
@@ -11,7 +11,7 @@ interface Row {
   readonly action?: string;
   readonly resource?: string;
   readonly context?: Record<string, string | string[]>;
-  readonly expected: Verdict;
+  readonly expected: PolicyDecision;
 }
 
 const own: PolicyStatement = {
@@ -191,6 +191,6 @@ for (const {
 } of ROWS) {
   test(says, () => {
     const request = { action, resource, context: { 'aws:userid': userId, ...context } };
-    assert.equal(evaluate([{ Statement: statements }], request), expected);
+    assert.equal(evaluatePolicies([{ Statement: statements }], request), expected);
   });
 }

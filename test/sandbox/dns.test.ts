@@ -12,7 +12,7 @@ import {
   ListResourceRecordSetsCommand,
 } from '@aws-sdk/client-route-53';
 import type { RRType } from '@aws-sdk/client-route-53';
-import { checksOf } from '../../sandbox/aws/route53/health-checks.ts';
+import { activeHealthChecks } from '../../sandbox/aws/route53/health-checks.ts';
 import { openDns } from '../../sandbox/dns/open-dns.ts';
 import type { Dns } from '../../sandbox/dns/open-dns.ts';
 import { obtain } from '../../toolchain/index.ts';
@@ -196,7 +196,7 @@ test('of weighted records each is answered by turns, and none whose endpoint tak
   const answer = async () => String(await ask(address, 'any.shared.zonewright.test', 'CNAME')).split('.')[0];
   for (const host of ['one', 'two']) await until(async () => (await answer()) === host, 20_000);
   endpoint.close();
-  const [check] = checksOf(front.front.route53.store);
+  const [check] = activeHealthChecks(front.front.route53.store);
   await until(async () => check?.isHealthy === false, 30_000);
   await until(async () => (await answer()) === 'one', 20_000);
   for (let look = 0; look < 5; look++) assert.equal(await answer(), 'one');

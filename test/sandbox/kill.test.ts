@@ -12,12 +12,12 @@ import {
   RunInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import { reservedIndex } from '../../sandbox/addresses.ts';
-import { down } from '../../sandbox/down.ts';
+import { stopSandbox } from '../../sandbox/down.ts';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
 import { machinesFolder } from '../../sandbox/machines/disk.ts';
-import { killNow, managersOf, processesRootedBelow } from '../../sandbox/machines/processes.ts';
+import { killNow, nspawnProcessesBelow, processesRootedBelow } from '../../sandbox/machines/processes.ts';
 import { isAlive, markedProcesses } from '../../sandbox/processes.ts';
-import { reset } from '../../sandbox/reset.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import { statePath, type SandboxState } from '../../sandbox/state.ts';
 import { status } from '../../sandbox/status.ts';
 import { runCommand } from '../../toolchain/run.ts';
@@ -34,7 +34,7 @@ before(() => {
   [home, other] = [join(folder, 'sandbox'), join(folder, 'other')];
 });
 after(async () => {
-  for (const each of [home, other]) await reset({ home: each });
+  for (const each of [home, other]) await resetSandbox({ home: each });
   rmSync(join(home, '..'), { recursive: true });
 });
 
@@ -114,8 +114,8 @@ test('down leaves nothing of a sandbox whose processes were all killed with mach
   // The managers die with the rest, so that the machines have nobody left; what is inside them runs on.
   const processes = markedProcesses(home);
   assert.ok(state.processes.every(({ pid }) => processes.some((each) => each.pid === pid)));
-  killNow([...processes.map(({ pid }) => pid), ...managersOf(folder)]);
-  await until(() => Promise.resolve(!processes.some(isAlive) && managersOf(folder).length === 0));
+  killNow([...processes.map(({ pid }) => pid), ...nspawnProcessesBelow(folder)]);
+  await until(() => Promise.resolve(!processes.some(isAlive) && nspawnProcessesBelow(folder).length === 0));
   rmSync(statePath(home));
   const { index } = state.addresses;
   const left = await findLeftovers({ home, index, instances });
@@ -125,7 +125,7 @@ test('down leaves nothing of a sandbox whose processes were all killed with mach
       `${kind} is found among ${left.join(', ')}`,
     );
 
-  assert.equal(await down({ home }), true);
+  assert.equal(await stopSandbox({ home }), true);
 
   const nothing = Object.fromEntries(Object.keys(found).map((kind) => [kind, 0]));
   assert.deepEqual(await traces(home, state, instances), nothing);

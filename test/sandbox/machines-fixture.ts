@@ -7,8 +7,8 @@ import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
 import { diskOf } from '../../sandbox/machines/disk.ts';
 import { openMachines } from '../../sandbox/machines/machines.ts';
 import { openMetadata } from '../../sandbox/machines/metadata/metadata.ts';
-import type { ExitReason, InstanceFacts, MachineSpec, Machines } from '../../sandbox/machines/model.ts';
-import { initOf } from '../../sandbox/machines/processes.ts';
+import type { ExitReason, InstanceMetadata, MachineSpec, Machines } from '../../sandbox/machines/model.ts';
+import { containerInitPid } from '../../sandbox/machines/processes.ts';
 import { obtainSourceImage } from '../../sandbox/machines/source-image.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
@@ -84,7 +84,7 @@ export const sourceImage = async (): Promise<string> =>
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
   });
 
-function factsOf(card: InterfaceModel, userData: string | undefined): InstanceFacts {
+function factsOf(card: InterfaceModel, userData: string | undefined): InstanceMetadata {
   return {
     instanceId: card.instanceId,
     imageId: 'ami-source',
@@ -127,6 +127,6 @@ export async function consoleShows(
 /** Runs a command inside a running machine, as its root. */
 export async function inside(home: string, instanceId: string, ...command: string[]): Promise<string> {
   const { pid } = JSON.parse(await readFile(diskOf(home, instanceId).record, 'utf8')) as { pid: number };
-  const init = initOf(pid);
+  const init = containerInitPid(pid);
   return run('nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]);
 }

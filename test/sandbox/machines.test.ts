@@ -16,7 +16,7 @@ import { instancesWithCgroups } from '../../sandbox/machines/cgroups.ts';
 import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
 import { diskOf, machinesFolder } from '../../sandbox/machines/disk.ts';
 import { MachineError } from '../../sandbox/machines/errors.ts';
-import { eventually, managersOf, processesRootedBelow } from '../../sandbox/machines/processes.ts';
+import { eventually, nspawnProcessesBelow, processesRootedBelow } from '../../sandbox/machines/processes.ts';
 import { namespacesOf } from '../../sandbox/network/destroy.ts';
 import { consoleShows, inside, openTestSandbox } from './machines-fixture.ts';
 import type { TestSandbox } from './machines-fixture.ts';
@@ -56,7 +56,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     const { home } = sandbox;
     await sandbox[Symbol.asyncDispose]();
     assert.deepEqual(
-      [managersOf(machinesFolder(home)), processesRootedBelow(machinesFolder(home))],
+      [nspawnProcessesBelow(machinesFolder(home)), processesRootedBelow(machinesFolder(home))],
       [[], []],
     );
     assert.deepEqual(await namespacesOf(MACHINES_TEST_ADDRESSES.index), []);
@@ -298,7 +298,7 @@ install(session, archive, unpack(session, archive))`;
     const folder = machinesFolder(home);
     assert.notDeepEqual(processesRootedBelow(folder), []);
     await destroySandboxResources(home, OWNER_TEST_ADDRESSES.index);
-    assert.deepEqual([managersOf(folder), processesRootedBelow(folder)], [[], []]);
+    assert.deepEqual([nspawnProcessesBelow(folder), processesRootedBelow(folder)], [[], []]);
     assert.deepEqual(await namespacesOf(OWNER_TEST_ADDRESSES.index), []);
     assert.ok(!instancesWithCgroups().includes('i-owned'));
     assert.deepEqual(await readdir(home), []);

@@ -1,12 +1,12 @@
 /** The metadata service as EC2 documents it: sessions, paths, hop limit. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { answer } from '../../sandbox/machines/metadata/answer.ts';
-import type { MetadataAnswer } from '../../sandbox/machines/metadata/answer.ts';
+import { handleMetadataRequest } from '../../sandbox/machines/metadata/answer.ts';
+import type { MetadataResponse } from '../../sandbox/machines/metadata/answer.ts';
 import { openMetadata } from '../../sandbox/machines/metadata/metadata.ts';
 import type { MetadataService } from '../../sandbox/machines/metadata/metadata.ts';
 import { SessionTokens } from '../../sandbox/machines/metadata/tokens.ts';
-import type { InstanceFacts, MetadataSource } from '../../sandbox/machines/model.ts';
+import type { InstanceMetadata, MetadataSource } from '../../sandbox/machines/model.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import type { ObservableNetwork } from '../../sandbox/network/model.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
@@ -15,7 +15,7 @@ import { METADATA_TEST_ADDRESSES, card, model, settings } from './network-fixtur
 const TOKEN = 'x-aws-ec2-metadata-token';
 const TTL = 'x-aws-ec2-metadata-token-ttl-seconds';
 
-const facts = (changes: Partial<InstanceFacts> = {}): InstanceFacts => ({
+const facts = (changes: Partial<InstanceMetadata> = {}): InstanceMetadata => ({
   instanceId: 'i-a',
   imageId: 'ami-one',
   instanceType: 't3.small',
@@ -42,7 +42,7 @@ const facts = (changes: Partial<InstanceFacts> = {}): InstanceFacts => ({
   ...changes,
 });
 
-const source = (changes: Partial<InstanceFacts> = {}): MetadataSource => ({
+const source = (changes: Partial<InstanceMetadata> = {}): MetadataSource => ({
   facts: async (vpcId, privateIp) =>
     vpcId === 'vpc-one' && ['172.16.0.10', '172.16.0.70'].includes(privateIp)
       ? facts({ privateIp, instanceId: privateIp === '172.16.0.10' ? 'i-a' : 'i-b', ...changes })
@@ -57,13 +57,13 @@ const source = (changes: Partial<InstanceFacts> = {}): MetadataSource => ({
 
 describe('IMDSv2', () => {
   const tokens = new SessionTokens();
-  const ask = (method: string, path: string, headers = {}, from = source()): Promise<MetadataAnswer> =>
-    answer({ method, path, headers, vpcId: 'vpc-one', address: '172.16.0.10' }, from, tokens);
-  const get = async (path: string, changes: Partial<InstanceFacts> = {}): Promise<MetadataAnswer> => {
+  const ask = (method: string, path: string, headers = {}, from = source()): Promise<MetadataResponse> =>
+    handleMetadataRequest({ method, path, headers, vpcId: 'vpc-one', address: '172.16.0.10' }, from, tokens);
+  const get = async (path: string, changes: Partial<InstanceMetadata> = {}): Promise<MetadataResponse> => {
     const session = { [TOKEN]: tokens.issue('i-a', 60) };
     return ask('GET', path, session, source(changes));
   };
-  const body = async (path: string, changes?: Partial<InstanceFacts>): Promise<string> => {
+  const body = async (path: string, changes?: Partial<InstanceMetadata>): Promise<string> => {
     const found = await get(path, changes);
     assert.equal(found.status, 200, path);
     return Buffer.from(found.body).toString();
@@ -107,7 +107,10 @@ describe('IMDSv2', () => {
       ['vpc-two', '172.16.0.10'],
       ['vpc-one', '172.16.0.99'],
     ] as const) {
-      assert.equal((await answer({ ...request, vpcId, address }, source(), tokens)).status, 404);
+      assert.equal(
+        (await handleMetadataRequest({ ...request, vpcId, address }, source(), tokens)).status,
+        404,
+      );
     }
   });
 

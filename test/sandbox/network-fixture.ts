@@ -1,5 +1,5 @@
 /** A small model of two subnets and the commands that tests run in its namespaces. */
-import { addressesOf } from '../../sandbox/addresses.ts';
+import { sandboxAddresses } from '../../sandbox/addresses.ts';
 import { CommandError, run } from '../../sandbox/network/commands.ts';
 import type { NetworkSettings } from '../../sandbox/network/internet.ts';
 import type {
@@ -10,10 +10,10 @@ import type {
 } from '../../sandbox/network/model.ts';
 
 /** The last indexes: no sandbox that a person started is likely to have them. Each test file has its own. */
-export const ADDRESSES: SandboxAddresses = addressesOf(15);
-export const METADATA_TEST_ADDRESSES: SandboxAddresses = addressesOf(14);
-export const MACHINES_TEST_ADDRESSES: SandboxAddresses = addressesOf(13);
-export const OWNER_TEST_ADDRESSES: SandboxAddresses = addressesOf(12);
+export const ADDRESSES: SandboxAddresses = sandboxAddresses(15);
+export const METADATA_TEST_ADDRESSES: SandboxAddresses = sandboxAddresses(14);
+export const MACHINES_TEST_ADDRESSES: SandboxAddresses = sandboxAddresses(13);
+export const OWNER_TEST_ADDRESSES: SandboxAddresses = sandboxAddresses(12);
 
 /** Services nobody listens at, for tests that need none. */
 export const settings = (addresses: SandboxAddresses): NetworkSettings => ({

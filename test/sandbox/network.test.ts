@@ -1,8 +1,8 @@
 /** What a model comes down to: text of rules and commands, without running any. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { contains, prefixLength, subnetAddress } from '../../sandbox/network/addresses.ts';
-import { difference } from '../../sandbox/network/apply.ts';
+import { cidrContains, prefixLength, subnetAddress } from '../../sandbox/network/addresses.ts';
+import { diffSteps } from '../../sandbox/network/apply.ts';
 import { renderInternet } from '../../sandbox/network/internet.ts';
 import type { NetworkModel, RouteModel, SecurityRuleModel } from '../../sandbox/network/model.ts';
 import { interfaceLink, linkAddresses, natLink, tableNumber } from '../../sandbox/network/names.ts';
@@ -36,14 +36,16 @@ describe('addresses', () => {
     assert.equal(subnetAddress('172.16.1.192/26', 1), '172.16.1.193');
     assert.equal(subnetAddress('10.0.0.255/16', 258), '10.0.1.2');
     assert.equal(prefixLength('172.16.0.0/23'), 23);
-    assert.ok(contains('172.16.0.0/23', '172.16.1.0/26'));
-    assert.ok(!contains('172.16.0.0/23', '172.16.0.0/12'));
-    assert.ok(!contains('172.16.0.0/23', '172.16.2.0/26'));
+    assert.ok(cidrContains('172.16.0.0/23', '172.16.1.0/26'));
+    assert.ok(!cidrContains('172.16.0.0/23', '172.16.0.0/12'));
+    assert.ok(!cidrContains('172.16.0.0/23', '172.16.2.0/26'));
   });
 
   test('of links lie in shared address space, and differ', () => {
     const { internet, router: other } = linkAddresses('vpc-0123456789abcdef0');
-    assert.ok(contains('100.64.0.0/10', `${internet}/32`) && contains('100.64.0.0/10', `${other}/32`));
+    assert.ok(
+      cidrContains('100.64.0.0/10', `${internet}/32`) && cidrContains('100.64.0.0/10', `${other}/32`),
+    );
     assert.notEqual(internet, other);
     assert.notEqual(internet, linkAddresses('vpc-0123456789abcdef1').internet);
   });
@@ -147,13 +149,13 @@ describe('a change', () => {
       add: `+${n}`,
       remove: `-${n}`,
     });
-    assert.deepEqual(difference([step(1), step(2), step(3)], [step(1), step(4)]), ['-3', '-2', '+4']);
-    assert.deepEqual(difference([step(1)], [step(1)]), []);
+    assert.deepEqual(diffSteps([step(1), step(2), step(3)], [step(1), step(4)]), ['-3', '-2', '+4']);
+    assert.deepEqual(diffSteps([step(1)], [step(1)]), []);
   });
 
   test('replaces a route in one go', () => {
     const before = { add: 'route replace 0.0.0.0/0 via a', remove: 'route del 0.0.0.0/0' };
     const after = { add: 'route replace blackhole 0.0.0.0/0', remove: 'route del 0.0.0.0/0' };
-    assert.deepEqual(difference([before], [after]), [after.add]);
+    assert.deepEqual(diffSteps([before], [after]), [after.add]);
   });
 });

@@ -10,12 +10,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../clients/access/free-port.ts';
 import { sandboxContextFile } from '../../domain/context.ts';
 import { reservedIndex } from '../../sandbox/addresses.ts';
-import { down } from '../../sandbox/down.ts';
+import { stopSandbox } from '../../sandbox/down.ts';
 import { SandboxError } from '../../sandbox/errors.ts';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
 import { checkComputer } from '../../sandbox/preflight.ts';
-import { endProcesses, identityOf, isAlive, MARK, markedProcesses } from '../../sandbox/processes.ts';
-import { reset } from '../../sandbox/reset.ts';
+import {
+  terminateProcesses,
+  identityOf,
+  isAlive,
+  PROCESS_MARKER_VARIABLE,
+  markedProcesses,
+} from '../../sandbox/processes.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import type { Service } from '../../sandbox/services.ts';
 import { readState, statePath } from '../../sandbox/state.ts';
 import { status } from '../../sandbox/status.ts';
@@ -32,7 +38,7 @@ beforeEach(() => {
   home = join(mkdtempSync(join(tmpdir(), 'supervisor-')), 'sandbox');
 });
 afterEach(async () => {
-  await reset({ home });
+  await resetSandbox({ home });
   rmSync(join(home, '..'), { recursive: true });
 });
 
@@ -88,7 +94,7 @@ describe('up()', { timeout: 60_000 }, () => {
     const first = await start([one], { workers: [two] });
     const [kept, died] = first.processes;
     assert.ok(kept && died);
-    await endProcesses([died], 0);
+    await terminateProcesses([died], 0);
     assert.equal((await status({ home })).repair, '"zonewright sandbox up" starts two again beside the rest');
     const again = await start([one], { workers: [two] });
     assert.deepEqual(
@@ -100,7 +106,7 @@ describe('up()', { timeout: 60_000 }, () => {
     assert.equal(again.id, first.id);
     assert.ok(existsSync(`${died.log}.1`));
     assert.equal((await status({ home })).state, 'up');
-    await endProcesses([kept], 0);
+    await terminateProcesses([kept], 0);
     assert.match(
       (await status({ home })).repair ?? '',
       /^"zonewright sandbox down", then "up": what one knew/,
@@ -166,7 +172,7 @@ describe('up()', { timeout: 60_000 }, () => {
       assert.notEqual(one.addresses.elasticCidr, two.addresses.elasticCidr);
       assert.notEqual(new URL(one.temporalUi).port, new URL(two.temporalUi).port);
     } finally {
-      await reset({ home: other });
+      await resetSandbox({ home: other });
     }
   });
 });
@@ -177,15 +183,15 @@ describe('down()', { timeout: 60_000 }, () => {
     try {
       const { processes, addresses } = await start([httpService('one', await freePort())]);
       writeFileSync(join(home, 'images', 'layer'), 'kept');
-      assert.equal(await down({ home }), true);
+      assert.equal(await stopSandbox({ home }), true);
       assert.ok(!processes.some(isAlive));
       assert.equal(bystander.exitCode ?? bystander.signalCode, null);
       await assertNothingLeft(addresses.index);
       assert.equal(readFileSync(join(home, 'images', 'layer'), 'utf8'), 'kept');
-      assert.equal(await down({ home }), false);
-      assert.equal(await reset({ home }), true);
+      assert.equal(await stopSandbox({ home }), false);
+      assert.equal(await resetSandbox({ home }), true);
       assert.ok(!existsSync(home));
-      assert.equal(await reset({ home }), false);
+      assert.equal(await resetSandbox({ home }), false);
     } finally {
       bystander.kill();
     }
@@ -198,7 +204,7 @@ describe('down()', { timeout: 60_000 }, () => {
       const state = readState(home);
       const reused = { ...processes[0], pid: bystander.pid, startTicks: '1' };
       writeFileSync(statePath(home), JSON.stringify({ ...state, processes: [reused] }));
-      await down({ home });
+      await stopSandbox({ home });
       assert.equal(bystander.exitCode ?? bystander.signalCode, null);
       assert.ok(!processes.some(isAlive));
     } finally {
@@ -221,7 +227,7 @@ describe('down()', { timeout: 60_000 }, () => {
     const kinds = left.map((line) => line.split(/ (?=\S+$)/)[0]);
     assert.deepEqual(kinds, ['process', 'mount', 'loop device', 'network namespace']);
 
-    assert.equal(await down({ home }), true);
+    assert.equal(await stopSandbox({ home }), true);
 
     await assertNothingLeft(addresses.index);
   });
@@ -242,7 +248,7 @@ describe('down()', { timeout: 60_000 }, () => {
     const processes = readState(home)?.processes ?? [];
     assert.ok(processes.every(isAlive), 'services outlive their starter');
 
-    await down({ home });
+    await stopSandbox({ home });
 
     assert.ok(!processes.some(isAlive));
     await assertNothingLeft(undefined);
@@ -251,11 +257,11 @@ describe('down()', { timeout: 60_000 }, () => {
   test('is not confused by the mark of another sandbox', async () => {
     const other = spawn('sleep', ['1000'], {
       stdio: 'ignore',
-      env: { ...process.env, [MARK]: `${home}-other` },
+      env: { ...process.env, [PROCESS_MARKER_VARIABLE]: `${home}-other` },
     });
     try {
       await start([httpService('one', await freePort())]);
-      await down({ home });
+      await stopSandbox({ home });
       assert.equal(other.exitCode ?? other.signalCode, null);
     } finally {
       other.kill();
@@ -270,7 +276,7 @@ test('endProcesses() kills what does not heed SIGTERM', { timeout: 10_000 }, asy
   await once(stubborn.stdout, 'data');
   const identity = identityOf(stubborn.pid ?? 0);
   assert.ok(identity);
-  await endProcesses([identity], 200);
+  await terminateProcesses([identity], 200);
   assert.deepEqual(await ended, [null, 'SIGKILL']);
 });
 

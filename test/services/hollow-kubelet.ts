@@ -2,9 +2,9 @@
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import { orNoObject } from '../../activities/cloud/kubernetes/errors.ts';
+import { undefinedIf404 } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
-import { repeated } from '../../activities/service/watch-changes.ts';
+import { keepWatching } from '../../activities/service/watch-changes.ts';
 import type { KubernetesApi } from '../../agents/host/kubernetes.ts';
 
 /** From when a pod is bound to its node until its containers are ready. */
@@ -25,7 +25,7 @@ export async function runHollowKubelet(options: HollowNode): Promise<void> {
   const { node, api, signal } = options;
   const kubelet = new HollowKubelet(options);
   const report = (error: unknown) => signal.aborted || console.error(`${node}: ${String(error)}`);
-  await repeated(signal, async () => {
+  await keepWatching(signal, async () => {
     for await (const event of api.watch(`/api/v1/pods?watch=1&fieldSelector=spec.nodeName=${node}`, signal)) {
       const { type, object } = event as { type: string; object: V1Pod };
       if (type === 'ADDED' || type === 'MODIFIED') kubelet.keep(object).catch(report);
@@ -61,7 +61,7 @@ class HollowKubelet {
       const { core } = connectKubernetes(this.#options.access, this.#options.signal);
       const name = pod.metadata?.name ?? '';
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
-      await orNoObject(core.deleteNamespacedPod({ name, namespace: 'default', body }));
+      await undefinedIf404(core.deleteNamespacedPod({ name, namespace: 'default', body }));
     } else if (server === undefined) {
       const made = createServer((_, response) => response.end(`${pod.spec?.containers[0]?.image}\n`));
       this.#instances.set(uid, made);

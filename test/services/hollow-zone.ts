@@ -11,7 +11,7 @@ import type { ServicesAccess } from '../../activities/service/access.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
 import { KubernetesApi } from '../../agents/host/kubernetes.ts';
-import { runPresence } from '../../agents/presence/presence.ts';
+import { runRegistrationAgent } from '../../agents/presence/presence.ts';
 import { agentKey } from '../../domain/discovery/keys.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import { obtain, type ToolName } from '../../toolchain/index.ts';
@@ -163,7 +163,7 @@ export class HollowZone implements TestZone {
   async #announce(name: WorkerName, api: KubernetesApi): Promise<void> {
     const node = nodeOf(name);
     const access = await this.#discovery.access('worker', WORKERS[name].instanceId, 'discovery-node');
-    await runPresence({
+    await runRegistrationAgent({
       node,
       api,
       bootId: 'this',

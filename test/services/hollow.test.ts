@@ -10,8 +10,8 @@ import { HollowZone } from './hollow-zone.ts';
 import { Laboratory } from './laboratory.ts';
 import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { place } from '../../activities/cloud/kubernetes/placements.ts';
-import { keepHostGroups } from '../../activities/service/host-groups.ts';
+import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';
+import { syncHostGroups } from '../../activities/service/host-groups.ts';
 import { until } from '../system/until.ts';
 
 const PORT = 8080;
@@ -56,14 +56,17 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
   test('host groups follow where a service is placed', async (t) => {
     const { access } = lab.zone;
     const cluster = connectKubernetes(access.kubernetes, t.signal);
-    void keepHostGroups(access, t.signal, (error) => t.diagnostic(String(error)));
+    void syncHostGroups(access, t.signal, (error) => t.diagnostic(String(error)));
     const group = () => withDiscovery(access.discovery, (client) => client.get('/groups/web').string());
     const becomes = (hosts: string | null) =>
       until(`the group to be ${hosts}`, 50, async () => (await group()) === hosts);
     await becomes('["worker-0.zone.local","worker-1.zone.local"]');
-    await place(cluster, 'web', { group: 'all', nodes: { 'worker-1': lab.zone.workers[1]!.instanceId } });
+    await applyPlacement(cluster, 'web', {
+      group: 'all',
+      nodes: { 'worker-1': lab.zone.workers[1]!.instanceId },
+    });
     await becomes('["worker-1.zone.local"]');
-    await place(cluster, 'web', undefined);
+    await applyPlacement(cluster, 'web', undefined);
     await becomes(null);
   });
 });

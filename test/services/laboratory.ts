@@ -2,19 +2,19 @@
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
-import { permitsOf } from '../../activities/cloud/fences.ts';
+import { cachedLeaseChecks } from '../../activities/cloud/fences.ts';
 import { asMutations, asQueries } from '../../activities/runtime/wrappers.ts';
-import { activitiesOf } from '../../activities/runtime/handler-activities.ts';
+import { activitiesForHandlers } from '../../activities/runtime/handler-activities.ts';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { createServiceHandlers } from '../../activities/zone.ts';
 import type { ServicesAccess } from '../../activities/service/access.ts';
 import type { AdmissionRequest } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, type Answer } from '../../domain/lock/messages.ts';
+import { KEEPER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
-import { changeRequest, mustChange, type DesiredService } from '../../domain/services/plan/change.ts';
+import { changeRequest, planRequiredChange, type DesiredService } from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
@@ -40,7 +40,7 @@ const FENCE = { zone: ZONE, epoch: 1, number: 1, operation: 'all' };
 
 const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
   'keeper.ask': async ({ operation, workflowId }: AdmissionRequest) => {
-    const answer: Answer = { kind: 'granted', operation, fence: FENCE };
+    const answer: LockReply = { kind: 'granted', operation, fence: FENCE };
     await client.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
   },
   'keeper.release': async () => undefined,
@@ -121,7 +121,7 @@ export class Laboratory<Z extends TestZone> {
   /** Changes a service as somebody does who has seen the plan. */
   change(wish: DesiredService): Promise<WorkflowHandle> {
     const { service } = wish;
-    const { hash } = mustChange(changeRequest(this.ground, wish, this.recorded[service]));
+    const { hash } = planRequiredChange(changeRequest(this.ground, wish, this.recorded[service]));
     return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
   }
 
@@ -189,9 +189,9 @@ export class Laboratory<Z extends TestZone> {
 }
 
 const zoneActivities = (access: ServicesAccess) => {
-  const settings = { consistencyWindowMs: 0, pollMs: 200, permits: permitsOf(async () => FENCE) };
+  const settings = { consistencyWindowMs: 0, pollMs: 200, permits: cachedLeaseChecks(async () => FENCE) };
   return {
-    ...activitiesOf(createServiceHandlers(access, settings), settings),
+    ...activitiesForHandlers(createServiceHandlers(access, settings), settings),
     ...asMutations(serviceMutations(access), settings.permits),
     ...asQueries(serviceQueries(access)),
   };

@@ -9,7 +9,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { openEtcd } from '../../activities/cloud/etcd/client.ts';
 import {
   connectKubernetes,
-  getPath,
+  getApiServerPath,
   type KubernetesAccess,
 } from '../../activities/cloud/kubernetes/client.ts';
 import { serviceKeys } from '../../domain/discovery/layout.ts';
@@ -19,7 +19,7 @@ import {
   SERVICE_LABEL,
   WITHDRAWN_ANNOTATION,
 } from '../../domain/discovery/values.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';
@@ -191,7 +191,7 @@ export class ModelZone implements TestZone {
       for (const [name, uid] of isSilent ? kept : now) hosts.set(name, uid);
     }
     const told = new Map(kvs.flatMap(({ key, value }) => [...toldOf(lastOf(key), value, hosts)]));
-    if (isSame([[...told], [...hosts]], [[...this.#told], [...this.#hosts]])) return;
+    if (isEqualJson([[...told], [...hosts]], [[...this.#told], [...this.#hosts]])) return;
     const gone = [...this.#told.keys()].filter((key) => !told.has(key));
     const ops = [
       ...[...told].map(([key, value]) => this.#client().put(key).value(value)),
@@ -219,7 +219,7 @@ export class ModelZone implements TestZone {
     while (this.#processes[0] && this.#processes[0].endsAt <= now) this.#processes.shift();
     const revision = this.#processes.at(-1)?.revision ?? 0;
     const drained = this.#processes[0]?.revision ?? 0;
-    if (isSame([revision, drained], this.#reported)) return;
+    if (isEqualJson([revision, drained], this.#reported)) return;
     this.#reported = [revision, drained];
     const report = { revision, drained, at: new Date().toISOString() };
     await this.#client().put(`/routers/${BORDER}`).value(JSON.stringify(report));
@@ -266,7 +266,7 @@ export async function apiIsThere(access: KubernetesAccess): Promise<void> {
       const signal = AbortSignal.timeout(5_000);
       await connectKubernetes(access, signal).core.readNamespace({ name: NAMESPACE });
       // Controllers end when they find it in another state.
-      if ((await getPath(access, '/healthz', signal)).status === 200) return;
+      if ((await getApiServerPath(access, '/healthz', signal)).status === 200) return;
     } catch {
       // It begins.
     }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { messageOf } from '../../clients/slack/blocks.ts';
-import type { View } from '../../clients/slack/blocks.ts';
-import { threadOf } from '../../clients/slack/thread.ts';
+import { renderOperationMessage } from '../../clients/slack/blocks.ts';
+import type { OperationView } from '../../clients/slack/blocks.ts';
+import { threadReplies } from '../../clients/slack/thread.ts';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { labelsOf } from './stand-in.ts';
 import type { Posted } from './stand-in.ts';
@@ -28,13 +28,14 @@ const said: Explanation = {
   youCan: ['decide wait', 'decide skip-budgets', 'decide abort', 'abort'],
   decisions: [],
 };
-const view = (change: Partial<Explanation>, progress?: View['progress']): View => ({
+const view = (change: Partial<Explanation>, progress?: OperationView['progress']): OperationView => ({
   operation: `${said.operation}.c2ca84dc`,
   explanation: { ...said, ...change },
   progress,
   startedAt: at,
 });
-const drawn = (one: View) => messageOf(one) as unknown as Pick<Posted, 'blocks' | 'text'>;
+const drawn = (one: OperationView) =>
+  renderOperationMessage(one) as unknown as Pick<Posted, 'blocks' | 'text'>;
 
 test('one button for each thing that can be done, none twice under one name', () => {
   assert.deepEqual(labelsOf(drawn(view({}))), ['Wait', 'Skip budgets', 'Abort']);
@@ -75,14 +76,14 @@ test('what others wrote mentions nobody, and is cut where Slack would refuse it'
     // A code block ends where it should, and nowhere before.
     assert.equal((inner?.text.split('```').length ?? 1) % 2, 1);
   }
-  for (const line of threadOf(said, progress, at))
+  for (const line of threadReplies(said, progress, at))
     assert.ok(line.text.length <= 4_000, String(line.text.length));
 });
 
 test('a message does not change because time passes', async () => {
   const steps: StepView[] = [{ step: 'drain', summary: 'draining', state: 'running', startedAt: at }];
   const one = view({}, { state: 'running', startedAt: at, steps });
-  const before = JSON.stringify(messageOf(one));
+  const before = JSON.stringify(renderOperationMessage(one));
   await new Promise((resolve) => setTimeout(resolve, 1_100));
-  assert.equal(JSON.stringify(messageOf(one)), before);
+  assert.equal(JSON.stringify(renderOperationMessage(one)), before);
 });

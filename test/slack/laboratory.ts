@@ -2,7 +2,7 @@
 import { SlackBot } from '../../clients/slack/bot.ts';
 import type { StartCommand } from '../../clients/slack/commands.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
-import type { Startable } from '../../clients/requests/request.ts';
+import type { StartableRequest } from '../../clients/requests/request.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { Frame, eventually } from '../workflows/frame.ts';
@@ -103,7 +103,7 @@ export class Laboratory {
     };
   }
 
-  #request(zone: string): Startable {
+  #request(zone: string): StartableRequest {
     const id = `make-${zone}`;
     const cloud = this.frame.cloudFor(id);
     this.#clouds.push(cloud);

@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse } from 'yaml';
-import { COMMANDS, findCommand } from '../../clients/slack/commands.ts';
-import { PATH } from '../../clients/slack/bot.ts';
-import { COMMAND } from '../../clients/slack/handlers.ts';
+import { SLACK_COMMANDS, findCommand } from '../../clients/slack/commands.ts';
+import { SLACK_EVENTS_PATH } from '../../clients/slack/bot.ts';
+import { SLASH_COMMAND } from '../../clients/slack/handlers.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
-import { escaped } from '../../clients/mrkdwn.ts';
-import { cutEscaped, payload } from '../../clients/slack/text.ts';
-import { wordsOf } from '../../clients/slack/words.ts';
+import { escapeMrkdwn } from '../../clients/mrkdwn.ts';
+import { truncateEscaped, encodePayload } from '../../clients/slack/text.ts';
+import { parseSlashCommand } from '../../clients/slack/words.ts';
 import { operations } from '../../domain/operations.ts';
 import { zonewright } from '../cli/cli.ts';
 
@@ -90,7 +90,7 @@ test('"slack serve" says what it needs, and ends with 2', async () => {
 });
 
 test('words are parted as they were meant, whatever Slack makes of quotes and hyphens', () => {
-  const { words, options } = wordsOf('node remove zone03 worker-2 —reason “it’s old” --force');
+  const { words, options } = parseSlashCommand('node remove zone03 worker-2 —reason “it’s old” --force');
   assert.deepEqual(words, ['node', 'remove', 'zone03', 'worker-2']);
   assert.deepEqual(
     [...options],
@@ -99,21 +99,21 @@ test('words are parted as they were meant, whatever Slack makes of quotes and hy
       ['force', 'true'],
     ],
   );
-  assert.deepEqual([...wordsOf(`a "b \\"c\\"" 'd e' --n=1`).words], ['a', 'b "c"', 'd e']);
-  assert.deepEqual(wordsOf('"C:\\new ^\\d \\\\"').words, ['C:\\new ^\\d \\']);
-  assert.deepEqual(wordsOf(`--reason="disk a=b full" --by='a b'`), {
+  assert.deepEqual([...parseSlashCommand(`a "b \\"c\\"" 'd e' --n=1`).words], ['a', 'b "c"', 'd e']);
+  assert.deepEqual(parseSlashCommand('"C:\\new ^\\d \\\\"').words, ['C:\\new ^\\d \\']);
+  assert.deepEqual(parseSlashCommand(`--reason="disk a=b full" --by='a b'`), {
     words: [],
     options: new Map([
       ['reason', 'disk a=b full'],
       ['by', 'a b'],
     ]),
   });
-  assert.throws(() => wordsOf('--reason="never closed'), /its quote is never closed/);
-  assert.throws(() => wordsOf('list "never closed'), /its quote is never closed/);
+  assert.throws(() => parseSlashCommand('--reason="never closed'), /its quote is never closed/);
+  assert.throws(() => parseSlashCommand('list "never closed'), /its quote is never closed/);
 });
 
 test('what Slack makes of typed text is undone: entities, links, people and channels', () => {
-  const reason = (text: string) => wordsOf(`op abort x --reason ${text}`).options.get('reason');
+  const reason = (text: string) => parseSlashCommand(`op abort x --reason ${text}`).options.get('reason');
   for (const [delivered, said] of [
     ['"R&amp;D needs &lt;5 min"', 'R&D needs <5 min'],
     ['<http://debian-12.example|debian-12.example>', 'debian-12.example'],
@@ -124,20 +124,20 @@ test('what Slack makes of typed text is undone: entities, links, people and chan
   ] as const)
     assert.equal(reason(delivered), said);
   const value = { text: 'a <b> & "c"' };
-  assert.doesNotMatch(payload(value), /[&<>]/);
-  assert.deepEqual(JSON.parse(payload(value)), value);
-  assert.equal(cutEscaped(escaped('abc&'), 6), 'abc…');
+  assert.doesNotMatch(encodePayload(value), /[&<>]/);
+  assert.deepEqual(JSON.parse(encodePayload(value)), value);
+  assert.equal(truncateEscaped(escapeMrkdwn('abc&'), 6), 'abc…');
 });
 
 test('every command names a type of operation that a person may start, and knows its own options only', () => {
-  for (const { name, type } of COMMANDS) {
+  for (const { name, type } of SLACK_COMMANDS) {
     assert.ok(type in operations, name);
     assert.ok(
       (operations[type as keyof typeof operations].startedBy as readonly string[]).includes('person'),
       name,
     );
   }
-  const find = (text: string) => findCommand(COMMANDS, wordsOf(text));
+  const find = (text: string) => findCommand(SLACK_COMMANDS, parseSlashCommand(text));
   assert.deepEqual(find('image bake zone --reason x').args, ['zone']);
   assert.throws(() => find('image bake'), /0 words follow "image bake"/);
   assert.throws(() => find('image bake a b'), /2 words follow "image bake"/);
@@ -159,9 +159,9 @@ test('the manifest of the app asks for what the bot uses, and the example of a p
   ];
   assert.deepEqual(manifest.oauth_config.scopes.bot.toSorted(), [...new Set(SCOPES.values())].toSorted());
   const [command] = manifest.features.slash_commands;
-  assert.equal(command?.command, COMMAND);
+  assert.equal(command?.command, SLASH_COMMAND);
   for (const url of [command?.url, manifest.settings.interactivity.request_url])
-    assert.ok(url?.endsWith(PATH), url);
+    assert.ok(url?.endsWith(SLACK_EVENTS_PATH), url);
   assert.ok(policySchema.parse(policy).rules.length > 0);
   const code = ['board', 'bot', 'channel', 'handlers', 'memory', 'permissions'].map((name) =>
     readFileSync(join(root, `clients/slack/${name}.ts`), 'utf8'),

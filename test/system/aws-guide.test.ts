@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse, parseDocument } from 'yaml';
 import { adminArn } from '../../sandbox/aws/iam/identity.ts';
-import { takeDown } from '../../sandbox/down.ts';
+import { stopSandboxLocked } from '../../sandbox/down.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
@@ -31,12 +31,12 @@ const contextFile = join(folder, 'config/contexts/prod.yaml');
 const servers: ChildProcess[] = [];
 after(async () => {
   await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')));
-  await takeDown(SANDBOX_HOME);
+  await stopSandboxLocked(SANDBOX_HOME);
   rmSync(folder, { recursive: true });
 });
 
 mkdirSync(SANDBOX_HOME, { recursive: true });
-await takeDown(SANDBOX_HOME);
+await stopSandboxLocked(SANDBOX_HOME);
 const state = await up({
   home: SANDBOX_HOME,
   servers: SERVERS,

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
-import { reset } from '../../sandbox/reset.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import { readState } from '../../sandbox/state.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
 import { zonewright } from '../cli/cli.ts';
@@ -88,7 +88,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
   });
 
   after(async () => {
-    await reset({ home: HOME });
+    await resetSandbox({ home: HOME });
     rmSync(config, { recursive: true });
   });
 

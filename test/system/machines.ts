@@ -10,13 +10,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadContext } from '../../connections/contexts.ts';
 import { diskOf } from '../../sandbox/machines/disk.ts';
-import { initOf } from '../../sandbox/machines/processes.ts';
+import { containerInitPid } from '../../sandbox/machines/processes.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { machineName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { sandbox } from './person.ts';
-import { everything } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pages.ts';
 
 export interface Machine {
   readonly id: string;
@@ -33,7 +33,7 @@ export async function machinesOf(zone: string, named = '*'): Promise<Map<string,
     { Name: 'instance-state-name', Values: ['running'] },
   ];
   const reservations = await withEc2((client) =>
-    everything(paginateDescribeInstances({ client }, { Filters }), (page) => page.Reservations),
+    collectPages(paginateDescribeInstances({ client }, { Filters }), (page) => page.Reservations),
   );
   const instances = reservations.flatMap(({ Instances = [] }) => Instances);
   return new Map(
@@ -74,7 +74,7 @@ export async function withEc2<T>(body: (ec2: EC2Client) => Promise<T>): Promise<
 /** How this computer runs a command inside a machine, in all its namespaces. */
 export function entering({ id }: Machine, ...command: string[]): readonly [program: string, args: string[]] {
   const { pid } = JSON.parse(readFileSync(diskOf(sandboxHome(), id).record, 'utf8')) as { pid: number };
-  const init = initOf(pid);
+  const init = containerInitPid(pid);
   if (init === undefined) throw new Error(`Cannot enter ${id}: it does not run`);
   return ['nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]];
 }

@@ -2,7 +2,7 @@
 import { realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { fill, packageFolder } from '../../toolchain/cache.ts';
+import { ensureCacheFolder, packageFolder } from '../../toolchain/cache.ts';
 import { environmentVariable } from '../../toolchain/engine.ts';
 import { obtainAll } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
@@ -56,7 +56,7 @@ export async function obtainCheckout(release: Release): Promise<string> {
     const flags = ['--save-exact', '--ignore-scripts', '--no-audit', '--no-fund'];
     await runCommand('npm', ['install', ...flags, ...packages], { cwd: partial });
   };
-  await fill(folder, { make, onWait: () => {}, signal: undefined });
+  await ensureCacheFolder(folder, { make, onWait: () => {}, signal: undefined });
   return join(folder, 'checkout');
 }
 

@@ -18,15 +18,15 @@ import { join } from 'node:path';
 import { type ContextFile, sandboxContextFile } from '../../domain/context.ts';
 import { adminArn } from '../../sandbox/aws/iam/identity.ts';
 import { SOURCE_OWNER } from '../../sandbox/aws/ec2/images.ts';
-import { launch, waitUntilReady } from '../../sandbox/launch.ts';
+import { launchService, waitUntilReady } from '../../sandbox/launch.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { internetName } from '../../sandbox/network/names.ts';
 import { zoneProxy } from '../../sandbox/own-processes.ts';
-import { endProcesses } from '../../sandbox/processes.ts';
+import { terminateProcesses } from '../../sandbox/processes.ts';
 import type { Service } from '../../sandbox/services.ts';
 import { logFolder, readState, type SandboxState, statePath, writePrivate } from '../../sandbox/state.ts';
-import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import '../aws-environment.ts';
 import type { CliResult } from '../cli/cli.ts';
 import { obtainCheckout, type Release, toolVariables } from './old-checkout.ts';
@@ -169,7 +169,7 @@ export class OldRelease {
     const forward = `ip daddr ${TEMPORAL_SERVICE_ADDRESS} tcp dport ${PROXY_PORT} dnat to ${listen}`;
     const table = `table ip zone-proxy { chain in { type nat hook prerouting priority dstnat - 1; ${forward}; }; }`;
     await run('ip', ['netns', 'exec', internetName(addresses.index), 'nft', table]);
-    makeZoneProxyIdentity(this.home, TEMPORAL_SERVICE_ADDRESS);
+    createZoneProxyCertificate(this.home, TEMPORAL_SERVICE_ADDRESS);
     const files = zoneProxyFiles(this.home);
     const proxy = {
       address: `${TEMPORAL_SERVICE_ADDRESS}:${PROXY_PORT}`,
@@ -195,7 +195,7 @@ export class OldRelease {
   async #start(service: Service): Promise<void> {
     await this.#stop(service.name);
     const context = { home: this.home, state: this.state, tools: {} };
-    const running = await launch(service, context);
+    const running = await launchService(service, context);
     const { state } = this;
     writePrivate(statePath(this.home), { ...state, processes: [...state.processes, running] });
     await waitUntilReady(service, running, context);
@@ -203,7 +203,7 @@ export class OldRelease {
 
   async #stop(name: string): Promise<void> {
     const named = this.state.processes.filter((running) => running.name === name);
-    await endProcesses(named, STOP_GRACE_MS);
+    await terminateProcesses(named, STOP_GRACE_MS);
     const { state } = this;
     const processes = state.processes.filter((running) => running.name !== name);
     writePrivate(statePath(this.home), { ...state, processes });

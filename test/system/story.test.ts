@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
 import { run as runCommand } from '../../sandbox/network/commands.ts';
-import { endProcesses } from '../../sandbox/processes.ts';
+import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
 import { checkLeastPrivilege } from './least-privilege.ts';
@@ -171,7 +171,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     await until('the first machine to be launched', 120, async () =>
       (await stepsOf(CREATE)).some(({ step, state }) => step.endsWith('/instance') && state === 'done'),
     );
-    await endProcesses(
+    await terminateProcesses(
       sandbox().processes.filter(({ name }) => name === 'workers'),
       0,
     );
@@ -246,7 +246,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
       new RegExp(`answer with: zonewright op decide ${broken} <retry\\|roll-back\\|keep>`),
     );
     assert.doesNotMatch(asking.stdout, /Traceback/);
-    await endProcesses(
+    await terminateProcesses(
       sandbox().processes.filter(({ name }) => name === 'workers'),
       0,
     );
@@ -362,7 +362,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
   test('sandbox down: nothing is left on the computer but images, also when the front was killed', async () => {
     const { addresses, processes } = sandbox();
     const home = sandboxHome();
-    await endProcesses(
+    await terminateProcesses(
       processes.filter(({ name }) => name === 'front'),
       0,
     );

@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { endProcesses } from '../../sandbox/processes.ts';
+import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { good, sandbox } from './person.ts';
 
@@ -18,7 +18,7 @@ const remove = () => {
 
 /** Ends Temporal and these other processes, does something to its database, and starts them again beside the rest. */
 async function whileDown(change: () => void, ...others: string[]): Promise<void> {
-  await endProcesses(
+  await terminateProcesses(
     sandbox().processes.filter(({ name }) => ['temporal', ...others].includes(name)),
     5_000,
   );

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { reset } from '../../sandbox/reset.ts';
+import { resetSandbox } from '../../sandbox/reset.ts';
 import { installCommands, readGuide, type GuideCommand } from './guide.ts';
 import { until } from './until.ts';
 
@@ -60,7 +60,7 @@ describe('docs/tutorial.md', () => {
   const outputOf = (words: string): string => outputsOf(words)[0] ?? assert.fail(`no command has "${words}"`);
 
   before(async () => {
-    await reset({ home: SANDBOX_HOME });
+    await resetSandbox({ home: SANDBOX_HOME });
     const run = openShell(folder, {
       ...process.env,
       PATH: await installCommands(folder),
@@ -83,7 +83,7 @@ describe('docs/tutorial.md', () => {
   });
 
   after(async () => {
-    await reset({ home: SANDBOX_HOME });
+    await resetSandbox({ home: SANDBOX_HOME });
     rmSync(folder, { recursive: true });
   });
 

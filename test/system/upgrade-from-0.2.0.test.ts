@@ -11,7 +11,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { Watched } from '../../domain/zone/operations/watch.ts';
+import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
@@ -58,8 +58,8 @@ async function question(): Promise<string | undefined> {
 const versions = async (): Promise<WorkerVersion[]> =>
   (await newCli.json<{ versions: WorkerVersion[] }>('workers', 'versions')).versions;
 
-const watched = async (): Promise<Watched | null> =>
-  (await newCli.json<{ watched: Watched | null }>('zone', 'show', ZONE)).watched;
+const watched = async (): Promise<WatchStatus | null> =>
+  (await newCli.json<{ watched: WatchStatus | null }>('zone', 'show', ZONE)).watched;
 
 const versionsServed = ({ answers }: LoadReport): string[] =>
   [...new Set(Object.keys(answers).map((answer) => answer.split(' ')[1] ?? ''))].toSorted();

@@ -25,8 +25,8 @@ function recorder(answer: (args: readonly string[]) => void = () => {}) {
   const context: BuildContext = {
     platform: { os: 'linux', arch: 'amd64' },
     signal: undefined,
-    say: () => {},
-    need: () => Promise.reject(new Error('nothing is needed')),
+    report: () => {},
+    obtainDependency: () => Promise.reject(new Error('nothing is needed')),
     run: async (command, args) => {
       asked.push(`${command} ${args[0]} ${args.at(-1)}`);
       together = Math.max(together, ++running);

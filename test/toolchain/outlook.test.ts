@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { outlook } from '../../toolchain/outlook.ts';
+import { createProgressEstimator } from '../../toolchain/outlook.ts';
 import { type Progress, READY, WAITING } from '../../toolchain/tool.ts';
 
 /** Two processors, a clock that is set by hand, and what was said. */
 function listen() {
   const said: string[] = [];
   let now = 0;
-  const hear = outlook(
+  const hear = createProgressEstimator(
     (line) => said.push(line),
     2,
     () => now,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { keepLimited } from '../../workers/keep-limited.ts';
+import { runQuotaLoop } from '../../workers/keep-limited.ts';
 
 test('services are limited also where nobody asks for metrics', async () => {
   const ended = new AbortController();
@@ -10,6 +10,6 @@ test('services are limited also where nobody asks for metrics', async () => {
     ended.abort();
     return { hoarder: '2026-01-01T00:00:00Z' };
   };
-  await keepLimited(limit, undefined, ended.signal);
+  await runQuotaLoop(limit, undefined, ended.signal);
   assert.equal(limited, 1);
 });

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { freePort } from '../../clients/access/free-port.ts';
-import { Exporter, serveMetrics } from '../../clients/metrics/exporter.ts';
+import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { QUEUES } from '../../domain/queues.ts';
@@ -111,7 +111,7 @@ suite('a worker', () => {
     Object.assign(process.env, toys.env);
     const exporter = `127.0.0.1:${await freePort()}`;
     const session = { client: toys.client, context: loadContext() };
-    const server = await serveMetrics(new Exporter(session, assert.fail), exporter);
+    const server = await serveMetrics(new MetricsExporter(session, assert.fail), exporter);
     t.after(() => server.close());
     const address = `127.0.0.1:${await freePort()}`;
     const worker = await startWorker(['--metrics', address], toys.env);

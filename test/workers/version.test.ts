@@ -11,14 +11,14 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import type { Diagnosis } from '../../clients/doctor/doctor.ts';
 import { QueueMetrics } from '../../clients/metrics/exporter.ts';
-import { explainOperation, lastProgressOf, lookAgain } from '../../clients/operations/explain.ts';
+import { explainOperation, queryFinalProgress, pollOperation } from '../../clients/operations/explain.ts';
 import { startWorkflow } from '../../clients/requests/start.ts';
 import { canBeQueried, isPolled } from '../../connections/pollers.ts';
 import { deleteOldVersions } from '../../connections/version-changes.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { obtain } from '../../toolchain/index.ts';
-import { deploymentOptions, introduce, shallLead, versionOf } from '../../workers/version.ts';
+import { deploymentOptions, registerVersion, shouldBecomeCurrent, versionOf } from '../../workers/version.ts';
 import { freshPerson, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
 import { eventually, quieten } from '../workflows/frame.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
@@ -88,7 +88,7 @@ suite('releases side by side', () => {
       workerDeploymentOptions: deploymentOptions(version),
     });
     const running = worker.run();
-    await introduce(env.client, version);
+    await registerVersion(env.client, version);
     const started: Release = {
       version,
       stop: async () => {
@@ -216,8 +216,8 @@ suite('releases side by side', () => {
     const { mock } = t.mock.method(env.client.workflowService, 'queryWorkflow');
     const ended = await explainOperation(env.client, finished.workflowId);
     assert.deepEqual([ended.from, ended.explanation.state, ended.result], ['memo', 'done', 'new']);
-    assert.equal(await lastProgressOf(env.client, finished.workflowId), undefined);
-    assert.equal((await lookAgain(env.client, stranded.workflowId)).explanation?.state, 'running');
+    assert.equal(await queryFinalProgress(env.client, finished.workflowId), undefined);
+    assert.equal((await pollOperation(env.client, stranded.workflowId)).explanation?.state, 'running');
     assert.equal(mock.callCount(), 0);
     const { code, stdout } = await cli(t, 'op', 'show', finished.workflowId, '--json');
     assert.equal(code, 0);
@@ -293,12 +293,15 @@ test('a version leads when it is new, and once', () => {
   const [first, second] = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z'];
   const current = { version: 'a', state: 'current', createdAt: first, activeSince: first } as const;
   const fresh = { version: 'b', state: 'inactive', createdAt: second } as const;
-  assert.equal(shallLead('b', [fresh]), true);
-  assert.equal(shallLead('b', [fresh, current]), true);
-  assert.equal(shallLead('a', [fresh, current]), false);
-  assert.equal(shallLead('b', [{ ...fresh, state: 'draining', activeSince: second }, current]), false);
+  assert.equal(shouldBecomeCurrent('b', [fresh]), true);
+  assert.equal(shouldBecomeCurrent('b', [fresh, current]), true);
+  assert.equal(shouldBecomeCurrent('a', [fresh, current]), false);
   assert.equal(
-    shallLead('b', [
+    shouldBecomeCurrent('b', [{ ...fresh, state: 'draining', activeSince: second }, current]),
+    false,
+  );
+  assert.equal(
+    shouldBecomeCurrent('b', [
       { ...fresh, createdAt: first },
       { ...current, createdAt: second },
     ]),

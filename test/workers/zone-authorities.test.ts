@@ -1,7 +1,7 @@
 import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { AuthoritiesOfZones } from '../../workers/zone-proxy/authorities.ts';
+import { ZoneCaCache } from '../../workers/zone-proxy/authorities.ts';
 import { BUCKET, openTestStore } from '../machine/stand-ins.ts';
 
 const ZONES = 50;
@@ -15,9 +15,9 @@ test('each look reads new zones and some of those that are known, and in the end
   await store.put('zones/gone/backups/one', 'all that a destroyed zone leaves');
   let requests = 0;
   store.client.middlewareStack.add((next) => (args) => (requests++, next(args)), { step: 'initialize' });
-  const authorities = new AuthoritiesOfZones(store.client, BUCKET);
+  const authorities = new ZoneCaCache(store.client, BUCKET);
 
-  const first = await authorities.look();
+  const first = await authorities.refresh();
   assert.deepEqual([...first.keys()].toSorted(), names);
   assert.ok(requests > ZONES);
 
@@ -25,11 +25,11 @@ test('each look reads new zones and some of those that are known, and in the end
   await store.client.send(new DeleteObjectCommand({ Bucket: BUCKET, Key: keyOf('zone04') }));
   await store.put(keyOf('zone99'), 'first of zone99');
   requests = 0;
-  const second = await authorities.look();
+  const second = await authorities.refresh();
   assert.equal(second.get('zone99'), 'first of zone99');
   assert.ok(requests <= 22, `${requests} requests for one new zone`);
-  for (let looks = 0; looks < 2; looks++) await authorities.look();
-  const last = await authorities.look();
+  for (let looks = 0; looks < 2; looks++) await authorities.refresh();
+  const last = await authorities.refresh();
   assert.equal(last.get('zone03'), 'second of zone03');
   assert.equal(last.has('zone04'), false);
 });

@@ -12,7 +12,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
@@ -24,7 +24,7 @@ import { zoneQueue } from '../../domain/queues.ts';
 import { servedCertificate } from '../../connections/served-certificate.ts';
 import { TokenSecrets } from '../../workers/zone-proxy/identity.ts';
 import { obtain } from '../../toolchain/index.ts';
-import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { until } from '../system/until.ts';
 import { quieten } from '../workflows/frame.ts';
@@ -62,7 +62,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     const executable = { type: 'existing-path', path: await obtain('temporal') } as const;
     env = await TestWorkflowEnvironment.createLocal({ server: { executable } });
     for (const zone of ['zone03', 'zone04', 'zone05'])
-      authorities.set(zone, await createAuthority(authorityProfile('kubernetes', domainOf(zone)), 1));
+      authorities.set(zone, await createSelfSignedCa(authorityProfile('kubernetes', domainOf(zone)), 1));
     store = await openTestStore();
     const admitted = ['zone03', 'zone04'].map(
       (zone) => [zone, authorities.get(zone)!.certificatePem] as const,
@@ -70,7 +70,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     // An authority of zone05 in the folder of zone06 opens neither.
     for (const [zone, pem] of [...admitted, ['zone06', authorities.get('zone05')!.certificatePem] as const])
       await store.put(`zones/${zone}/pki/kubernetes/certificate.pem`, pem);
-    makeZoneProxyIdentity(home, '127.0.0.1');
+    createZoneProxyCertificate(home, '127.0.0.1');
     const { accessKeyId, secretAccessKey } = CREDENTIALS;
     const credentials = { accessKeyId, secretAccessKey };
     context = {

@@ -13,7 +13,11 @@ import { definitionKey } from '../../domain/discovery/keys.ts';
 import { LOCAL_METRICS } from '../../domain/machines/monitoring.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { NAMESPACE, statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { definitionOf, shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import {
+  serviceDefinitionOf,
+  serviceShapeOf,
+  serviceVersionOf,
+} from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { serveTargets } from '../../workers/zone-targets.ts';
 import { startControlPlane } from '../activities/control-plane.ts';
@@ -46,9 +50,9 @@ test(
     );
     const etcd = await openEtcd(plane.access.discovery);
     for (const [service, spec] of Object.entries(specs)) {
-      const shape = shapeOf(spec);
-      await etcd.put(definitionKey(service)).value(JSON.stringify(definitionOf(spec, shape)));
-      const set = statefulSet({ service, generation: 1, version: versionOf(shape), first: 7, shape });
+      const shape = serviceShapeOf(spec);
+      await etcd.put(definitionKey(service)).value(JSON.stringify(serviceDefinitionOf(spec, shape)));
+      const set = statefulSet({ service, generation: 1, version: serviceVersionOf(shape), first: 7, shape });
       const body = { ...set, spec: { ...set.spec, replicas: 2 } };
       await api.apps.createNamespacedStatefulSet({
         namespace: NAMESPACE,

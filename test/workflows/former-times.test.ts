@@ -6,7 +6,7 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { formerTimes } from '../../activities/lock/temporal-namespace.ts';
+import { staleOperationDetector } from '../../activities/lock/temporal-namespace.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import { KeeperStage, openStore, type Store } from './keeper-stage.ts';
 
@@ -99,7 +99,7 @@ suite('a zone whose Temporal', () => {
     }
     const lives = new Map(['holds.1', 'asks.1', 'works.1'].map((one) => [one, 'at work'] as const));
     const holders = [{ operation: 'holds.1', workflowId: 'holds', firstRunId: '1', type: 'ToyHolder' }];
-    const former = formerTimes(cloud.clients, new Client(), bucket);
+    const former = staleOperationDetector(cloud.clients, new Client(), bucket);
     const found = await former.withEnded(
       lives,
       { holders, closingMs: 3_600_000 },

@@ -10,7 +10,7 @@ import {
 } from '@temporalio/client';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
-import { CALLS } from '../../connections/temporal.ts';
+import { GRPC_INTERCEPTORS } from '../../connections/temporal.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
@@ -243,7 +243,7 @@ export class Frame {
 /** What a test still asked when its server was closed would throw where nobody can catch it. */
 const closable: ConnectionPlugin = {
   name: 'calls end with their connection',
-  configureConnection: (options) => ({ ...options, interceptors: CALLS }),
+  configureConnection: (options) => ({ ...options, interceptors: GRPC_INTERCEPTORS }),
 };
 
 /** This server ends connections that are kept alive by pings: tests that take longer than a minute and a half would never end. */

@@ -4,18 +4,18 @@ import type { Client, WorkflowHandle, WorkflowHandleWithFirstExecutionRunId } fr
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { admissionMutations } from '../../activities/lock/admission-mutations.ts';
-import { keeperMutations } from '../../activities/lock/lock-mutations.ts';
+import { lockRequestMutations } from '../../activities/lock/admission-mutations.ts';
+import { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
-import { fenceReader, permit } from '../../activities/cloud/fences.ts';
-import { readHolding } from '../../activities/cloud/store/locks.ts';
+import { fenceReader, createLeaseCheck } from '../../activities/cloud/fences.ts';
+import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { keeperId, type Holding } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, KEEPER_TYPE, type Standing } from '../../domain/lock/messages.ts';
+import { keeperId, type LockState } from '../../domain/lock/leases.ts';
+import { KEEPER_MESSAGES, KEEPER_TYPE, type QueuePosition } from '../../domain/lock/messages.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { deploymentOptions, introduce, versionOf } from '../../workers/version.ts';
+import { deploymentOptions, registerVersion, versionOf } from '../../workers/version.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
@@ -85,8 +85,8 @@ export class KeeperStage {
         ...common,
         taskQueue: QUEUES.keeper,
         activities: {
-          ...keeperMutations({ s3 }, env.client, settings),
-          ...admissionMutations({ s3 }, env.client, settings),
+          ...lockManagerMutations({ s3 }, env.client, settings),
+          ...lockRequestMutations({ s3 }, env.client, settings),
         },
       }),
       Worker.create({
@@ -96,7 +96,7 @@ export class KeeperStage {
       }),
     ]);
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));
-    await introduce(env.client, versionOf(workflowBundle));
+    await registerVersion(env.client, versionOf(workflowBundle));
   }
 
   /** Once it is admitted an operation is here until the test lets it act. */
@@ -107,7 +107,7 @@ export class KeeperStage {
       const workflowId = info.workflowExecution?.workflowId ?? '';
       this.#acting.open(workflowId);
       await Promise.race([this.#let.opened(workflowId), cancelled]);
-      await permit(readFence, lease)('what the toy does');
+      await createLeaseCheck(readFence, lease)('what the toy does');
       return lease.number;
     });
   }
@@ -141,7 +141,7 @@ export class KeeperStage {
   async waitsFor(zone: string, handle: WorkflowHandle): Promise<void> {
     const operation = operationIdOf(handle.workflowId, firstRunOf(await handle.describe()));
     const keeper = this.client.workflow.getHandle(keeperId(zone));
-    while (!(await keeper.query<Standing, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
+    while (!(await keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
   }
 
@@ -154,9 +154,9 @@ export class KeeperStage {
     return (await this.holding(zone)).holders.map(({ workflowId }) => workflowId);
   }
 
-  async holding(zone: string): Promise<Holding> {
+  async holding(zone: string): Promise<LockState> {
     const { signal } = new AbortController();
-    return (await readHolding(this.#cloud.clients.s3, this.#bucket, zone, signal)).holding;
+    return (await readLockRecord(this.#cloud.clients.s3, this.#bucket, zone, signal)).holding;
   }
 
   /** Returns once nobody holds a zone. */

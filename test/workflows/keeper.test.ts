@@ -5,7 +5,7 @@ import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
 import { keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, type Release, type Standing } from '../../domain/lock/messages.ts';
+import { KEEPER_MESSAGES, type Release, type QueuePosition } from '../../domain/lock/messages.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { KeeperStage, QUIET_MS } from './keeper-stage.ts';
 
@@ -120,7 +120,7 @@ suite('the keeper of a zone', () => {
       wait: true,
       under: holder.workflowId,
     } satisfies AdmissionRequest);
-    while ((await keeper.query<Standing, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
+    while ((await keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
     assert.deepEqual(await stage.holders('forged'), [holder.workflowId]);
     // Nor is a holder let go because somebody says so.

@@ -4,7 +4,7 @@ import type { PageWrite } from '../../activities/store/store-mutations.ts';
 import type { PlanStore } from '../../activities/cloud/store/plans.ts';
 import { planQueries } from '../../activities/operation/plan-queries.ts';
 import { pageKey } from '../../domain/store/operation-text.ts';
-import type { PlanMeans } from '../../domain/planners.ts';
+import type { PlannerDependencies } from '../../domain/planners.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -20,7 +20,7 @@ const SOURCES = {
 const USER_DATA = { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData };
 
 export function keptPlans(
-  { sources = SOURCES, userData = USER_DATA }: Partial<PlanMeans> = {},
+  { sources = SOURCES, userData = USER_DATA }: Partial<PlannerDependencies> = {},
   kept = new Map<string, string>(),
 ) {
   const store: PlanStore = {

@@ -1,7 +1,7 @@
 /** What an operation says of its end is what is there: some of it may stay for good before all is done. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { livesOf, withGivenUp } from '../../activities/lock/operation-liveness.ts';
+import { getOperationLiveness, markAbandonedAsLost } from '../../activities/lock/operation-liveness.ts';
 import { control, explained, failureOf, Frame, progress, refusal, type Run } from './frame.ts';
 
 let frame: Frame;
@@ -87,8 +87,8 @@ describe('what has taken over', { concurrency: 3 }, () => {
 
     // Its zone is free at once.
     const holder = { operation: 'series', workflowId: run.workflowId, firstRunId, type: 'ToySeries' };
-    const lives = await livesOf(frame.env.client, [holder]);
-    const certain = await withGivenUp(frame.env.client, [holder], lives, 1);
+    const lives = await getOperationLiveness(frame.env.client, [holder]);
+    const certain = await markAbandonedAsLost(frame.env.client, [holder], lives, 1);
     assert.deepEqual([...certain], [['series', 'ended']]);
   });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { LONGEST_MS } from '../../domain/durations.ts';
 import type { Explanation } from '../../domain/explain.ts';
-import { keptScheduleSchema, scheduleOptions } from '../../domain/schedules.ts';
+import { storedScheduleSchema, scheduleOptions } from '../../domain/schedules.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { asked, control, eventually, explain, failureOf, Frame, untilStep, type Run } from './frame.ts';
 
@@ -132,7 +132,7 @@ test('deadlines and intervals of any length neither fire at once nor block an op
   await control(run, 'decide', { question: id, choice: 'approve' });
   await run.handle.result();
   assert.equal(run.cloud.count('toy.settled'), 4);
-  const kept = keptScheduleSchema.parse({
+  const kept = storedScheduleSchema.parse({
     id: 'rare',
     format: 1,
     type: 'ToyZone',

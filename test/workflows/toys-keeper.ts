@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { operationInput } from '../../domain/operations/row.ts';
 import { approve } from '../../workflows/runtime/approval.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
-import { LOOK } from '../../workflows/runtime/retries.ts';
+import { SHORT_OPTIONS } from '../../workflows/runtime/retries.ts';
 import { toyRowOf } from './toys-row.ts';
 
 export { zoneKeeper as ZoneKeeper } from '../../workflows/lock/zone-keeper.ts';
@@ -16,13 +16,19 @@ const row = { ...toyRowOf(input), conflicts: 'services' as const };
 export const ToyAsker = (raw: unknown): Promise<number> =>
   runOperation({ ...row, approval: true }, raw, async (operation) => {
     await approve(operation, 'a plan', 'act');
-    return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], { ...LOOK, summary: 'acting' });
+    return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
+      ...SHORT_OPTIONS,
+      summary: 'acting',
+    });
   });
 
 /** Acts once under its lease; returns the number of that. */
 export const ToyHolder = (raw: unknown): Promise<number> =>
   runOperation(row, raw, (operation) =>
-    scheduleActivity<number>('toy.act', [{ lease: operation.lease }], { ...LOOK, summary: 'acting' }),
+    scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
+      ...SHORT_OPTIONS,
+      summary: 'acting',
+    }),
   );
 
 /** The same, known by its type as one that adopts its zone. */
@@ -31,6 +37,9 @@ export const AdoptZone = ToyHolder;
 /** The same, and with it ends the zone. */
 export const ToyLast = (raw: unknown): Promise<number> =>
   runOperation(row, raw, (operation) => {
-    operation.zoneEnds();
-    return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], { ...LOOK, summary: 'acting' });
+    operation.markZoneEnded();
+    return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
+      ...SHORT_OPTIONS,
+      summary: 'acting',
+    });
   });

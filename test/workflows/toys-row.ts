@@ -1,6 +1,6 @@
 /** What toy operations take, and their row: they are in no table. */
 import { z } from 'zod';
-import { operationInput, type InputSchema, type OperationRow } from '../../domain/operations/row.ts';
+import { operationInput, type InputSchema, type OperationDefinition } from '../../domain/operations/row.ts';
 
 const toyInput = operationInput.extend({
   zone: z.string().optional(),
@@ -19,7 +19,7 @@ const toyInput = operationInput.extend({
 });
 export type ToyInput = z.input<typeof toyInput>;
 
-export const toyRowOf = <S extends InputSchema>(input: S): OperationRow<S> => ({
+export const toyRowOf = <S extends InputSchema>(input: S): OperationDefinition<S> => ({
   summary: 'A toy',
   conflicts: 'nothing',
   again: 'refused',

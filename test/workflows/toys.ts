@@ -4,9 +4,9 @@ import { operations } from '../../domain/operations.ts';
 import { output, type PlannedStep } from '../../domain/plan.ts';
 import { approve } from '../../workflows/runtime/approval.ts';
 import type { Operation, WaitOptions } from '../../workflows/runtime/operation.ts';
-import { planned } from '../../workflows/runtime/plan.ts';
+import { makePlan } from '../../workflows/runtime/plan.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
-import { goOn } from '../../workflows/runtime/continue-as-new.ts';
+import { continueAsNewIfLong } from '../../workflows/runtime/continue-as-new.ts';
 import { applyPlan } from '../../workflows/runtime/steps.ts';
 import { toyRow, toyRowOf, type ToyInput } from './toys-row.ts';
 
@@ -134,7 +134,7 @@ export function ToyTwins(raw: unknown): Promise<void> {
 /** Makes the beginning of a zone, asks whether to go on, and makes a little more. */
 export function ToyPlanned(raw: unknown): Promise<string> {
   return runOperation(toyRowOf(operations.CreateZone.input), raw, async (operation, input) => {
-    const plan = await planned(operation, 'CreateZone', input);
+    const plan = await makePlan(operation, 'CreateZone', input);
     await approve(operation, plan.hash, 'make a planned toy');
     const begun = plan.steps.filter(({ kind }) => kind === 'vpc');
     const refs = await applyPlan(operation, begun);
@@ -181,7 +181,7 @@ export function ToyBug(raw: unknown): Promise<void> {
 /** As a bake does it: what fails is the machine, so its maker decides, and a retry takes a new one. */
 export function ToyBake(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, (operation) =>
-    operation.orDecide('bake', async (retries) => {
+    operation.askOnFailure('bake', async (retries) => {
       await applyPlan(operation, scaffold, { temporary: true, incarnation: retries + 1 });
       await asToy(operation).read['toy.look']({}, 'reading the result');
     }),
@@ -239,15 +239,15 @@ export function ToyBorder(raw: unknown): Promise<void> {
 /** Two things, one after the other; each stays once it has taken over. */
 export function ToySeries(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
-    const names = (operation.left ?? ['first', 'second']) as readonly string[];
+    const names = (operation.carriedState ?? ['first', 'second']) as readonly string[];
     for (const [at, name] of names.entries()) {
       const plan = { cidr: '10.0.0.0/24' };
       await applyPlan(operation, [{ ...toy, step: name, kind: 'vpc', plan, summary: `creating ${name}` }]);
-      await operation.pastReturn(`${name} has taken over`, () =>
+      await operation.passCommitPoint(`${name} has taken over`, () =>
         asToy(operation).read['toy.look']({}, `settling ${name}`),
       );
       const rest = names.slice(at + 1);
-      if (rest.length > 0) await goOn(operation, rest);
+      if (rest.length > 0) await continueAsNewIfLong(operation, rest);
     }
   });
 }

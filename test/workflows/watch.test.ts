@@ -3,17 +3,17 @@ import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import type { ClusterWatched } from '../../activities/zone/health-queries.ts';
-import type { MachinesWatched } from '../../activities/machine/machine-queries.ts';
+import type { ClusterWatchInput } from '../../activities/zone/health-queries.ts';
+import type { MachineWatchInput } from '../../activities/machine/machine-queries.ts';
 import { readWatch } from '../../clients/zones/watch.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { gistOf, layerOf, type ClusterHealth } from '../../domain/zone/state/health.ts';
-import { WATCH_TYPE, watchId, type Watched } from '../../domain/zone/operations/watch.ts';
-import { knownOf, type MachinesSeen } from '../../domain/zone/state/witnesses.ts';
+import { healthKey, layerHealth, type ClusterHealth } from '../../domain/zone/state/health.ts';
+import { WATCH_TYPE, watchId, type WatchStatus } from '../../domain/zone/operations/watch.ts';
+import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../system/until.ts';
-import { deploymentOptions, introduce, versionOf } from '../../workers/version.ts';
+import { deploymentOptions, registerVersion, versionOf } from '../../workers/version.ts';
 import { realServer } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
 
@@ -39,21 +39,21 @@ suite('the watch of a zone', () => {
   let working: Promise<void>;
   const over = Promise.withResolvers<void>();
   const zones = new Map<string, Said>();
-  const machines = async ({ zone, known, limitMs }: MachinesWatched): Promise<MachinesSeen> => {
+  const machines = async ({ zone, known, limitMs }: MachineWatchInput): Promise<MachineStates> => {
     for (const born = zones.get(zone)?.deaths; ;) {
       const { active, approved = true, off, deaths } = zones.get(zone)!;
       const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
-      const isNews = deaths === born && knownOf(seen).join() !== known.join();
+      const isNews = deaths === born && knownProblemKeys(seen).join() !== known.join();
       if (!active || limitMs === 0 || isNews) return seen;
       await Context.current().sleep(20);
     }
   };
   const cluster =
     (said: Said) =>
-    async ({ known }: ClusterWatched) => {
+    async ({ known }: ClusterWatchInput) => {
       for (;;) {
-        const health = { layers: [layerOf('kubelets', Object.keys(said.silent))], silent: said.silent };
-        if (gistOf(health) !== known) return health;
+        const health = { layers: [layerHealth('kubelets', Object.keys(said.silent))], silent: said.silent };
+        if (healthKey(health) !== known) return health;
         await Context.current().sleep(20);
       }
     };
@@ -69,7 +69,7 @@ suite('the watch of a zone', () => {
       workerDeploymentOptions: deploymentOptions(version),
     });
     working = worker.runUntil(over.promise);
-    await introduce(env.client, version);
+    await registerVersion(env.client, version);
   });
   after(async () => {
     over.resolve();
@@ -97,7 +97,7 @@ suite('the watch of a zone', () => {
       said.active = false;
       return ended;
     });
-    const says = (holds: (watched: Watched) => boolean) =>
+    const says = (holds: (watched: WatchStatus) => boolean) =>
       until(
         String(holds),
         100,

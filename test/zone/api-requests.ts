@@ -1,5 +1,5 @@
 /** Steady requests to the Kubernetes API, for tests that take a director away. */
-import type { Failure } from '../../sandbox/load/load.ts';
+import type { LoadFailure } from '../../sandbox/load/load.ts';
 import type { Requests } from '../request-loss.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
 
@@ -12,7 +12,7 @@ export function startApiRequests(border: Machine): () => Promise<ApiRequests> {
   const began = Date.now();
   let isStopped = false;
   const send = async (): Promise<ApiRequests> => {
-    const failures: Failure[] = [];
+    const failures: LoadFailure[] = [];
     let sent = 0;
     let slowestMs = 0;
     while (!isStopped) {

@@ -14,7 +14,7 @@ import { front, good, run, until } from '../system/person.ts';
 import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
-import { MANY } from '../../sandbox/aws/proxy/profiles.ts';
+import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
 import { isExhaustive } from '../sampling.ts';
 
 const WORKERS = Number(process.env['HOLLOW_NODES'] ?? (isExhaustive ? 500 : 40));
@@ -65,7 +65,7 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
 
   test('more workers than the account has routes for are refused', async (t) => {
     await front().quotas({ routes: 12 });
-    t.after(() => front().quotas({ routes: MANY }));
+    t.after(() => front().quotas({ routes: UNLIMITED_QUOTA }));
     const file = zone.file({ 'workers.0.count': 20 });
     for (const words of [
       ['zone', 'update', file],

@@ -16,7 +16,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { deleteObject, listObjects } from '../../connections/zone-store.ts';
-import { GROUP } from '../../domain/zone/spec/node-labels.ts';
+import { GROUP_LABEL_PREFIX } from '../../domain/zone/spec/node-labels.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, run, until } from '../system/person.ts';
 import { textIn } from './history-text.ts';
@@ -69,7 +69,7 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
   const onHost = (command: string) =>
     inside(host, 'env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'sh', '-ec', command);
   const servePage = async () => {
-    await good('node', 'label', zone.name, 'worker-1', `${GROUP}outside=true`, '--yes');
+    await good('node', 'label', zone.name, 'worker-1', `${GROUP_LABEL_PREFIX}outside=true`, '--yes');
     const file = join(folder, 'services.yml');
     writeFileSync(file, JSON.stringify({ page: PAGE }));
     await good(

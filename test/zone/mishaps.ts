@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MACHINE_CONFIG_PATH } from '../../domain/machine-config.ts';
 import { run } from '../../sandbox/network/commands.ts';
-import { endProcesses } from '../../sandbox/processes.ts';
-import { readFrontSettings, sandboxHome } from '../../sandbox/state.ts';
+import { terminateProcesses } from '../../sandbox/processes.ts';
+import { readSandboxProxySettings, sandboxHome } from '../../sandbox/state.ts';
 import { bornAt, entering, inside, reboot, type Machine } from '../system/machines.ts';
 import { front, good, sandbox, until } from '../system/person.ts';
 
@@ -15,7 +15,7 @@ export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine
 const LASTS_MS = 15_000;
 
 const processes = (...names: string[]) => sandbox().processes.filter(({ name }) => names.includes(name));
-const emulator = () => readFrontSettings(sandboxHome()).motoUrl;
+const emulator = () => readSandboxProxySettings(sandboxHome()).motoUrl;
 export const send = (signal: string, machine: Machine, ...units: string[]) =>
   inside(machine, 'systemctl', 'kill', `--signal=${signal}`, '--kill-whom=main', ...units);
 const kill = (machine: Machine, ...units: string[]) => send('KILL', machine, ...units);
@@ -26,7 +26,7 @@ export const nft = (machine: Machine, commands: string) =>
 
 export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<unknown>>> = {
   'Temporal and S3 die': async () => {
-    await endProcesses(processes('temporal', 's3'), 0);
+    await terminateProcesses(processes('temporal', 's3'), 0);
     await good('sandbox', 'up');
   },
   'the emulator stands still, then the front': async () => {

@@ -2,7 +2,7 @@
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createAuthority } from '../../activities/pki/authority.ts';
+import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { NamespaceServer } from '../../sandbox/dns/child.ts';
 import { RESOLVER_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
@@ -47,7 +47,7 @@ export class Outside {
     const namespace = namespacePath(internetName(index));
     // Any address of that block can be had there, and is reached by machines and by the computer.
     const host = nameServerCidr.replace(/\d+\/24$/, '77');
-    const authority = await createAuthority(authorityProfile('services', 'outside.test'), 10);
+    const authority = await createSelfSignedCa(authorityProfile('services', 'outside.test'), 10);
     const own = makeRoot(machineConfig('border'));
     const { key, cert, path } = await serverPair(own.files, authority, ['outside'], [host]);
     const file = (name: string, contents: object) => {

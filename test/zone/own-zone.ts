@@ -11,9 +11,9 @@ import type { LayerHealth } from '../../domain/zone/state/health.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { readWatch } from '../../clients/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { Watched } from '../../domain/zone/operations/watch.ts';
+import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { startLoad, type Load, type LoadReport } from '../../sandbox/load/load.ts';
-import { together } from '../../sandbox/load/together.ts';
+import { mergeLoadReports } from '../../sandbox/load/together.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, root, run, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
@@ -114,7 +114,10 @@ export class OwnZone {
       startLoad({ url, rate: 10, keepAlive, lookup: lookup(), timeoutMs: 10_000 }),
     );
     // Both loads run over the same time, so their durations must not be added.
-    const sum = (reports: readonly LoadReport[]) => ({ ...together(reports)!, seconds: reports[0]!.seconds });
+    const sum = (reports: readonly LoadReport[]) => ({
+      ...mergeLoadReports(reports)!,
+      seconds: reports[0]!.seconds,
+    });
     return {
       report: () => sum(loads.map((load) => load.report())),
       stop: async () => sum(await Promise.all(loads.map((load) => load.stop()))),
@@ -130,7 +133,7 @@ export class OwnZone {
   }
 
   /** @returns after how many seconds its watch said so */
-  async watchSays(what: string, holds: (watched: Watched) => boolean): Promise<number> {
+  async watchSays(what: string, holds: (watched: WatchStatus) => boolean): Promise<number> {
     const [since, client] = [Date.now(), await connectTemporal(loadContext('sandbox'))];
     const says = async () => {
       const watched = await readWatch(client, this.name);

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { parse } from 'yaml';
-import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
-import { openAuthority } from '../../activities/pki/authority-store.ts';
-import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
+import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { loadCaKeyPair } from '../../activities/pki/authority-store.ts';
+import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
-import { signKey, strongKey } from '../../activities/pki/sign-request.ts';
+import { signPublicKey, requireStrongKey } from '../../activities/pki/sign-request.ts';
 import { signSshCertificate, sshPublicKey } from '../../activities/pki/ssh-certificate.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { obtain } from '../../toolchain/index.ts';
@@ -46,7 +46,7 @@ suite('people', { timeout: 600_000 }, () => {
   before(async () => {
     machines = await sharedZone();
     process.env['PATH'] = `${dirname(await obtain('kubectl'))}:${process.env['PATH']}`;
-    clients = connect({ ...loadContext('sandbox').aws, requestTimeoutMs: 10_000 });
+    clients = createAwsClients({ ...loadContext('sandbox').aws, requestTimeoutMs: 10_000 });
     writeFileSync(join(folder, 'key'), privateKey, { mode: 0o600 });
   });
   after(() => {
@@ -62,7 +62,7 @@ suite('people', { timeout: 600_000 }, () => {
   const authorityOf = (profile: string): Promise<KeyPair> => {
     const { bucket } = loadContext('sandbox').store;
     const place = { bucket, prefix: `zones/${ZONE}/pki`, profile };
-    return openAuthority(clients, place, AbortSignal.timeout(10_000));
+    return loadCaKeyPair(clients, place, AbortSignal.timeout(10_000));
   };
 
   test('kubectl knows the person through a tunnel that lasts as long as it', async () => {
@@ -112,7 +112,7 @@ suite('people', { timeout: 600_000 }, () => {
     await until('the tunnel is open', 60, async () => (await asWhom(pem('certificate'), pem('key'))) === 200);
     const kubernetes = await authorityOf('kubernetes');
     const sign = (authority: KeyPair, agoMs: number): string =>
-      signKey(strongKey(publicKey, 'mallory'), {
+      signPublicKey(requireStrongKey(publicKey, 'mallory'), {
         authority,
         notBefore: new Date(Date.now() - agoMs),
         serial: newSerial(),
@@ -128,7 +128,7 @@ suite('people', { timeout: 600_000 }, () => {
       });
     assert.equal(await asWhom(sign(kubernetes, 60_000), privateKey), 200, 'what is right opens');
     assert.equal(await asWhom(sign(kubernetes, HOUR_MS + 60_000), privateKey), 401, 'one that has ended');
-    const elsewhere = await createAuthority({ commonName: 'kubernetes-ca', organization: 'zone06' }, 1);
+    const elsewhere = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: 'zone06' }, 1);
     assert.equal(await asWhom(sign(elsewhere, 60_000), privateKey), 401, 'one of another zone');
     tunnel.kill();
     await ended;
@@ -178,7 +178,7 @@ suite('people', { timeout: 600_000 }, () => {
   test('nobody else comes in, and nobody is taken in by another machine', async () => {
     const { publicIp = '', id } = machine('border-0');
     const [people, hosts] = [await authorityOf('ssh-people'), await authorityOf('ssh-hosts')];
-    const stranger = await createAuthority({ commonName: 'ssh-people-ca', organization: 'zone06' }, 1);
+    const stranger = await createSelfSignedCa({ commonName: 'ssh-people-ca', organization: 'zone06' }, 1);
     const sshAs = async (
       may: string,
       authority: KeyPair,

@@ -16,7 +16,7 @@ import type { ZoneHealth } from '../../clients/overview/health.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { Watched } from '../../domain/zone/operations/watch.ts';
+import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
 import { front, good, inventory, json, run, until } from '../system/person.ts';
@@ -35,7 +35,11 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
   let there: readonly string[] = [];
   const named = (name: string): Machine => machines.get(name) ?? assert.fail(`no ${name}`);
   const show = () =>
-    json<{ health: ZoneHealth; problems: readonly string[]; watched: Watched | null }>('zone', 'show', ZONE);
+    json<{ health: ZoneHealth; problems: readonly string[]; watched: WatchStatus | null }>(
+      'zone',
+      'show',
+      ZONE,
+    );
 
   /** Gives an operation the same answer to all that it asks, until it is done. */
   const answered = (operation: string, choice: string): Promise<unknown> =>

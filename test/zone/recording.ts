@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Load, LoadReport } from '../../sandbox/load/load.ts';
-import { together } from '../../sandbox/load/together.ts';
+import { mergeLoadReports } from '../../sandbox/load/together.ts';
 import { discoveryAccess } from '../operations/harness/discovery-keys.ts';
 import { entering, inside, type Machine } from '../system/machines.ts';
 import type { Outage } from '../request-loss.ts';
@@ -83,14 +83,14 @@ export class Recording {
     this.#sample();
     this.#watch.stdin?.end();
     // Both were at work all the time.
-    const report = { ...together(reports)!, seconds: this.#now() / 1_000 };
+    const report = { ...mergeLoadReports(reports)!, seconds: this.#now() / 1_000 };
     return { report, samples: this.#samples, marks: this.#marks, outage: this.#outage };
   }
 
   #now = (): number => Math.round(performance.now() - this.#began);
 
   #sample(): void {
-    const { succeeded, failed } = together(this.#loads.map((load) => load.report()))!;
+    const { succeeded, failed } = mergeLoadReports(this.#loads.map((load) => load.report()))!;
     this.#samples.push({ atMs: this.#now(), announced: this.#announced.size, succeeded, failed });
   }
 }

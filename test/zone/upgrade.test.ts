@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
 import { startLoad, type Load } from '../../sandbox/load/load.ts';
-import { endProcesses } from '../../sandbox/processes.ts';
+import { terminateProcesses } from '../../sandbox/processes.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/person.ts';
 import { lookup } from './own-zone.ts';
@@ -112,7 +112,7 @@ suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
   test('it goes once somebody agrees, whatever becomes of the workers meanwhile', async () => {
     assert.equal((await upgrade('--yes', '--detach')).code, 0);
     await untilItSays(/create-zone08 to create zone08/);
-    await endProcesses(
+    await terminateProcesses(
       sandbox().processes.filter(({ name }) => name === 'workers'),
       0,
     );

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Progress } from '../../domain/explain.ts';
-import { endProcesses } from '../../sandbox/processes.ts';
+import { terminateProcesses } from '../../sandbox/processes.ts';
 import { startLoad, type Load } from '../../sandbox/load/load.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/person.ts';
@@ -76,7 +76,7 @@ export async function aborted(step: string, file: string): Promise<void> {
 
 /** Kills processes of the sandbox, and starts them again. */
 export async function killOwn(name: string): Promise<void> {
-  await endProcesses(
+  await terminateProcesses(
     sandbox().processes.filter((one) => one.name === name),
     0,
   );

@@ -1,6 +1,12 @@
 /** The report of the zero-loss test, as a table and a picture: what clients and routers saw of each roll. */
 import { writeFileSync } from 'node:fs';
-import { fitting, INK, QUIET, sheet, text } from '../../clients/pictures/svg.ts';
+import {
+  truncateToWidth,
+  TEXT_COLOR,
+  MUTED_COLOR,
+  svgDocument,
+  svgText,
+} from '../../clients/pictures/svg.ts';
 import { artifactPath } from '../runner/artifacts.ts';
 import { seed } from '../sampling.ts';
 import { RATE, type Recorded } from './recording.ts';
@@ -47,11 +53,11 @@ export function drawRows(rows: readonly Row[]): string {
   const most = Math.max(...rows.flatMap(({ samples }) => samples.map(({ announced }) => announced)));
   const height = TOP + rows.length * (STRIP + GAP) + MARGIN;
   const at = (ms: number): number => Math.round(LEFT + (TIME * ms) / longest);
-  return sheet({ width: WIDTH, height }, 'Announced instances and requests during each roll', [
-    text(MARGIN, 34, 16, INK, 'Rolls while something dies', ' font-weight="bold"'),
-    text(MARGIN, 58, 12, ANNOUNCED, `announced instances, ${most} at most`),
-    text(LEFT, 58, 12, QUIET, `answered requests in grey, over ${Math.round(longest / 1_000)} s`),
-    text(LEFT + TIME, 58, 12, LOST, 'something dies; failed requests', ' text-anchor="end"'),
+  return svgDocument({ width: WIDTH, height }, 'Announced instances and requests during each roll', [
+    svgText(MARGIN, 34, 16, TEXT_COLOR, 'Rolls while something dies', ' font-weight="bold"'),
+    svgText(MARGIN, 58, 12, ANNOUNCED, `announced instances, ${most} at most`),
+    svgText(LEFT, 58, 12, MUTED_COLOR, `answered requests in grey, over ${Math.round(longest / 1_000)} s`),
+    svgText(LEFT + TIME, 58, 12, LOST, 'something dies; failed requests', ' text-anchor="end"'),
     ...rows.map((row, place) => drawRow(row, TOP + place * (STRIP + GAP), at, most)),
   ]);
 }
@@ -74,8 +80,8 @@ function drawRow(row: Row, top: number, at: (ms: number) => number, most: number
   const first = Math.round(bottom - (STRIP * (samples[0]?.announced ?? 0)) / most);
   const end = at(samples.at(-1)?.atMs ?? 0);
   return [
-    text(MARGIN, top + 18, 12, INK, fitting(name, 12, WORDS - 12)),
-    text(MARGIN, top + 36, 11, QUIET, fitting(figuresOf(row), 11, WORDS - 12)),
+    svgText(MARGIN, top + 18, 12, TEXT_COLOR, truncateToWidth(name, 12, WORDS - 12)),
+    svgText(MARGIN, top + 36, 11, MUTED_COLOR, truncateToWidth(figuresOf(row), 11, WORDS - 12)),
     `<path d="M${LEFT} ${bottom}${answered.join('')}L${end} ${bottom}z" fill="${ANSWERED}"/>`,
     `<path d="M${LEFT} ${first}${steps.join('')}" fill="none" stroke="${ANNOUNCED}" stroke-width="2"/>`,
     ...marks.map(

@@ -1,7 +1,7 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { listFolders } from '../../connections/zone-store.ts';
-import type { Authorities } from './door.ts';
+import type { ZoneCaCertificates } from './door.ts';
 
 /** How many known zones are read again in each refresh. */
 const REREAD_COUNT = 20;
@@ -10,7 +10,7 @@ const REREAD_COUNT = 20;
  * The CA certificates that sign border certificates, for all zones in the zone store. Each refresh reads the new zones and
  * a fixed number of known ones in rotation, so its cost does not grow with the number of zones.
  */
-export class AuthoritiesOfZones {
+export class ZoneCaCache {
   readonly #s3: S3Client;
   readonly #bucket: string;
   /** Certificates by zone, least recently read first. `undefined` if the zone has no CA. */
@@ -21,7 +21,7 @@ export class AuthoritiesOfZones {
     this.#bucket = bucket;
   }
 
-  async look(): Promise<Authorities> {
+  async refresh(): Promise<ZoneCaCertificates> {
     const zones = new Set(await listFolders({ s3: this.#s3 }, this.#bucket, 'zones/'));
     const known = [...this.#known].filter(([zone]) => zones.has(zone));
     const unknown = [...zones].filter((zone) => !this.#known.has(zone));

@@ -15,7 +15,7 @@ export interface Caller {
   readonly accepted: readonly Buffer[];
 }
 
-export interface Call {
+export interface CallFilter {
   /** Returns the request to forward to Temporal, or `undefined` to refuse it. */
   readonly request: (bytes: Buffer, caller: Caller) => Buffer | undefined;
   readonly response?: (bytes: Buffer, caller: Caller) => Buffer;
@@ -35,7 +35,7 @@ interface Message {
 }
 
 /** Allows a request that names the right namespace, and no task queue other than that of the caller's zone. */
-const forOwnQueue = (message: Message, mustName = false): Call => ({
+const forOwnQueue = (message: Message, mustName = false): CallFilter => ({
   request(bytes, { zone, namespace }) {
     const decoded = message.decode(bytes);
     const { taskQueue, stickyTaskQueue, workerHeartbeat } = decoded;
@@ -58,7 +58,7 @@ const SEAL_BYTES = 32;
 /** Allows a request only if its task token was issued to the caller's zone. */
 const forOwnTask = (message: {
   decode(bytes: Uint8Array): { readonly namespace?: string | null; readonly taskToken?: Uint8Array | null };
-}): Call => ({
+}): CallFilter => ({
   request(bytes, caller) {
     const { namespace, taskToken } = message.decode(bytes);
     const sealed = Buffer.from(taskToken ?? []);
@@ -70,7 +70,7 @@ const forOwnTask = (message: {
   },
 });
 
-const poll: Call = {
+const poll: CallFilter = {
   ...forOwnQueue(service.PollActivityTaskQueueRequest, true),
   response(bytes, caller) {
     const { taskToken } = service.PollActivityTaskQueueResponse.decode(bytes);
@@ -80,7 +80,7 @@ const poll: Call = {
 };
 
 /** The allowed methods of `temporal.api.workflowservice.v1.WorkflowService`. The proxy serves no others. */
-export const CALLS: Readonly<Record<string, Call>> = {
+export const ALLOWED_CALLS: Readonly<Record<string, CallFilter>> = {
   GetSystemInfo: { request: (bytes) => bytes },
   DescribeNamespace: forOwnQueue(service.DescribeNamespaceRequest),
   PollActivityTaskQueue: poll,

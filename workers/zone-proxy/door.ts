@@ -5,9 +5,9 @@ import type { PeerCertificate } from 'node:tls';
 import { OPERATORS_GROUP } from '../../domain/machines/zone-worker.ts';
 
 /** The `kubernetes` CA certificates, by zone. */
-export type Authorities = ReadonlyMap<string, string>;
+export type ZoneCaCertificates = ReadonlyMap<string, string>;
 
-export interface Identity {
+export interface ServerIdentity {
   readonly certificate: Buffer;
   readonly privateKey: Buffer;
 }
@@ -16,15 +16,15 @@ export interface Identity {
  * Supplies gRPC with the server certificate and the trusted CAs, and maps each CA to its zone. Both can change at
  * runtime.
  */
-export class Door implements experimental.CertificateProvider {
-  #identity: Identity;
+export class ZoneCertificateProvider implements experimental.CertificateProvider {
+  #identity: ServerIdentity;
   readonly #identityListeners = new Set<experimental.IdentityCertificateUpdateListener>();
   readonly #listeners = new Set<experimental.CaCertificateUpdateListener>();
   /** Zones by the subject of their CA. */
   #zones: ReadonlyMap<string, string> = new Map();
   #known: experimental.CaCertificateUpdate | null = null;
 
-  constructor(identity: Identity) {
+  constructor(identity: ServerIdentity) {
     this.#identity = identity;
   }
 
@@ -37,7 +37,7 @@ export class Door implements experimental.CertificateProvider {
    * Trusts exactly these CAs. If there are none, it trusts the proxy's own certificate, which has signed nothing: with an
    * empty trust store, gRPC would not even present the server certificate.
    */
-  admit(authorities: Authorities): void {
+  admit(authorities: ZoneCaCertificates): void {
     const own = [...authorities].filter(([zone, pem]) => isCaOfZone(zone, new X509Certificate(pem)));
     this.#zones = new Map(own.map(([zone, pem]) => [new X509Certificate(pem).subject, zone]));
     const text = own.map(([, pem]) => pem.trim()).join('\n') || this.#identity.certificate.toString();
@@ -47,7 +47,7 @@ export class Door implements experimental.CertificateProvider {
   }
 
   /** New connections get this certificate; open connections are not affected. */
-  present(identity: Identity): void {
+  present(identity: ServerIdentity): void {
     this.#identity = identity;
     for (const listener of this.#identityListeners) listener(identity);
   }

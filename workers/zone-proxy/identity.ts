@@ -2,10 +2,10 @@
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
-import type { Identity } from './door.ts';
+import type { ServerIdentity } from './door.ts';
 
 /** @throws {Error} if the files are not a matching pair, as happens while they are being replaced */
-export function readIdentity(files: { readonly certFile: string; readonly keyFile: string }): Identity {
+export function readIdentity(files: { readonly certFile: string; readonly keyFile: string }): ServerIdentity {
   const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
     throw new Error(`"${files.keyFile}" is not the key of "${files.certFile}"`);
@@ -21,11 +21,11 @@ const GRACE_MS = 60_000;
 export class TokenSecrets {
   #known: readonly { readonly secret: Buffer; readonly useFrom: number }[] = [];
 
-  constructor(identity: Identity) {
+  constructor(identity: ServerIdentity) {
     this.add(identity, -Infinity);
   }
 
-  add({ privateKey }: Identity, useFrom: number = Date.now() + GRACE_MS): void {
+  add({ privateKey }: ServerIdentity, useFrom: number = Date.now() + GRACE_MS): void {
     const secret = createHash('sha256').update('task tokens\n').update(privateKey).digest();
     if (this.#known[0]?.secret.equals(secret) !== true) this.#known = [{ secret, useFrom }, ...this.#known];
   }

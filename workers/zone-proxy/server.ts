@@ -8,14 +8,14 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { promisify } from 'node:util';
-import { CALLS, type Call, type Caller } from './calls.ts';
-import { Door, type Authorities, type Identity } from './door.ts';
+import { ALLOWED_CALLS, type CallFilter, type Caller } from './calls.ts';
+import { ZoneCertificateProvider, type ZoneCaCertificates, type ServerIdentity } from './door.ts';
 import { TokenSecrets } from './identity.ts';
 
 export interface ZoneProxyOptions {
   /** `host:port` */
   readonly listen: string;
-  readonly identity: Identity;
+  readonly identity: ServerIdentity;
   /** The gRPC client that is connected to Temporal. */
   readonly temporal: Client;
   readonly namespace: string;
@@ -24,9 +24,9 @@ export interface ZoneProxyOptions {
 
 export interface ZoneProxy {
   readonly port: number;
-  admit(authorities: Authorities): void;
+  admit(authorities: ZoneCaCertificates): void;
   /** Switches to a renewed certificate. Task tokens that were handed out stay valid. */
-  present(identity: Identity): void;
+  present(identity: ServerIdentity): void;
   close(): void;
 }
 
@@ -50,11 +50,11 @@ const passThrough = (bytes: Buffer): Buffer => bytes;
  * each border to its own zone's queue. It is stateless: replicas only need to share the key.
  */
 export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProxy> {
-  const certificates = new Door(options.identity);
+  const certificates = new ZoneCertificateProvider(options.identity);
   const secrets = new TokenSecrets(options.identity);
   const server = new Server(KEEPALIVE);
   const about = { requestStream: false, responseStream: false, requestSerialize: passThrough } as const;
-  const names = Object.keys(CALLS);
+  const names = Object.keys(ALLOWED_CALLS);
   server.addService(
     Object.fromEntries(
       names.map((name) => [
@@ -69,7 +69,7 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
       ]),
     ),
     Object.fromEntries(
-      names.map((name) => [name, forward(name, CALLS[name]!, certificates, secrets, options)]),
+      names.map((name) => [name, forward(name, ALLOWED_CALLS[name]!, certificates, secrets, options)]),
     ),
   );
   const port = await promisify(server.bindAsync.bind(server))(options.listen, certificates.credentials);
@@ -86,8 +86,8 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
 
 function forward(
   name: string,
-  { request, response = passThrough }: Call,
-  certificates: Door,
+  { request, response = passThrough }: CallFilter,
+  certificates: ZoneCertificateProvider,
   secrets: TokenSecrets,
   { temporal, namespace, apiKey }: ZoneProxyOptions,
 ): handleUnaryCall<Buffer, Buffer> {

@@ -7,8 +7,12 @@
  * Neither step has an undo.
  */
 import { sleep } from '@temporalio/workflow';
-import type { Left } from '../../activities/zone/sweep-queries.ts';
-import { mayBeRemoved, OWN_KINDS, type CutOff } from '../../domain/operations/terminated.ts';
+import type { RemainingResource } from '../../activities/zone/sweep-queries.ts';
+import {
+  mayBeRemoved,
+  EXCLUSIVE_KINDS,
+  type InterruptedOperation,
+} from '../../domain/operations/terminated.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -22,9 +26,9 @@ const MAX_LISTED = 100;
 
 export interface CleanUpResult {
   /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
-  readonly cutOff: readonly Pick<CutOff, 'operation' | 'outcome' | 'zone'>[];
+  readonly cutOff: readonly Pick<InterruptedOperation, 'operation' | 'outcome' | 'zone'>[];
   /** Their remaining resources. Resources of a zone are deleted with the zone or the node instead. */
-  readonly left: readonly Left[];
+  readonly left: readonly RemainingResource[];
   readonly removed: number;
 }
 
@@ -35,7 +39,7 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
       { most: MAX_OPERATIONS, environment },
       'writing the records of terminated operations',
     );
-    const left: Left[] = [];
+    const left: RemainingResource[] = [];
     let removed = 0;
     for (const one of cutOff.filter(worksOnNoZone)) {
       const found = await operation.asStep(one.operation, () =>
@@ -53,15 +57,15 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
   });
 
 /** A zone's resources are in its manifest, so `zone destroy` and `node remove` clean those up. */
-const worksOnNoZone = ({ type, outcome }: CutOff): boolean =>
+const worksOnNoZone = ({ type, outcome }: InterruptedOperation): boolean =>
   outcome === 'unknown' || (type in operations && operations[type as OperationType].conflicts === 'nothing');
 
 async function sweepLeftovers(
   operation: Operation,
-  { operation: owner }: CutOff,
+  { operation: owner }: InterruptedOperation,
   { remove, end }: { readonly remove: boolean; readonly end: number },
-): Promise<{ readonly left: readonly Left[]; readonly removed: number }> {
-  const sweep = { scope: { operation: owner }, kinds: OWN_KINDS };
+): Promise<{ readonly left: readonly RemainingResource[]; readonly removed: number }> {
+  const sweep = { scope: { operation: owner }, kinds: EXCLUSIVE_KINDS };
   let removed = 0;
   for (let round = 1; ; round++) {
     const { left, againAfterMs } = await operation.read.sweep(sweep, `listing the leftovers of ${owner}`);

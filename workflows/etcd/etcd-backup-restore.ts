@@ -13,11 +13,11 @@ import {
   type ProofRecord,
   type SnapshotRecord,
 } from '../../domain/etcd/backup.ts';
-import { uncomparedOf } from '../../domain/etcd/proof.ts';
+import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { activeZone, prove } from './proof.ts';
+import { requireActiveZone, runProof } from './proof.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -37,13 +37,13 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
   runOperation(operations.EtcdBackupRestore, raw, async (operation, input) => {
     const { zone, bucket, limitMs } = input;
     const backup = operation.id;
-    const origin = await activeZone(operation, bucket, zone);
-    const snapshot = await backUp(operation, origin, bucket, limitMs / 2);
+    const origin = await requireActiveZone(operation, bucket, zone);
+    const snapshot = await takeBackup(operation, origin, bucket, limitMs / 2);
     // The user may retry the proof. A rollback deletes the backup.
-    const { verdict, checks } = await operation.orDecide('proof', () =>
+    const { verdict, checks } = await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
-        () => prove(operation, { bucket, zone, backup }, limitMs / 3),
+        () => runProof(operation, { bucket, zone, backup }, limitMs / 3),
         'restoring it into a scratch etcd',
       ),
     );
@@ -53,14 +53,14 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     return {
       backup,
       verdict,
-      notCompared: uncomparedOf(checks),
+      notCompared: skippedChecksText(checks),
       snapshot: { key, versionId, bytes, sha256, keys, lastRevision },
       ...retained,
     };
   });
 
 /** Takes a backup named after the operation. It is not proven yet, and is deleted if the operation rolls back. */
-export async function backUp(
+export async function takeBackup(
   operation: Operation,
   origin: BackupOrigin,
   bucket: string,
@@ -109,7 +109,7 @@ const RETENTION_MS = 5 * 60_000;
 
 /** Exempts the backup from rollback, because retention may now delete older backups in its favour. */
 export const keepBackup = (operation: Operation): void =>
-  operation.keep(`backup ${operation.id} is proven`, 'etcd-backup');
+  operation.commit(`backup ${operation.id} is proven`, 'etcd-backup');
 
 async function applyRetention(
   operation: Operation,

@@ -12,27 +12,27 @@ import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio
 import { MINUTE } from '../../domain/durations.ts';
 import type { BackupOrigin } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
-import { mustRef } from '../../domain/plan.ts';
+import { requireOutput } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
-import { machineFolder } from '../../domain/zone/layout/machine-names.ts';
+import { machineStepPrefix } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { haltStep, revisionBump, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import { approve } from '../runtime/approval.ts';
-import { failLeftover } from '../runtime/ending.ts';
+import { leftoverFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { declined } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { applyPlan, type Ledger } from '../runtime/steps.ts';
-import { unwind } from '../runtime/undo.ts';
-import { zoneParts } from '../manifest/manifest.ts';
-import { purgeEvidence, undoOfPart } from '../manifest/resources.ts';
-import { backUp, keepBackup } from './etcd-backup-restore.ts';
-import { prove } from './proof.ts';
-import { restoredDiscovery } from './restore-discovery.ts';
-import { zoneWorks } from './restore-health.ts';
+import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
+import { runUndos } from '../runtime/undo.ts';
+import { manifestEditor } from '../manifest/manifest.ts';
+import { deleteMachineFiles, undoEntryFor } from '../manifest/resources.ts';
+import { takeBackup, keepBackup } from './etcd-backup-restore.ts';
+import { runProof } from './proof.ts';
+import { prepareDiscoveryRestore } from './restore-discovery.ts';
+import { verifyRestoredZone } from './restore-health.ts';
 
 export interface EtcdRestoreResult {
   readonly zone: string;
@@ -49,24 +49,24 @@ const TEMPORARY_KINDS: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
 
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
   runOperation(operations.EtcdRestore, raw, async (operation, input) => {
-    const plan = await planned(operation, 'EtcdRestore', input);
+    const plan = await makePlan(operation, 'EtcdRestore', input);
     await approve(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
     const { zone, domain, zoneCreatedAt } = plan;
     const safety = await takeSafetyBackup(operation, { zone, domain, zoneCreatedAt }, input);
     const left = safety === undefined ? undefined : await writeMarker(operation, input.zone);
     const bumpRevision = revisionBump(plan.snapshot, [...plan.seen, left?.revision ?? '0'], Date.now());
-    const manifest = zoneParts(operation, input, plan.steps);
+    const manifest = manifestEditor(operation, input, plan.steps);
     await manifest.hold();
     const refs = await applyPlan(operation, await stepsToRun(operation, plan, bumpRevision), {
       refs: new Map(Object.entries(plan.uses)),
       ledger: withoutTemporaryKinds(manifest),
     });
-    const discovery = await restoredDiscovery(operation, input);
+    const discovery = await prepareDiscoveryRestore(operation, input);
     const { machine } = plan;
-    const instanceId = mustRef(refs, instanceStep(machine.name));
+    const instanceId = requireOutput(refs, instanceStep(machine.name));
     const restored = { instanceId, mark: left?.mark, seed: discovery.seed };
-    const { revision } = await zoneWorks(operation, input, plan, restored);
-    await discovery.works();
+    const { revision } = await verifyRestoredZone(operation, input, plan, restored);
+    await discovery.resumeRouting();
     keepBackup(operation);
     await deleteSnapshotCopy(operation);
     await deleteOldDirector(operation, input, plan, manifest);
@@ -81,7 +81,7 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
   });
 
 /** Keeps resources that exist only during the restore out of the zone manifest. */
-const withoutTemporaryKinds = (ledger: Ledger): Ledger => ({
+const withoutTemporaryKinds = (ledger: StepRecorder): StepRecorder => ({
   ...ledger,
   begin: async (begun) => {
     if (!TEMPORARY_KINDS.includes(begun.kind)) await ledger.begin(begun);
@@ -124,23 +124,23 @@ async function deleteOldDirector(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   { old }: RestorePlan,
-  manifest: ReturnType<typeof zoneParts>,
+  manifest: ReturnType<typeof manifestEditor>,
 ): Promise<void> {
-  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineFolder(old.machine)] };
+  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepPrefix(old.machine)] };
   const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${old.machine}`);
   // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
   const left = parts.filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind));
-  await operation.pastReturn(COMMIT_REASON, async () => {
-    await operation.orDecide(`removing ${old.machine}`, async () => {
-      const stuck = await unwind(
+  await operation.passCommitPoint(COMMIT_REASON, async () => {
+    await operation.askOnFailure(`removing ${old.machine}`, async () => {
+      const stuck = await runUndos(
         // The instance goes first, because its other resources cannot be deleted while it uses them.
-        left.map((part) => undoOfPart(part, part.kind === 'instance' ? 2 : 1, zone)),
+        left.map((part) => undoEntryFor(part, part.kind === 'instance' ? 2 : 1, zone)),
         operation,
       );
-      if (stuck.length > 0) throw failLeftover(operation, stuck, []);
+      if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
     });
     await manifest.forget(parts.map(({ step }) => step));
-    await purgeEvidence(operation, zone, parts);
+    await deleteMachineFiles(operation, zone, parts);
   });
 }
 
@@ -155,11 +155,11 @@ async function takeSafetyBackup(
 ): Promise<string | undefined> {
   const outage = await etcdOutage(operation, zone);
   if (outage === undefined) {
-    await backUp(operation, origin, bucket, 60 * MINUTE);
-    await operation.orDecide('proof', () =>
+    await takeBackup(operation, origin, bucket, 60 * MINUTE);
+    await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
-        () => prove(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
+        () => runProof(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
         'proving the safety backup',
       ),
     );

@@ -1,7 +1,7 @@
 import { MINUTE } from '../../domain/durations.ts';
 import { ApplicationFailure } from '@temporalio/workflow';
 import { backupFolder, type BackupOrigin, type ProofRecord } from '../../domain/etcd/backup.ts';
-import { differencesOf } from '../../domain/etcd/proof.ts';
+import { failedChecksText } from '../../domain/etcd/proof.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 
@@ -12,7 +12,11 @@ export interface ZoneBackup {
 }
 
 /** Reads the zone's identity from its manifest. Throws `Conflict` unless the zone is active. */
-export async function activeZone(operation: Operation, bucket: string, zone: string): Promise<BackupOrigin> {
+export async function requireActiveZone(
+  operation: Operation,
+  bucket: string,
+  zone: string,
+): Promise<BackupOrigin> {
   const name = { bucket, key: manifestKey(zone) };
   const found = await operation.read['manifest.summary'](name, 'reading the manifest');
   if (found.state === 'active') {
@@ -31,7 +35,7 @@ export async function activeZone(operation: Operation, bucket: string, zone: str
  * @returns the proof; "partly proven" means that nothing differs but some checks could not be made
  * @throws {ApplicationFailure} `GateFailed`, listing the differences
  */
-export async function prove(
+export async function runProof(
   operation: Operation,
   { bucket, zone, backup }: ZoneBackup,
   limitMs: number,
@@ -51,7 +55,7 @@ export async function prove(
     return { ...proof, verdict: 'partly proven' };
   if (proof.verdict !== 'not proven') return proof;
   throw ApplicationFailure.nonRetryable(
-    `Backup "${backup}" is not proven: ${differencesOf(proof.checks) || 'nothing could be compared'}`,
+    `Backup "${backup}" is not proven: ${failedChecksText(proof.checks) || 'nothing could be compared'}`,
     'GateFailed',
     { checks: proof.checks },
   );

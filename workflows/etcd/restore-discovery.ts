@@ -3,15 +3,15 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { discoveryStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { partsOfSteps } from '../manifest/resources.ts';
-import { recordedOf } from '../manifest/services.ts';
-import { catchUp } from '../manifest/catch-up.ts';
+import { readManifestEntries } from '../manifest/resources.ts';
+import { readRecordedServices } from '../manifest/services.ts';
+import { reconcileInEtcd } from '../manifest/catch-up.ts';
 
-export interface RestoredDiscovery {
+export interface DiscoveryRestore {
   /** Grants all agents except routers access to discovery, and writes the service definitions. */
   readonly seed: () => Promise<void>;
   /** Grants routers access once every running instance is registered. Returns when they have loaded the routes. */
-  readonly works: () => Promise<void>;
+  readonly resumeRouting: () => Promise<void>;
 }
 
 /**
@@ -19,33 +19,33 @@ export interface RestoredDiscovery {
  * the services record, and registrations from the agents. Routers keep their last configuration and get access last, so
  * that they never load an incomplete state.
  */
-export async function restoredDiscovery(
+export async function prepareDiscoveryRestore(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
-): Promise<RestoredDiscovery> {
+): Promise<DiscoveryRestore> {
   const name = { bucket, key: manifestKey(zone) };
   const { machines } = await operation.read['manifest.about'](name, 'reading the manifest');
   const steps = machines.map(discoveryStep);
-  const parts = await partsOfSteps(
+  const parts = await readManifestEntries(
     operation,
     { zone, bucket },
     steps,
     'reading the members of service discovery',
   );
   const services = await operation.read['services.names']({ bucket, zone }, 'listing the services');
-  const recorded = await recordedOf(operation, { bucket, zone }, services);
+  const recorded = await readRecordedServices(operation, { bucket, zone }, services);
   const members = parts.map(({ plan }) => discoveryMember.plan.parse(plan));
   return {
     seed: async () => {
       await grantAccess(operation, zone, 'agents', members.map(withoutRouterAccess));
-      await catchUp(operation, zone, 'add', {
+      await reconcileInEtcd(operation, zone, 'add', {
         step: 'discovery/definitions',
         kind: 'service-definition',
         summary: 'writing the service definitions',
         plans: Object.entries(recorded).map(([service, { definition }]) => ({ service, definition })),
       });
     },
-    works: () => resumeRouting(operation, zone, services, members.filter(runsRouter)),
+    resumeRouting: () => resumeRouting(operation, zone, services, members.filter(runsRouter)),
   };
 }
 
@@ -69,7 +69,7 @@ async function resumeRouting(
 }
 
 const grantAccess = (operation: Operation, zone: string, group: string, plans: readonly Member[]) =>
-  catchUp(operation, zone, 'add', {
+  reconcileInEtcd(operation, zone, 'add', {
     step: `discovery/${group}`,
     kind: 'discovery-member',
     summary: `granting ${group} access to the new discovery etcd`,

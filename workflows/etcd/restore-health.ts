@@ -7,8 +7,8 @@ import { admissionStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { catchUp } from '../manifest/catch-up.ts';
-import { partsOfSteps } from '../manifest/resources.ts';
+import { reconcileInEtcd } from '../manifest/catch-up.ts';
+import { readManifestEntries } from '../manifest/resources.ts';
 
 interface Restored {
   /** The new director. */
@@ -18,7 +18,7 @@ interface Restored {
 }
 
 /** Checks the zone with real requests, from etcd up to a test pod, over the paths that ordinary clients use. */
-export async function zoneWorks(
+export async function verifyRestoredZone(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   { machine, snapshot, hash }: RestorePlan,
@@ -75,7 +75,7 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<voi
     { instanceIds: [...own, ...others] },
     'checking which instances are stopped or terminated',
   );
-  await catchUp(operation, zone, 'forget', {
+  await reconcileInEtcd(operation, zone, 'forget', {
     step: 'nodes/gone',
     kind: 'node',
     summary: 'deleting the nodes that were removed since the backup',
@@ -126,8 +126,8 @@ async function register(
  */
 async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
   const steps = workers.map(({ machine }) => admissionStep(machine));
-  const parts = await partsOfSteps(operation, place, steps, 'reading the labels of the nodes');
-  await catchUp(operation, place.zone, 'add', {
+  const parts = await readManifestEntries(operation, place, steps, 'reading the labels of the nodes');
+  await reconcileInEtcd(operation, place.zone, 'add', {
     step: 'nodes/joined',
     kind: 'node-admission',
     summary: 'making all nodes schedulable, with their current labels',

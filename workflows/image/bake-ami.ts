@@ -13,9 +13,9 @@ import { MINUTE } from '../../domain/durations.ts';
 import { bakeId, type BakeResult } from '../../domain/image/bake.ts';
 import { BUILDER, IMAGE, TESTER, type BakePlan } from '../../domain/image/plan.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { mustRef, type Refs } from '../../domain/plan.ts';
+import { requireOutput, type Refs } from '../../domain/plan.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 
@@ -28,24 +28,24 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     const id = bakeId(input.content);
     const found = await operation.read['image.find']({ digest: id }, 'looking for a verified image');
     if (found) return { imageId: found.id, bakeId: id, adopted: true };
-    const plan = await planned(operation, 'BakeAmi', input);
+    const plan = await makePlan(operation, 'BakeAmi', input);
     const surroundings = await applyPlan(operation, plan.surroundings, { temporary: true });
     const built = await build(operation, input, plan, surroundings);
     const refsWithImage = await applyPlan(operation, plan.image, { refs: built });
     await bootTest(operation, input, plan, refsWithImage);
     await applyPlan(operation, plan.verification, { refs: refsWithImage });
-    return { imageId: mustRef(refsWithImage, IMAGE), bakeId: id, adopted: false };
+    return { imageId: requireOutput(refsWithImage, IMAGE), bakeId: id, adopted: false };
   });
 
 /** Runs a builder until it reports success and powers off. A retry launches a new builder. */
 const build = (operation: Operation, input: InputOf<'BakeAmi'>, plan: BakePlan, refs: Refs): Promise<Refs> =>
-  operation.orDecide('bake', async (retries) => {
+  operation.askOnFailure('bake', async (retries) => {
     const built = await applyPlan(operation, plan.builder, {
       refs,
       temporary: true,
       incarnation: retries + 1,
     });
-    const instanceId = mustRef(built, BUILDER);
+    const instanceId = requireOutput(built, BUILDER);
     await waitForResult(operation, input, {
       instanceId,
       what: `builder ${instanceId} to finish and power off`,
@@ -62,13 +62,13 @@ const bootTest = (
   plan: BakePlan,
   refs: Refs,
 ): Promise<void> =>
-  operation.orDecide('boot test', async (retries) => {
+  operation.askOnFailure('boot test', async (retries) => {
     const booted = await applyPlan(operation, plan.tester, {
       refs,
       temporary: true,
       incarnation: retries + 1,
     });
-    const instanceId = mustRef(booted, TESTER);
+    const instanceId = requireOutput(booted, TESTER);
     await waitForResult(operation, input, {
       instanceId,
       what: `boot test on ${instanceId} to finish and power off`,

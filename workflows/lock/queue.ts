@@ -1,22 +1,28 @@
 /** The lock manager's queue of operations that wait for a zone's lock, and the signals that answer them. */
 import { getExternalWorkflowHandle, log, TemporalFailure } from '@temporalio/workflow';
 import { z } from 'zod';
-import { batchesOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/batches.ts';
 import { isAdoption } from '../../domain/lock/epoch.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { inOrder, requestSchema, type AdmissionRequest } from '../../domain/lock/leases.ts';
-import type { Answer, InTheWay, Settle, Settled, Standing } from '../../domain/lock/messages.ts';
-import { conflict } from '../../domain/lock/scope.ts';
+import { inQueueOrder, requestSchema, type AdmissionRequest } from '../../domain/lock/leases.ts';
+import type {
+  LockReply,
+  LockBlocker,
+  SettleLockInput,
+  SettleLockResult,
+  QueuePosition,
+} from '../../domain/lock/messages.ts';
+import { scopesConflict } from '../../domain/lock/scope.ts';
 import { answerSignal } from '../runtime/messages.ts';
 
 /** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
 const MAX_REQUESTS = 50;
 
 /** The queue as passed to the lock manager's next run: in batches that each fit in a payload. */
-export const lineSchema = z.array(z.array(requestSchema));
+export const lockQueueSchema = z.array(z.array(requestSchema));
 
 /** Operations waiting for the lock, in order of arrival. */
-export class Line {
+export class LockQueue {
   readonly #requests: Map<string, AdmissionRequest>;
   readonly #notifier: Notifier;
   readonly #hasRoom: () => void;
@@ -31,16 +37,16 @@ export class Line {
     this.#hasRoom = hasRoom;
   }
 
-  get parts(): AdmissionRequest[][] {
-    return batchesOf(this.requests, MAX_REQUESTS);
+  get batches(): AdmissionRequest[][] {
+    return chunksOf(this.requests, MAX_REQUESTS);
   }
 
   get requests(): AdmissionRequest[] {
-    return inOrder([...this.#requests.values()]);
+    return inQueueOrder([...this.#requests.values()]);
   }
 
   /** True while an answer signal is being sent. */
-  get isTelling(): boolean {
+  get isSignalling(): boolean {
     return this.#notifier.busy;
   }
 
@@ -52,7 +58,7 @@ export class Line {
     for (const operation of operations) this.#requests.delete(operation);
   }
 
-  standing(operation: string): Standing {
+  standing(operation: string): QueuePosition {
     return this.#notifier.standing(operation, this.#requests.has(operation));
   }
 
@@ -66,7 +72,7 @@ export class Line {
   }
 
   /** Answers each request. A request stays in the queue until its final answer has been sent. */
-  tell({ requests }: Settle, { fence, heldBy, turns = [], admitted }: Settled): void {
+  answer({ requests }: SettleLockInput, { fence, heldBy, turns = [], admitted }: SettleLockResult): void {
     const notified = (operation: string) => () => {
       this.#requests.delete(operation);
       if (this.#requests.size >= MAX_REQUESTS) this.#hasRoom();
@@ -82,8 +88,8 @@ export class Line {
           workflowId,
           type,
           since = heldBy.since,
-        } = turns.find((one) => conflict(one, request)) ?? heldBy;
-        const ahead = waiting.filter((one) => conflict(one, request)).length;
+        } = turns.find((one) => scopesConflict(one, request)) ?? heldBy;
+        const ahead = waiting.filter((one) => scopesConflict(one, request)).length;
         const by = { workflowId, type, since, ahead };
         waiting.push(request);
         if (wait) this.#notifier.inLine(request, by);
@@ -98,7 +104,7 @@ type OnSent = () => void;
 /** Signals to operations whether their requests are granted, refused or queued. */
 class Notifier {
   /** The lock holder that blocks each queued operation. */
-  readonly #blockedBy = new Map<string, InTheWay>();
+  readonly #blockedBy = new Map<string, LockBlocker>();
   readonly #sending = new Set<string>();
   /** Operations that already know that they are queued. */
   readonly #notified: Set<string>;
@@ -112,7 +118,7 @@ class Notifier {
     return this.#sending.size > 0;
   }
 
-  standing(operation: string, inLine: boolean): Standing {
+  standing(operation: string, inLine: boolean): QueuePosition {
     const by = this.#blockedBy.get(operation);
     return { inLine, ...(inLine && by ? { by } : {}) };
   }
@@ -121,12 +127,12 @@ class Notifier {
     this.#send(request, { operation: request.operation, kind: 'granted', fence }, notified);
   }
 
-  refuse(request: AdmissionRequest, by: InTheWay, notified: OnSent): void {
+  refuse(request: AdmissionRequest, by: LockBlocker, notified: OnSent): void {
     this.#send(request, { operation: request.operation, kind: 'refused', by }, notified);
   }
 
   /** Only the front of the queue is signalled about each new holder. The others poll, so a long queue costs no more. */
-  inLine(request: AdmissionRequest, by: InTheWay): void {
+  inLine(request: AdmissionRequest, by: LockBlocker): void {
     const { operation } = request;
     const before = this.#blockedBy.get(operation);
     this.#blockedBy.set(operation, by);
@@ -136,7 +142,7 @@ class Notifier {
     if (hasChanged) this.#send(request, { operation, kind: 'in line', by });
   }
 
-  #send({ operation, workflowId }: AdmissionRequest, answer: Answer, notified?: OnSent): void {
+  #send({ operation, workflowId }: AdmissionRequest, answer: LockReply, notified?: OnSent): void {
     const key = `${answer.kind} ${operation}`;
     if (this.#sending.has(key)) return;
     this.#sending.add(key);

@@ -21,15 +21,20 @@ import {
 } from '@temporalio/workflow';
 import { z } from 'zod';
 import { requestSchema, type AdmissionRequest } from '../../domain/lock/leases.ts';
-import { releaseSchema, type Release, type Settle, type Settled } from '../../domain/lock/messages.ts';
+import {
+  releaseSchema,
+  type Release,
+  type SettleLockInput,
+  type SettleLockResult,
+} from '../../domain/lock/messages.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { askSignal, releaseSignal, standingQuery } from '../runtime/messages.ts';
-import { LOOK, wait } from '../runtime/retries.ts';
-import { isLong } from '../runtime/continue-as-new.ts';
-import { Line, lineSchema } from './queue.ts';
+import { SHORT_OPTIONS, pollingOptions } from '../runtime/retries.ts';
+import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { LockQueue, lockQueueSchema } from './queue.ts';
 import { scheduleUnfenced } from '../runtime/activities.ts';
 
 const keeperInput = z.object({
@@ -47,18 +52,18 @@ const RETRY_MS = 15_000;
 const MONTH_MS = 30 * 24 * 3_600_000;
 
 export const zoneKeeper = async (raw: unknown, ...queue: unknown[]): Promise<void> =>
-  new LockManager(keeperInput.parse(raw), lineSchema.parse(queue).flat()).run();
+  new LockManager(keeperInput.parse(raw), lockQueueSchema.parse(queue).flat()).run();
 
 /** The workflow never ends, so it moves to each new release. Every change to its commands needs `patched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneKeeper);
 
 class LockManager {
   readonly #input: KeeperInput;
-  readonly #queue: Line;
+  readonly #queue: LockQueue;
   /** Operations that have released the lock and are about to close. */
   readonly #ending: Set<string>;
   #last: boolean;
-  #settled: Settled | undefined;
+  #settled: SettleLockResult | undefined;
   #error = '';
   /** True if something has happened since the last `keeper.settle`, and at the start of a run. */
   #due = true;
@@ -68,7 +73,7 @@ class LockManager {
 
   constructor(input: KeeperInput, queue: readonly AdmissionRequest[]) {
     this.#input = input;
-    this.#queue = new Line(queue, () => (this.#due = true));
+    this.#queue = new LockQueue(queue, () => (this.#due = true));
     this.#ending = new Set(input.ending);
     this.#last = input.last;
     setHandler(askSignal, (request) => this.#ask(request));
@@ -80,8 +85,8 @@ class LockManager {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [this.#input.zone] });
     for (;;) {
       await this.#wake();
-      if (this.#canContinueAsNew && isLong(this.#input.maxEvents))
-        await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.parts);
+      if (this.#canContinueAsNew && isHistoryLong(this.#input.maxEvents))
+        await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.batches);
       if (!this.#due) return;
       await this.#settle();
       setCurrentDetails(detailsOf(this.#settled, this.#queue.requests, this.#error));
@@ -91,7 +96,7 @@ class LockManager {
   /** Returns when there is something to do. */
   async #wake(): Promise<void> {
     const isReady = () =>
-      this.#due || (this.#canContinueAsNew && (isLong(this.#input.maxEvents) || this.#isOver));
+      this.#due || (this.#canContinueAsNew && (isHistoryLong(this.#input.maxEvents) || this.#isOver));
     if (this.#quietPeriod === undefined) return condition(isReady);
     const isWoken = await condition(isReady, Math.max(1, this.#quietPeriod.untilMs - Date.now()));
     if (!isWoken) this.#due = true;
@@ -99,7 +104,7 @@ class LockManager {
 
   /** False while a signal is being sent or in-flight requests are waited for: a new run would start those over. */
   get #canContinueAsNew(): boolean {
-    return !this.#queue.isTelling && this.#quietPeriod === undefined;
+    return !this.#queue.isSignalling && this.#quietPeriod === undefined;
   }
 
   /** True once the zone is destroyed and no operation holds or wants its lock. */
@@ -128,7 +133,7 @@ class LockManager {
     const settle = this.#settleInput();
     try {
       const settled = await scheduleUnfenced['keeper.settle'](settle, {
-        ...LOOK,
+        ...SHORT_OPTIONS,
         taskQueue: QUEUES.keeper,
         summary: `assigning the lock (${settle.requests.length} queued, ${settle.ending.length} releasing)`,
       });
@@ -143,7 +148,7 @@ class LockManager {
     }
   }
 
-  #settleInput(): Settle {
+  #settleInput(): SettleLockInput {
     const isQuiet = this.#quietPeriod !== undefined && Date.now() >= this.#quietPeriod.untilMs;
     return {
       zone: this.#input.zone,
@@ -154,7 +159,7 @@ class LockManager {
     };
   }
 
-  #applySettled(settle: Settle, settled: Settled): void {
+  #applySettled(settle: SettleLockInput, settled: SettleLockResult): void {
     const { heldBy, gone, quietMs } = settled;
     const over = quietMs === undefined ? settled.over : heldBy && { since: heldBy.since, quietMs };
     this.#settled = settled;
@@ -163,7 +168,7 @@ class LockManager {
     if (over === undefined) this.#quietPeriod = undefined;
     else if (this.#quietPeriod?.since !== over.since)
       this.#quietPeriod = { since: over.since, untilMs: Date.now() + over.quietMs };
-    this.#queue.tell(settle, settled);
+    this.#queue.answer(settle, settled);
     void this.#watch();
   }
 
@@ -173,7 +178,10 @@ class LockManager {
     this.#watching = true;
     const what = { taskQueue: QUEUES.keeper, summary: 'checking that the lock holders are still running' };
     try {
-      await scheduleUnfenced['keeper.watch']({ zone: this.#input.zone }, { ...wait(MONTH_MS), ...what });
+      await scheduleUnfenced['keeper.watch'](
+        { zone: this.#input.zone },
+        { ...pollingOptions(MONTH_MS), ...what },
+      );
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
       await sleep(RETRY_MS, { summary: 'retry delay: cannot check the lock holders' });
@@ -189,7 +197,11 @@ class LockManager {
 }
 
 /** The lock manager's Current Details in the Temporal UI. */
-function detailsOf(settled: Settled | undefined, queue: readonly AdmissionRequest[], error: string): string {
+function detailsOf(
+  settled: SettleLockResult | undefined,
+  queue: readonly AdmissionRequest[],
+  error: string,
+): string {
   const queued = queue.map(
     ({ workflowId, askedAt }) => `- queued: ${escapeMarkdown(workflowId)} since ${askedAt}`,
   );
@@ -200,7 +212,7 @@ function detailsOf(settled: Settled | undefined, queue: readonly AdmissionReques
   ].join('\n\n');
 }
 
-function holderText(settled: Settled | undefined): string {
+function holderText(settled: SettleLockResult | undefined): string {
   if (settled?.heldBy === undefined) return '- free';
   const { heldBy, holders, fence, turns = [] } = settled;
   const children = holders > 1 ? ` and ${holders - 1} of its child operations` : '';

@@ -1,22 +1,22 @@
-import type { InEtcd, Some } from '../../activities/zone/catch-up-mutations.ts';
-import { batchesOf } from '../../domain/batches.ts';
+import type { EtcdOnlyKind, ResourceBatch } from '../../activities/zone/catch-up-mutations.ts';
+import { chunksOf } from '../../domain/batches.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 /** Resources per activity, to keep each activity short and its payload small. */
-const BATCH_SIZES: Readonly<Record<InEtcd, number>> = {
+const BATCH_SIZES: Readonly<Record<EtcdOnlyKind, number>> = {
   'discovery-member': 25,
   'node-admission': 25,
   'service-definition': 10,
   node: 50,
 };
 
-interface Step<K extends InEtcd> extends Omit<Some<K>, 'owner'> {
+interface Step<K extends EtcdOnlyKind> extends Omit<ResourceBatch<K>, 'owner'> {
   readonly step: string;
   readonly summary: string;
 }
 
 /** Adds resources to, or removes them from, an etcd that has missed changes. It is one step however many there are. */
-export async function catchUp<K extends InEtcd>(
+export async function reconcileInEtcd<K extends EtcdOnlyKind>(
   operation: Operation,
   zone: string,
   verb: 'add' | 'forget',
@@ -27,7 +27,7 @@ export async function catchUp<K extends InEtcd>(
   const owner = { environment, zone, operation: operation.id, step, incarnation: 1, name: zone };
   const apply = verb === 'add' ? operation.mutate['restored.add'] : operation.mutate['restored.forget'];
   const all = async () => {
-    for (const batch of batchesOf(plans, BATCH_SIZES[kind]))
+    for (const batch of chunksOf(plans, BATCH_SIZES[kind]))
       await apply({ kind, owner, plans: batch }, summary, zone);
   };
   await operation.asStep(step, all, summary);

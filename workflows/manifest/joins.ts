@@ -1,16 +1,16 @@
 /** Adds machines to an active zone. Shared by all operations that do so. */
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { mustRef, type Refs } from '../../domain/plan.ts';
+import { requireOutput, type Refs } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { Wave } from '../../domain/zone/operations/waves.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { applyPlan, type Ledger } from '../runtime/steps.ts';
-import { zoneParts } from './manifest.ts';
+import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
+import { manifestEditor } from './manifest.ts';
 
 /** Continue as new before a wave of joins if the history has this many events. */
-export const BEFORE_WAVE = 300;
+export const MAX_EVENTS_BEFORE_WAVE = 300;
 
 /**
  * Joins several workers concurrently. None becomes schedulable until a test pod has answered on all of them.
@@ -24,21 +24,23 @@ export async function joinWave(
   { machines, steps, hash }: Wave & { readonly hash: string },
   refs: Refs,
 ): Promise<void> {
-  await zoneAnswers(operation, place.zone);
-  await joinBy(operation, place, { steps, refs }, (created) =>
-    operation.together(...machines.map((machine) => () => podAnswers(operation, { machine, hash }, created))),
+  await waitForApiServer(operation, place.zone);
+  await joinWithHealthCheck(operation, place, { steps, refs }, (created) =>
+    operation.runConcurrently(
+      ...machines.map((machine) => () => checkWorkerHealth(operation, { machine, hash }, created)),
+    ),
   );
-  operation.keep(`${machines.map(({ name }) => name).join(', ')} have joined`);
+  operation.commit(`${machines.map(({ name }) => name).join(', ')} have joined`);
 }
 
 /** The order of every join: run all steps except admissions, run the health check, then make the nodes schedulable. */
-export async function joinBy<T>(
+export async function joinWithHealthCheck<T>(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
   { steps, refs }: Pick<Wave, 'steps'> & { readonly refs: Refs },
-  healthCheck: (created: Refs, ledger: Ledger) => Promise<T>,
+  healthCheck: (created: Refs, ledger: StepRecorder) => Promise<T>,
 ): Promise<T> {
-  const ledger = zoneParts(operation, place, steps);
+  const ledger = manifestEditor(operation, place, steps);
   await ledger.hold();
   const { last = [], first = [] } = Object.groupBy(steps, ({ kind }) =>
     kind === 'node-admission' ? 'last' : 'first',
@@ -50,7 +52,7 @@ export async function joinBy<T>(
 }
 
 /** Checked before launching a machine, because its join could not be confirmed without the API server. */
-export const zoneAnswers = (operation: Operation, zone: string) =>
+export const waitForApiServer = (operation: Operation, zone: string) =>
   operation.waitFor['apiserver.ready'](
     {},
     {
@@ -62,13 +64,13 @@ export const zoneAnswers = (operation: Operation, zone: string) =>
   );
 
 /** Health check of a worker: the node is ready, and the border reaches a test pod on it over the new routes. */
-export async function podAnswers(
+export async function checkWorkerHealth(
   operation: Operation,
   { machine, hash }: Pick<JoinPlan, 'machine' | 'hash'>,
   refs: Refs,
 ) {
   const { zone } = operation.input;
-  const instanceId = mustRef(refs, instanceStep(machine.name));
+  const instanceId = requireOutput(refs, instanceStep(machine.name));
   if (machine.role !== 'worker' || zone === undefined) return undefined;
   const node = nodeName({ instanceId, role: machine.role });
   await operation.waitFor['node.ready']({ node, instanceId }, { what: `node ${node} to be ready`, zone });

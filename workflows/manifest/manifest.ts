@@ -6,15 +6,20 @@ import type { Amendment } from '../../domain/zone/operations/amend.ts';
 import {
   manifestKey,
   type ManifestEntry,
-  type Migrated,
+  type MigrationResult,
   type ZoneState,
 } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import type { FailedEnd, Operation } from '../runtime/operation.ts';
-import { untilReady } from '../runtime/readiness.ts';
-import { madeBefore, type Begun, type Ledger, type Made } from '../runtime/steps.ts';
+import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
+import { waitUntilReady } from '../runtime/readiness.ts';
+import {
+  refsFromEarlierRuns,
+  type StartedStep,
+  type StepRecorder,
+  type FinishedStep,
+} from '../runtime/steps.ts';
 
-export interface ManifestWriter extends Ledger {
+export interface ManifestWriter extends StepRecorder {
   /** Creates the manifest, before any resource. */
   open(): Promise<void>;
   /** Writes the zone's final state. */
@@ -22,13 +27,13 @@ export interface ManifestWriter extends Ledger {
 }
 
 /** Updates the manifest of an existing zone. */
-export interface ZoneParts extends Ledger {
+export interface ManifestEditor extends StepRecorder {
   /** Makes this operation the manifest's writer. Fails unless the zone is active. */
   hold(): Promise<void>;
   /** Records the zone's new spec and image. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
   /** Records the image for future machines, and how future borders reach Temporal. */
-  migrate(migrated: Migrated): Promise<void>;
+  migrate(migrated: MigrationResult): Promise<void>;
   /** Removes deleted resources from the manifest. */
   forget(steps: readonly string[]): Promise<void>;
 }
@@ -38,24 +43,24 @@ export interface ZoneParts extends Ledger {
  * the next write, so the manifest lists every resource that may exist however the operation ends. After a full rollback
  * the zone is marked destroyed. If resources were kept or could not be undone, they stay listed for `zone destroy`.
  */
-export function manifestWriter(
+export function newManifestWriter(
   operation: Operation,
   { zone, spec, facts }: InputOf<'CreateZone'>,
 ): ManifestWriter {
   const name = { bucket: facts.bucket, key: manifestKey(zone) };
   const { change, forget, flush, noted, ...ledger } = openLedger(operation, name);
   let isActive = false;
-  const recordFailure = async ({ kept, undone, stuck }: FailedEnd) => {
+  const recordFailure = async ({ kept, undone, stuck }: RollbackOutcome) => {
     await flush();
     // Once the zone is active, a later failure of this operation must not mark it destroyed.
-    if (kept || (isActive && (undone.length === 0 || operation.hasKept))) return;
-    if (stuck.length === 0) operation.zoneEnds();
+    if (kept || (isActive && (undone.length === 0 || operation.hasCommitted))) return;
+    if (stuck.length === 0) operation.markZoneEnded();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
   };
   return {
     ...ledger,
     open: async () => {
-      if (madeBefore(operation).size === 0)
+      if (refsFromEarlierRuns(operation).size === 0)
         await operation.mutate['manifest.open']({ ...change(), spec, facts }, 'creating the manifest');
       operation.afterFailure(recordFailure);
     },
@@ -73,17 +78,17 @@ export function manifestWriter(
  *
  * @param steps the steps that the operation will run; each is recorded with its dependencies
  */
-export function zoneParts(
+export function manifestEditor(
   operation: Operation,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
   steps: readonly PlannedStep[] = [],
-): ZoneParts {
+): ManifestEditor {
   const { change, forget, flush, noted, ...ledger } = openLedger(
     operation,
     { bucket, key: manifestKey(zone) },
     steps,
   );
-  const recordFailure = async ({ kept, undone, stuck }: FailedEnd) => {
+  const recordFailure = async ({ kept, undone, stuck }: RollbackOutcome) => {
     await flush();
     // Committed steps have no undo any more, and stay in the manifest.
     const gone = noted(stuck).filter((step) => undone.includes(step));
@@ -122,7 +127,7 @@ function openLedger(
   const name = { ...object, operation: operation.id };
   const change = () => ({ ...name, at: new Date().toISOString() });
   const needs = new Map(steps.map((step) => [step.step, dependenciesOf(step)]));
-  const noted = new Set(madeBefore(operation).keys());
+  const noted = new Set(refsFromEarlierRuns(operation).keys());
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
   /**
@@ -167,12 +172,12 @@ function openLedger(
     flush,
     /** The recorded steps, except those that could not be undone. */
     noted: (stuck: readonly string[]) => [...noted].filter((step) => !stuck.includes(step)),
-    begin: (begun: Begun): Promise<void> => {
+    begin: (begun: StartedStep): Promise<void> => {
       noted.add(begun.step);
       pending.push(begun);
       return patched(SHARES_WRITES) ? (next ??= flush()) : flush();
     },
-    note: (made: Made): void => {
+    note: (made: FinishedStep): void => {
       pending.push(made);
     },
     written: () => flush(),
@@ -192,9 +197,9 @@ function openLedger(
  * Updates a resource in place. There is no undo: until the update finishes, the manifest holds both the old and the new
  * plan, so that the next operation can move the resource to either.
  */
-export async function amendPart(
+export async function updateResource(
   operation: Operation,
-  manifest: Ledger,
+  manifest: StepRecorder,
   amendment: Amendment,
   summary: string,
 ): Promise<void> {
@@ -203,7 +208,7 @@ export async function amendPart(
     manifest.note(amendment);
     await manifest.written();
     const ref = await operation.mutate['part.amend'](amendment, summary);
-    await operation.orDecide(step, () => untilReady(operation, kind, { owner, plan }, ref));
+    await operation.askOnFailure(step, () => waitUntilReady(operation, kind, { owner, plan }, ref));
     manifest.note({ step, kind, owner, plan, ref });
     await manifest.written();
   };

@@ -1,11 +1,11 @@
 /** Helpers for reading and deleting the resources that a zone manifest lists. */
-import { batchesOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/batches.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { UndoEntry } from '../runtime/undo.ts';
 
 /** The undo entry that deletes a resource. If its creation never returned, the resource may still appear later. */
-export function undoOfPart(
+export function undoEntryFor(
   { kind, owner, plan, ref }: ManifestEntry,
   layer: number,
   zone: string,
@@ -18,7 +18,7 @@ export function undoOfPart(
 const BATCH = 20;
 
 /** Reads the manifest entries of these steps in batches, since there may be one for every machine. */
-export async function partsOfSteps(
+export async function readManifestEntries(
   operation: Operation,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
   steps: readonly string[],
@@ -27,13 +27,13 @@ export async function partsOfSteps(
   const name = { bucket, key: manifestKey(zone) };
   const parts: ManifestEntry[] = [];
   // Sequential, because each activity loads the whole manifest, which can be megabytes.
-  for (const batch of batchesOf(steps, BATCH))
+  for (const batch of chunksOf(steps, BATCH))
     parts.push(...(await operation.read['manifest.parts']({ ...name, steps: batch }, summary)));
   return parts;
 }
 
 /** Deletes the signing requests and reports that a machine uploaded. They are in the folder of its certificates. */
-export async function purgeEvidence(
+export async function deleteMachineFiles(
   operation: Operation,
   zone: string,
   parts: readonly ManifestEntry[],

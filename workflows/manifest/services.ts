@@ -1,4 +1,4 @@
-import { batchesOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/batches.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Operation } from '../runtime/operation.ts';
 
@@ -11,21 +11,21 @@ interface Place {
 const BATCH = 10;
 
 /** Calls `read` on batches of names, so that no payload grows with the zone, and merges the results. */
-export async function inBatches<T>(
+export async function readInBatches<T>(
   names: readonly string[],
   read: (services: readonly string[]) => Promise<Readonly<Record<string, T>>>,
 ): Promise<Readonly<Record<string, T>>> {
-  const results = await Promise.all(batchesOf(names, BATCH).map(read));
+  const results = await Promise.all(chunksOf(names, BATCH).map(read));
   return Object.assign({}, ...results) as Readonly<Record<string, T>>;
 }
 
 /** Reads these services from the zone's services record. */
-export const recordedOf = (
+export const readRecordedServices = (
   operation: Operation,
   { bucket, zone }: Place,
   names: readonly string[],
 ): Promise<Readonly<Record<string, RecordedService>>> =>
-  inBatches(names, async (services) => {
+  readInBatches(names, async (services) => {
     const summary = `reading the record of ${services.join(', ')} in ${zone}`.slice(0, 200);
     return (await operation.read['services.ground']({ bucket, zone, services }, summary)).recorded;
   });

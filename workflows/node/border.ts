@@ -8,18 +8,18 @@ import type { FailureType } from '../../domain/errors.ts';
 import { resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { amended } from '../../domain/zone/operations/amend.ts';
+import { amendmentFor } from '../../domain/zone/operations/amend.ts';
 import { balancerStep } from '../../domain/zone/steps/load-balancer-steps.ts';
 import { withBorder, withoutBorder, withTarget } from '../../domain/zone/steps/border-steps.ts';
 import { PUBLIC_NAMES } from '../../domain/zone/dns/dns-steps.ts';
-import { ofMachine } from '../../domain/zone/layout/machine-names.ts';
+import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
-import type { Ledger } from '../runtime/steps.ts';
-import { catchUp } from '../manifest/catch-up.ts';
-import { amendPart } from '../manifest/manifest.ts';
-import { partsOfSteps } from '../manifest/resources.ts';
+import type { StepRecorder } from '../runtime/steps.ts';
+import { reconcileInEtcd } from '../manifest/catch-up.ts';
+import { updateResource } from '../manifest/manifest.ts';
+import { readManifestEntries } from '../manifest/resources.ts';
 
 export interface Border {
   readonly bucket: string;
@@ -30,13 +30,13 @@ export interface Border {
 }
 
 /** Health check of a border: its router has loaded the current routes. */
-export async function routerAnswers(
+export async function checkRouterHealth(
   operation: Operation,
   { zone, machine }: Pick<Border, 'zone' | 'machine'>,
   instanceId: string,
 ): Promise<void> {
   const what = `the router of ${machine} to answer`;
-  await operation.orDecide(what, async () => {
+  await operation.askOnFailure(what, async () => {
     const { silent } = await operation.waitOrThrow['discovery.loaded']({ revision: 0 }, { what, zone });
     const type: FailureType = 'GateFailed';
     if (silent.includes(instanceId))
@@ -44,14 +44,18 @@ export async function routerAnswers(
   });
 }
 
-export async function leadTo(operation: Operation, manifest: Ledger, border: Border): Promise<void> {
+export async function addBorderToTraffic(
+  operation: Operation,
+  manifest: StepRecorder,
+  border: Border,
+): Promise<void> {
   await redirectTraffic(operation, manifest, border, 'to');
 }
 
 /** @param isAlive the border still serves clients that have cached its address, so wait for the DNS TTL to expire */
-export async function leadAway(
+export async function removeBorderFromTraffic(
   operation: Operation,
-  manifest: Ledger,
+  manifest: StepRecorder,
   border: Border,
   isAlive: boolean,
 ): Promise<void> {
@@ -61,7 +65,7 @@ export async function leadAway(
   const ms = 1_000 * Math.max(...names.records.map(({ ttlSeconds }) => ttlSeconds));
   const what = `cached DNS records of ${machine} to expire`;
   const until = new Date(Date.now() + ms).toISOString();
-  await operation.status.during({ what, until, then: 'the machine is removed' }, () =>
+  await operation.status.whileWaiting({ what, until, then: 'the machine is removed' }, () =>
     sleep(ms, { summary: what }),
   );
 }
@@ -69,7 +73,7 @@ export async function leadAway(
 /** @returns the new DNS records, or `undefined` if they did not change */
 async function redirectTraffic(
   operation: Operation,
-  manifest: Ledger,
+  manifest: StepRecorder,
   border: Border,
   direction: 'to' | 'away from',
 ): Promise<PlanOf<'dns-records'> | undefined> {
@@ -80,26 +84,26 @@ async function redirectTraffic(
     PUBLIC_NAMES,
     balancerStep('border'),
     instanceStep(machine),
-    ...(ofMachine(machine).steps ?? []),
+    ...(machineSelector(machine).steps ?? []),
   ];
-  const parts = await partsOfSteps(operation, border, steps, "reading the zone's DNS records");
+  const parts = await readManifestEntries(operation, border, steps, "reading the zone's DNS records");
   const balancer = parts.find(({ kind }) => kind === 'load-balancer');
   const privateIp = parts.find(({ kind }) => kind === 'instance')?.ref?.['privateIp'];
   if (balancer !== undefined && typeof privateIp === 'string') {
-    const balanced = amended(
+    const balanced = amendmentFor(
       balancer,
       withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, direction === 'to'),
     );
-    if (balanced !== undefined) await amendPart(operation, manifest, balanced, summary);
+    if (balanced !== undefined) await updateResource(operation, manifest, balanced, summary);
   }
   const part = parts.find(({ step }) => step === PUBLIC_NAMES);
   const publicIp = parts.find(({ kind }) => kind === 'elastic-ip')?.ref?.['publicIp'];
   // An Elastic IP whose allocation never finished has no known address.
   if (part === undefined || typeof publicIp !== 'string') return undefined;
   const names = change(part.plan as PlanOf<'dns-records'>, { name: `${machine}.${domain}`, publicIp });
-  const amendment = amended(part, names);
+  const amendment = amendmentFor(part, names);
   if (amendment === undefined) return undefined;
-  await amendPart(operation, manifest, amendment, summary);
+  await updateResource(operation, manifest, amendment, summary);
   return names;
 }
 
@@ -118,7 +122,7 @@ interface Deferred {
  */
 export async function deferRegistration(
   operation: Operation,
-  manifest: Ledger,
+  manifest: StepRecorder,
   { step: { step, kind, name, plan: planned }, made, replaced }: Deferred,
 ): Promise<void> {
   const { environment, zone } = operation.input;
@@ -137,7 +141,7 @@ export async function deferRegistration(
 
 /** Removes from discovery the machines that were replaced while the directors were down. */
 export const deregisterFormer = (operation: Operation, zone: string, entry: ManifestEntry): Promise<void> =>
-  catchUp(operation, zone, 'forget', {
+  reconcileInEtcd(operation, zone, 'forget', {
     step: `${entry.step}/former`,
     kind: 'discovery-member',
     summary: 'deregistering replaced borders',
@@ -146,7 +150,7 @@ export const deregisterFormer = (operation: Operation, zone: string, entry: Mani
 
 export async function registerBorder(
   operation: Operation,
-  manifest: Ledger,
+  manifest: StepRecorder,
   { zone }: { readonly zone: string },
   entry: ManifestEntry,
 ): Promise<void> {
@@ -154,13 +158,13 @@ export async function registerBorder(
   const plan = discoveryMember.plan.parse(entry.plan);
   const { machine, instanceId } = plan;
   await deregisterFormer(operation, zone, entry);
-  await catchUp(operation, zone, 'add', {
+  await reconcileInEtcd(operation, zone, 'add', {
     step,
     kind: 'discovery-member',
     summary: `registering ${machine} in service discovery`,
     plans: [plan],
   });
-  await routerAnswers(operation, { zone, machine }, instanceId);
+  await checkRouterHealth(operation, { zone, machine }, instanceId);
   manifest.note({ step, kind, owner, plan, ref: { id: borderKey(instanceId) } });
   await manifest.written();
 }

@@ -2,10 +2,10 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { nodeStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
-import { failLeftover } from '../runtime/ending.ts';
+import { leftoverFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { unwind } from '../runtime/undo.ts';
-import { undoOfPart } from '../manifest/resources.ts';
+import { runUndos } from '../runtime/undo.ts';
+import { undoEntryFor } from '../manifest/resources.ts';
 
 const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, 'elastic-ip': 0 };
 
@@ -13,17 +13,17 @@ const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, '
  * Deletes a machine's resources. The instance goes first, because a running kubelet could register again. Then come the
  * Node object, the remaining resources, and last the Elastic IP.
  */
-export async function unmake(
+export async function deleteMachineResources(
   operation: Operation,
   plan: RemovePlan,
   parts: readonly ManifestEntry[],
 ): Promise<void> {
   const { zone } = plan;
   const entries = [...parts, ...nodeEntry(plan, parts)].map((part) =>
-    undoOfPart(part, LAYERS[part.kind] ?? 1, zone),
+    undoEntryFor(part, LAYERS[part.kind] ?? 1, zone),
   );
-  const stuck = await unwind(entries, operation);
-  if (stuck.length > 0) throw failLeftover(operation, stuck, []);
+  const stuck = await runUndos(entries, operation);
+  if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
 }
 
 /** An entry for the Node object of one of the zone's initial machines, which the manifest does not list. */

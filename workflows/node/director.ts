@@ -6,14 +6,14 @@ import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { scheduleRead } from '../runtime/activities.ts';
 import { gaveUpAfter } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { LOOK } from '../runtime/retries.ts';
-import { orTerminate } from './terminate-fallback.ts';
+import { SHORT_OPTIONS } from '../runtime/retries.ts';
+import { waitOrAskToTerminate } from './terminate-fallback.ts';
 
 const membersOf = ({ steps }: JoinPlan) =>
   steps.flatMap((step) => (step.kind === 'etcd-member' ? [step.plan as PlanOf<'etcd-member'>] : []));
 
 /** Checked before a director is created: all etcd members are healthy, and none is still joining. */
-export async function etcdAdmits(operation: Operation, plan: JoinPlan): Promise<void> {
+export async function checkEtcdAcceptsMember(operation: Operation, plan: JoinPlan): Promise<void> {
   for (const { cluster, name, peerUrl } of membersOf(plan)) {
     await operation.read['etcd.admits'](
       { cluster, name, peerUrl },
@@ -28,7 +28,7 @@ export async function etcdAdmits(operation: Operation, plan: JoinPlan): Promise<
  *
  * @param members expected number of etcd members
  */
-export async function directorAnswers(
+export async function checkDirectorHealth(
   operation: Operation,
   plan: JoinPlan,
   members = membersAfter(plan),
@@ -62,12 +62,15 @@ export async function refuseBelowQuorum(
   { members = [], machine, zone, force }: RemovePlan,
 ): Promise<boolean> {
   for (const member of members) {
-    await operation.gate();
+    await operation.waitIfPaused();
     const summary = `checking that etcd "${member.cluster}" keeps its quorum without ${machine}`;
     const timeout = force ? { scheduleToCloseTimeout: FORCED_TIMEOUT_MS } : {};
-    const check = () => scheduleRead['etcd.releases'](member, { ...LOOK, ...timeout, summary }, zone);
-    if (!force) await operation.orDecide(summary, check, 'GateFailed');
-    else if (!(await orTerminate(operation, machine, () => check().catch(throwGaveUp), 'GateFailed')))
+    const check = () =>
+      scheduleRead['etcd.releases'](member, { ...SHORT_OPTIONS, ...timeout, summary }, zone);
+    if (!force) await operation.askOnFailure(summary, check, 'GateFailed');
+    else if (
+      !(await waitOrAskToTerminate(operation, machine, () => check().catch(throwGaveUp), 'GateFailed'))
+    )
       return false;
   }
   return true;
@@ -78,15 +81,15 @@ const throwGaveUp = (error: unknown): never => {
 };
 
 /** Refuses to take a director down temporarily if an etcd cluster would lose its quorum meanwhile. */
-export async function refuseUnlessSpared(
+export async function checkQuorumDuringOutage(
   operation: Operation,
   { members = [], machine, zone }: RemovePlan,
 ): Promise<void> {
   for (const member of members) {
-    await operation.gate();
+    await operation.waitIfPaused();
     const summary = `checking that etcd "${member.cluster}" tolerates a temporary outage of ${machine}`;
-    const check = () => scheduleRead['etcd.spares'](member, { ...LOOK, summary }, zone);
-    await operation.orDecide(summary, check, 'GateFailed');
+    const check = () => scheduleRead['etcd.spares'](member, { ...SHORT_OPTIONS, summary }, zone);
+    await operation.askOnFailure(summary, check, 'GateFailed');
   }
 }
 
@@ -94,7 +97,7 @@ export async function refuseUnlessSpared(
  * Removes a director's members from their etcd clusters, after the commit point. The machine must still be running,
  * because a cluster of two needs both votes.
  */
-export async function leaveEtcd(
+export async function removeEtcdMembers(
   operation: Operation,
   { members = [], machine, zone }: RemovePlan,
 ): Promise<void> {

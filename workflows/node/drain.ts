@@ -1,20 +1,20 @@
-import type { Drain, Drained } from '../../activities/node/drain-mutations.ts';
-import { blockedKey, blockedText, type Blocked } from '../../domain/zone/kubernetes/drain.ts';
+import type { DrainInput, DrainResult } from '../../activities/node/drain-mutations.ts';
+import { blockedKey, blockedText, type BlockedPod } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
-import { isAlive } from './machine.ts';
-import { askWhetherItGoes } from './terminate-fallback.ts';
+import { isMachineRunning } from './machine.ts';
+import { askWhetherToTerminate } from './terminate-fallback.ts';
 
-type Known = Pick<Drained, 'ready' | 'blocked'>;
+type Known = Pick<DrainResult, 'ready' | 'blocked'>;
 type DrainedNode = RemovePlan & Known & { readonly uid: string };
-type DrainRequest = Omit<Drain, 'known'>;
+type DrainRequest = Omit<DrainInput, 'known'>;
 
 /**
  * `dead`: the machine stopped, so its pods will not terminate. `left`: the user chose to terminate it with its pods.
  */
-export type Emptied = 'empty' | 'dead' | 'left';
+export type DrainOutcome = 'empty' | 'dead' | 'left';
 
 /** Time that newly evicted pods get before the user is asked. */
 const RECHECK_MS = 10_000;
@@ -27,7 +27,7 @@ export async function drainNode(
   operation: Operation,
   plan: DrainedNode,
   deadlineMs: number,
-): Promise<Emptied> {
+): Promise<DrainOutcome> {
   const { node = '', instanceId, uid, machine, zone } = plan;
   let order: DrainRequest = {
     node,
@@ -66,12 +66,12 @@ export async function drainNode(
 function askAboutBlockedPods(
   operation: Operation,
   machine: string,
-  blocked: readonly Blocked[],
+  blocked: readonly BlockedPod[],
   { round, order }: { readonly round: number; readonly order: DrainRequest },
 ): Promise<string> {
   const because = `${machine} was not drained in time: ${blockedText(blocked, 3)}`;
   const canDelete = order.skipBudgets !== true && blocked.some(({ by }) => by === 'eviction');
-  if (!canDelete) return askWhetherItGoes(operation, machine, because);
+  if (!canDelete) return askWhetherToTerminate(operation, machine, because);
   return operation.ask({
     id: `drain-${round}`,
     text: `${because}. Wait again, delete the pods ignoring disruption budgets, terminate the machine with its remaining pods, or abort?`,
@@ -88,7 +88,7 @@ async function drainUntil(
     until,
     ...before
   }: { readonly order: DrainRequest; readonly until: number; readonly known: Known },
-): Promise<Emptied | 'late'> {
+): Promise<DrainOutcome | 'late'> {
   const { machine, zone } = plan;
   let { known } = before;
   for (;;) {
@@ -103,7 +103,7 @@ async function drainUntil(
       summary: `draining ${machine}`,
     };
     const status = await orLate(
-      operation.orDecide(
+      operation.askOnFailure(
         `draining ${machine}`,
         () => operation.waitOrThrow['node.drain'](drain, waiting),
         'GaveUp',
@@ -113,17 +113,17 @@ async function drainUntil(
     // If the Node object was deleted, there are no pods left to evict.
     if (status.state !== 'left') return 'empty';
     known = status;
-    if (!status.ready && !(await isAlive(operation, plan))) return 'dead';
+    if (!status.ready && !(await isMachineRunning(operation, plan))) return 'dead';
   }
 }
 
-const waitText = (machine: string, blocked: readonly Blocked[]): string =>
+const waitText = (machine: string, blocked: readonly BlockedPod[]): string =>
   blocked.length === 0
     ? `the pods of ${machine} to leave`
     : `the pods of ${machine} to leave: ${blockedText(blocked)}`;
 
 /** Turns the drain deadline into `late`. Other failures have already been put to the user, and are rethrown. */
-async function orLate(draining: Promise<Drained>): Promise<Drained | 'late'> {
+async function orLate(draining: Promise<DrainResult>): Promise<DrainResult | 'late'> {
   try {
     return await draining;
   } catch (error) {

@@ -7,10 +7,10 @@
 import { operations } from '../../domain/operations.ts';
 import { labelsText, labelStep, type LabelPlan } from '../../domain/zone/operations/label.ts';
 import { approve } from '../runtime/approval.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { applyPlan, type Ledger } from '../runtime/steps.ts';
-import { zoneParts } from '../manifest/manifest.ts';
+import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
+import { manifestEditor } from '../manifest/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 export interface LabelNodeResult {
@@ -21,26 +21,30 @@ export interface LabelNodeResult {
 
 export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
   runOperation(operations.LabelNode, raw, async (operation, input) => {
-    const plan = await planned(operation, 'LabelNode', input);
+    const plan = await makePlan(operation, 'LabelNode', input);
     const { zone, machine, labels } = plan;
     await approve(
       operation,
       plan.hash,
       `label ${machine} of ${plan.domain}: ${labelsText(labels)}`.slice(0, 300),
     );
-    const manifest = zoneParts(operation, input);
+    const manifest = manifestEditor(operation, input);
     await manifest.hold();
-    await relabel(operation, manifest, plan);
+    await relabelNode(operation, manifest, plan);
     return { zone, machine, labels };
   });
 
 /** Applies an approved label change to one node. */
-export async function relabel(operation: Operation, manifest: Ledger, plan: LabelPlan): Promise<void> {
+export async function relabelNode(
+  operation: Operation,
+  manifest: StepRecorder,
+  plan: LabelPlan,
+): Promise<void> {
   const { zone, machine, node, instanceId, labels } = plan;
   const wanted = { node, instanceId, keys: Object.keys(labels) };
   const before = await operation.read['node.labels'](wanted, `reading the labels of ${machine}`, zone);
   await applyPlan(operation, [labelStep(plan, before)]);
-  await operation.pastReturn(`${machine} is relabelled`, async () => {
+  await operation.passCommitPoint(`${machine} is relabelled`, async () => {
     manifest.note(plan.admission);
     await manifest.written();
   });

@@ -2,7 +2,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import { drainSteps, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { orTerminate } from './terminate-fallback.ts';
+import { waitOrAskToTerminate } from './terminate-fallback.ts';
 
 type Machine = Pick<RemovePlan, 'instanceId' | 'machine'>;
 
@@ -15,7 +15,7 @@ const stateOf = async (operation: Operation, { instanceId, machine }: Machine): 
  * True if the instance is running or pending. A node that stops reporting may only be partitioned from the network, so
  * this asks EC2.
  */
-export async function isAlive(operation: Operation, machine: Machine): Promise<boolean> {
+export async function isMachineRunning(operation: Operation, machine: Machine): Promise<boolean> {
   if (machine.instanceId === '') return false;
   const state = await stateOf(operation, machine);
   return state === 'running' || state === 'pending';
@@ -27,7 +27,7 @@ export async function isAlive(operation: Operation, machine: Machine): Promise<b
  *
  * @returns false if the pods are still there; they disappear when the machine is deleted
  */
-export async function takeFromDead(operation: Operation, plan: RemovePlan): Promise<boolean> {
+export async function releasePodsOfStoppedMachine(operation: Operation, plan: RemovePlan): Promise<boolean> {
   const { instanceId, machine, node = '', zone } = plan;
   const state = await stateOf(operation, plan);
   if (state === 'terminated' || state === 'shutting-down') return false;
@@ -36,7 +36,7 @@ export async function takeFromDead(operation: Operation, plan: RemovePlan): Prom
     progressMs: 2 * MINUTE,
     then: 'you are asked to wait, terminate the machine anyway, or abort',
   };
-  const hasStopped = await orTerminate(operation, machine, () =>
+  const hasStopped = await waitOrAskToTerminate(operation, machine, () =>
     operation.waitOrThrow['instance.state'](
       { instanceId, until: 'stopped' },
       { ...timeouts, what: `machine ${machine} to stop` },
@@ -45,7 +45,7 @@ export async function takeFromDead(operation: Operation, plan: RemovePlan): Prom
   if (!hasStopped) return false;
   await applyPlan(operation, drainSteps(plan).off);
   const what = `Kubernetes to delete the pods of ${machine}`;
-  return orTerminate(operation, machine, () =>
+  return waitOrAskToTerminate(operation, machine, () =>
     operation.waitOrThrow['node.empty']({ node, instanceId }, { ...timeouts, what, zone }),
   );
 }

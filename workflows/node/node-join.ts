@@ -8,16 +8,16 @@
  * 5. For a worker, label the node and make it schedulable. Undo: taint it again.
  */
 import { operations } from '../../domain/operations.ts';
-import { mustRef } from '../../domain/plan.ts';
+import { requireOutput } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { approve } from '../runtime/approval.ts';
-import { leadTo, routerAnswers } from './border.ts';
-import { directorAnswers, etcdAdmits } from './director.ts';
+import { addBorderToTraffic, checkRouterHealth } from './border.ts';
+import { checkDirectorHealth, checkEtcdAcceptsMember } from './director.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { joinBy, podAnswers, zoneAnswers } from '../manifest/joins.ts';
+import { joinWithHealthCheck, checkWorkerHealth, waitForApiServer } from '../manifest/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;
@@ -30,7 +30,7 @@ export interface NodeJoinResult {
 
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, async (operation, input) => {
-    const plan = await planned(operation, 'NodeJoin', input);
+    const plan = await makePlan(operation, 'NodeJoin', input);
     await approve(operation, plan.hash, `join ${plan.machine.name} to ${plan.domain}`);
     return joinMachine(operation, input, plan);
   });
@@ -42,17 +42,19 @@ export async function joinMachine(
   plan: JoinPlan,
 ): Promise<NodeJoinResult> {
   const refs = new Map(Object.entries(plan.uses));
-  await zoneAnswers(operation, place.zone);
-  await etcdAdmits(operation, plan);
+  await waitForApiServer(operation, place.zone);
+  await checkEtcdAcceptsMember(operation, plan);
   const { name: machine, role, privateIp } = plan.machine;
-  return joinBy(operation, place, { steps: plan.steps, refs }, async (created, manifest) => {
-    const instanceId = mustRef(created, instanceStep(machine));
-    const answered = await podAnswers(operation, plan, created);
-    if (role === 'director') await directorAnswers(operation, plan);
+  return joinWithHealthCheck(operation, place, { steps: plan.steps, refs }, async (created, manifest) => {
+    const instanceId = requireOutput(created, instanceStep(machine));
+    const answered = await checkWorkerHealth(operation, plan, created);
+    if (role === 'director') await checkDirectorHealth(operation, plan);
     if (role === 'border') {
       const border = { ...place, domain: plan.domain, machine };
-      await routerAnswers(operation, border, instanceId);
-      await operation.pastReturn(`${machine} receives traffic`, () => leadTo(operation, manifest, border));
+      await checkRouterHealth(operation, border, instanceId);
+      await operation.passCommitPoint(`${machine} receives traffic`, () =>
+        addBorderToTraffic(operation, manifest, border),
+      );
     }
     return {
       zone: place.zone,

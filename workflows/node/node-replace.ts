@@ -9,16 +9,16 @@
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
-import { isProven, troubled } from '../../domain/zone/state/witnesses.ts';
+import { isConfirmedDown, findDownMachines } from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { approve } from '../runtime/approval.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { declined } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { keptBy, mustBeSpared, replaceInSlot } from './replace-in-slot.ts';
+import { inheritedText, checkQuorumIfDirector, replaceInSlot } from './replace-in-slot.ts';
 import { joinMachine, type NodeJoinResult } from './node-join.ts';
 import {
-  lookAtMachine,
+  describeMachine,
   removalText,
   removeMachine,
   type FoundMachine,
@@ -33,13 +33,13 @@ export interface NodeReplaceResult {
 
 export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
   runOperation(operations.NodeReplace, raw, async (operation, input) => {
-    const plan = await planned(operation, 'NodeReplace', input);
+    const plan = await makePlan(operation, 'NodeReplace', input);
     const { join, remove, hash } = plan;
-    let before = await lookAtMachine(operation, input, remove);
+    let before = await describeMachine(operation, input, remove);
     const isUnresponsive =
       before.alive && input.orSilent === true && (await isStillUnresponsive(operation, input));
     if (!isUnresponsive) refuseIfRunning(input, before);
-    if (plan.inSlot || isUnresponsive) await mustBeSpared(operation, remove, before);
+    if (plan.inSlot || isUnresponsive) await checkQuorumIfDirector(operation, remove, before);
     await approve(operation, hash, replacementText(plan, before));
     if (isUnresponsive) {
       await stopMachine(operation, remove);
@@ -51,16 +51,16 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
     }
     const joined = await joinMachine(operation, input, join);
-    operation.keep(`${join.machine.name} has joined`);
+    operation.commit(`${join.machine.name} has joined`);
     // The old machine's pods may have changed during the join.
-    const found = await lookAtMachine(operation, input, remove);
+    const found = await describeMachine(operation, input, remove);
     refuseIfRunning(input, found);
     const removed = await removeMachine(operation, input, remove, found);
     return { zone: input.zone, joined, removed };
   });
 
 function replacementText({ join, remove, inSlot, goesFirst }: ReplacePlan, { seen }: FoundMachine): string {
-  if (inSlot) return `replace the machine of ${remove.machine}, which keeps ${keptBy(remove)}`;
+  if (inSlot) return `replace the machine of ${remove.machine}, which keeps ${inheritedText(remove)}`;
   const both = [`join ${join.machine.name}`, removalText(remove, seen)];
   return (goesFirst ? both.toReversed() : both).join(', then ');
 }
@@ -80,7 +80,7 @@ async function isStillUnresponsive(
     'checking the zone from a border',
     zone,
   );
-  return troubled(seen, health).some((one) => one.instanceId === instanceId && isProven(one));
+  return findDownMachines(seen, health).some((one) => one.instanceId === instanceId && isConfirmedDown(one));
 }
 
 /** Stops an unresponsive machine, so that its workloads cannot keep running next to their replacements. */
@@ -88,7 +88,7 @@ async function stopMachine(
   operation: Operation,
   { instanceId, machine }: ReplacePlan['remove'],
 ): Promise<void> {
-  await operation.pastReturn(`${machine} is stopped`, () =>
+  await operation.passCommitPoint(`${machine} is stopped`, () =>
     operation.mutate['instance.switch-off']({ instanceId }, `stopping ${machine}`),
   );
   await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what: `${machine} to stop` });

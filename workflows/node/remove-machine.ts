@@ -1,28 +1,28 @@
 /** Drains and deletes one machine. Shared by NodeRemove, NodeReplace and UpdateZone. */
 import { TemporalFailure } from '@temporalio/workflow';
-import type { NodeSeen } from '../../activities/node/node-queries.ts';
+import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { blockedText } from '../../domain/zone/kubernetes/drain.ts';
-import { ofMachine } from '../../domain/zone/layout/machine-names.ts';
+import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
-import { drainSteps, NO_RETURN, type RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { drainSteps, REMOVAL_COMMIT_REASON, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { scheduleRead } from '../runtime/activities.ts';
 import { gaveUpAfter } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
-import { LOOK } from '../runtime/retries.ts';
+import { SHORT_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { zoneParts } from '../manifest/manifest.ts';
-import { purgeEvidence } from '../manifest/resources.ts';
-import { leadAway } from './border.ts';
-import { leaveEtcd, refuseBelowQuorum } from './director.ts';
+import { manifestEditor } from '../manifest/manifest.ts';
+import { deleteMachineFiles } from '../manifest/resources.ts';
+import { removeBorderFromTraffic } from './border.ts';
+import { removeEtcdMembers, refuseBelowQuorum } from './director.ts';
 import { drainNode } from './drain.ts';
-import { isAlive, takeFromDead } from './machine.ts';
-import { orTerminate } from './terminate-fallback.ts';
-import { unmake } from './delete-machine.ts';
+import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
+import { waitOrAskToTerminate } from './terminate-fallback.ts';
+import { deleteMachineResources } from './delete-machine.ts';
 
 export interface NodeRemoveResult {
   readonly zone: string;
@@ -45,17 +45,17 @@ export type RemoveInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drain
 export interface FoundMachine {
   readonly parts: readonly ManifestEntry[];
   readonly alive: boolean;
-  readonly seen: NodeSeen | undefined;
+  readonly seen: NodeDescription | undefined;
 }
 
-export async function lookAtMachine(
+export async function describeMachine(
   operation: Operation,
   { bucket, zone }: RemoveInput,
   plan: RemovePlan,
 ): Promise<FoundMachine> {
-  const wanted = { bucket, key: manifestKey(zone), ...ofMachine(plan.machine) };
+  const wanted = { bucket, key: manifestKey(zone), ...machineSelector(plan.machine) };
   const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${plan.machine}`);
-  const alive = await isAlive(operation, plan);
+  const alive = await isMachineRunning(operation, plan);
   return { parts, alive, seen: await describeNode(operation, plan) };
 }
 
@@ -66,26 +66,29 @@ export async function removeMachine(
   plan: RemovePlan,
   { parts, alive, seen }: FoundMachine,
 ): Promise<NodeRemoveResult> {
-  const manifest = zoneParts(operation, input);
+  const manifest = manifestEditor(operation, input);
   await manifest.hold();
   const missingCapacity =
     seen?.uid === undefined
       ? undefined
       : await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
   const isMember = await refuseBelowQuorum(operation, plan);
-  const short = await operation.pastReturn(NO_RETURN, async () => {
-    if (plan.role === 'border') await leadAway(operation, manifest, { ...input, ...plan }, alive);
-    if (isMember) await leaveEtcd(operation, plan);
+  const short = await operation.passCommitPoint(REMOVAL_COMMIT_REASON, async () => {
+    if (plan.role === 'border')
+      await removeBorderFromTraffic(operation, manifest, { ...input, ...plan }, alive);
+    if (isMember) await removeEtcdMembers(operation, plan);
     // Memberships cannot be removed from an etcd that is not responding.
     const own = isMember ? parts : parts.filter(({ kind }) => !ETCD_KINDS.includes(kind));
-    await operation.orDecide(`removing ${plan.machine}`, () => unmake(operation, plan, own));
+    await operation.askOnFailure(`removing ${plan.machine}`, () =>
+      deleteMachineResources(operation, plan, own),
+    );
     await manifest.forget(parts.map(({ step }) => step));
     if (plan.role === 'worker')
       await operation.mutate['services.moved'](
         { bucket: input.bucket, zone: input.zone, at: new Date().toISOString() },
         `recording where the services of ${plan.machine} now run`,
       );
-    await purgeEvidence(operation, input.zone, parts);
+    await deleteMachineFiles(operation, input.zone, parts);
     return missingCapacity && recoveryProblem(operation, plan, missingCapacity);
   });
   const { zone, machine, instanceId } = plan;
@@ -102,15 +105,15 @@ export async function removeMachine(
 /**
  * Describes the node and its pods. `undefined` if the zone does not respond and the user removes the machine anyway.
  */
-async function describeNode(operation: Operation, plan: RemovePlan): Promise<NodeSeen | undefined> {
+async function describeNode(operation: Operation, plan: RemovePlan): Promise<NodeDescription | undefined> {
   const { node, instanceId, machine, zone } = plan;
   if (node === undefined) return undefined;
-  await operation.gate();
+  await operation.waitIfPaused();
   const summary = `listing the pods on ${machine}`;
-  let seen: NodeSeen | undefined;
-  await orTerminate(operation, machine, async () => {
+  let seen: NodeDescription | undefined;
+  await waitOrAskToTerminate(operation, machine, async () => {
     try {
-      seen = await scheduleRead['node.look']({ node, instanceId }, { ...LOOK, summary }, zone);
+      seen = await scheduleRead['node.look']({ node, instanceId }, { ...SHORT_OPTIONS, summary }, zone);
     } catch (error) {
       throw gaveUpAfter(5 * MINUTE, `the Temporal worker of ${zone} to list the pods on ${machine}`, error);
     }
@@ -119,7 +122,7 @@ async function describeNode(operation: Operation, plan: RemovePlan): Promise<Nod
 }
 
 /** The removal as worded in the approval question. Pods that will block the drain come first. */
-export function removalText({ machine, domain }: RemovePlan, seen: NodeSeen | undefined): string {
+export function removalText({ machine, domain }: RemovePlan, seen: NodeDescription | undefined): string {
   if (seen === undefined) return `remove ${machine} from ${domain}`;
   const blocked = seen.blocked.length > 0 ? ` (${blockedText(seen.blocked)})` : '';
   const lost = seen.lost.length > 0 ? `; no controller will recreate ${seen.lost.join(', ')}` : '';
@@ -134,15 +137,15 @@ export function removalText({ machine, domain }: RemovePlan, seen: NodeSeen | un
 async function emptyNode(
   operation: Operation,
   plan: RemovePlan,
-  seen: NodeSeen & { readonly uid: string },
+  seen: NodeDescription & { readonly uid: string },
   alive: boolean,
   { drainDeadlineMs }: RemoveInput,
-): Promise<Strength | undefined> {
+): Promise<InstanceCounts | undefined> {
   await confirmPodLoss(operation, plan, seen);
   const counts = await countInstances(operation, plan, seen.services);
   await applyPlan(operation, drainSteps(plan).leave);
   const end = alive ? await drainNode(operation, { ...plan, ...seen }, drainDeadlineMs) : 'dead';
-  const isEmpty = end === 'dead' ? await takeFromDead(operation, plan) : end === 'empty';
+  const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
   if (seen.services.length === 0) return undefined;
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
@@ -151,7 +154,7 @@ async function emptyNode(
 async function confirmPodLoss(
   operation: Operation,
   { force, machine }: RemovePlan,
-  { lost }: NodeSeen,
+  { lost }: NodeDescription,
 ): Promise<void> {
   if (force || lost.length === 0) return;
   const choice = await operation.ask({
@@ -168,7 +171,7 @@ async function confirmPodLoss(
 }
 
 /** Number of routed instances, by service. */
-export type Strength = Readonly<Record<string, number>>;
+export type InstanceCounts = Readonly<Record<string, number>>;
 
 interface Place {
   readonly zone: string;
@@ -180,7 +183,7 @@ async function countInstances(
   operation: Operation,
   { zone, machine }: Place,
   services: readonly string[],
-): Promise<Strength> {
+): Promise<InstanceCounts> {
   if (services.length === 0) return {};
   const summary = `counting the instances of the services on ${machine}`;
   const found = await operation.read['services.look']({ services }, summary, zone);
@@ -192,7 +195,7 @@ async function countInstances(
   );
 }
 
-const waitForCapacity = (operation: Operation, { zone }: Place, counts: Strength, giveUpMs: number) =>
+const waitForCapacity = (operation: Operation, { zone }: Place, counts: InstanceCounts, giveUpMs: number) =>
   operation.waitOrThrow['services.routed'](
     { strength: counts },
     {
@@ -204,15 +207,17 @@ const waitForCapacity = (operation: Operation, { zone }: Place, counts: Strength
   );
 
 /** Waits until the services have their previous instance counts. False if the user terminates the machine first. */
-async function waitForRecovery(operation: Operation, place: Place, counts: Strength): Promise<boolean> {
-  return orTerminate(operation, place.machine, () => waitForCapacity(operation, place, counts, 10 * MINUTE));
+async function waitForRecovery(operation: Operation, place: Place, counts: InstanceCounts): Promise<boolean> {
+  return waitOrAskToTerminate(operation, place.machine, () =>
+    waitForCapacity(operation, place, counts, 10 * MINUTE),
+  );
 }
 
 /** After the machine is deleted, which frees its last pods: says which services have still not recovered, if any. */
 async function recoveryProblem(
   operation: Operation,
   place: Place,
-  counts: Strength,
+  counts: InstanceCounts,
 ): Promise<string | undefined> {
   try {
     await waitForCapacity(operation, place, counts, 3 * MINUTE);

@@ -1,29 +1,35 @@
-import { mustRef, type Refs } from '../../domain/plan.ts';
+import { requireOutput, type Refs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { zoneParts, type ZoneParts } from '../manifest/manifest.ts';
-import { purgeEvidence } from '../manifest/resources.ts';
-import { deferRegistration, deregisterFormer, leadAway, leadTo, routerAnswers } from './border.ts';
-import { directorAnswers, refuseUnlessSpared } from './director.ts';
+import { manifestEditor, type ManifestEditor } from '../manifest/manifest.ts';
+import { deleteMachineFiles } from '../manifest/resources.ts';
+import {
+  deferRegistration,
+  deregisterFormer,
+  removeBorderFromTraffic,
+  addBorderToTraffic,
+  checkRouterHealth,
+} from './border.ts';
+import { checkDirectorHealth, checkQuorumDuringOutage } from './director.ts';
 import { joinMachine } from './node-join.ts';
 import { removeMachine, type FoundMachine, type RemoveInput } from './remove-machine.ts';
-import { unmake } from './delete-machine.ts';
+import { deleteMachineResources } from './delete-machine.ts';
 
 /** What the new machine inherits from the slot, as text. */
-export const keptBy = ({ role }: RemovePlan): string =>
+export const inheritedText = ({ role }: RemovePlan): string =>
   role === 'border' ? 'its addresses' : 'its address and its data';
 
 /** Refuses to take down a director that etcd needs for its quorum. One that is already down changes nothing. */
-export async function mustBeSpared(
+export async function checkQuorumIfDirector(
   operation: Operation,
   remove: RemovePlan,
   { alive }: FoundMachine,
 ): Promise<void> {
-  if (alive && remove.role === 'director') await refuseUnlessSpared(operation, remove);
+  if (alive && remove.role === 'director') await checkQuorumDuringOutage(operation, remove);
 }
 
 /**
@@ -48,19 +54,19 @@ export async function replaceInSlot(
     return { zone, joined: await joinMachine(operation, input, join), removed };
   }
   const place = { bucket: input.bucket, zone, domain, machine };
-  const manifest = zoneParts(operation, place, join.steps);
+  const manifest = manifestEditor(operation, place, join.steps);
   await manifest.hold();
-  await mustBeSpared(operation, remove, found);
-  const stays = `the old machine of ${machine} is deleted, ${keptBy(remove)} are kept for the next one`;
-  await operation.pastReturn(stays, async () => {
-    if (role === 'border') await leadAway(operation, manifest, place, found.alive);
+  await checkQuorumIfDirector(operation, remove, found);
+  const stays = `the old machine of ${machine} is deleted, ${inheritedText(remove)} are kept for the next one`;
+  await operation.passCommitPoint(stays, async () => {
+    if (role === 'border') await removeBorderFromTraffic(operation, manifest, place, found.alive);
     await deleteResources(
       operation,
       manifest,
       remove,
       toDelete.filter((part) => !isInDiscovery(part)),
     );
-    await purgeEvidence(operation, zone, toDelete);
+    await deleteMachineFiles(operation, zone, toDelete);
   });
   const create = (steps: typeof join.steps, refs: Refs) =>
     applyPlan(operation, steps, { ledger: manifest, refs });
@@ -71,15 +77,15 @@ export async function replaceInSlot(
   const joined = {
     zone,
     machine,
-    instanceId: mustRef(made, instanceStep(machine)),
+    instanceId: requireOutput(made, instanceStep(machine)),
     privateIp: join.machine.privateIp,
   };
   // A rollback would leave the slot empty, so the new machine is kept whatever fails from here on.
   const commitReason = `${machine} has a new machine`;
-  operation.keep(commitReason);
-  if (role === 'director') await directorAnswers(operation, join, inSlot?.directors);
+  operation.commit(commitReason);
+  if (role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);
   else {
-    await operation.pastReturn(commitReason, async () => {
+    await operation.passCommitPoint(commitReason, async () => {
       const registered = toDelete.filter(isInDiscovery);
       if (input.directorsDown) {
         const [step] = join.steps.filter(isInDiscovery);
@@ -88,10 +94,10 @@ export async function replaceInSlot(
         for (const entry of registered) await deregisterFormer(operation, zone, entry);
         await deleteResources(operation, manifest, remove, registered);
         await create(join.steps, made);
-        operation.keep(commitReason);
-        await routerAnswers(operation, place, joined.instanceId);
+        operation.commit(commitReason);
+        await checkRouterHealth(operation, place, joined.instanceId);
       }
-      await leadTo(operation, manifest, place);
+      await addBorderToTraffic(operation, manifest, place);
     });
   }
   return { zone, joined, removed: { zone, machine, instanceId, removed: toDelete.length, evicted: 0 } };
@@ -99,12 +105,12 @@ export async function replaceInSlot(
 
 async function deleteResources(
   operation: Operation,
-  manifest: ZoneParts,
+  manifest: ManifestEditor,
   remove: RemovePlan,
   parts: readonly ManifestEntry[],
 ): Promise<void> {
-  await operation.orDecide(`removing the old machine of ${remove.machine}`, () =>
-    unmake(operation, remove, parts),
+  await operation.askOnFailure(`removing the old machine of ${remove.machine}`, () =>
+    deleteMachineResources(operation, remove, parts),
   );
   await manifest.forget(parts.map(({ step }) => step));
 }

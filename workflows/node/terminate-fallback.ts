@@ -1,16 +1,20 @@
 import type { FailureType } from '../../domain/errors.ts';
-import { reasonOf, shortened } from '../../domain/failures/failure.ts';
-import { needsTurn } from '../runtime/early-approval.ts';
+import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
+import { requireLock } from '../runtime/early-approval.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
 
 /** Asks the user whether to `wait` longer, `terminate` the machine anyway, or `abort`. */
-export function askWhetherItGoes(operation: Operation, machine: string, because: string): Promise<string> {
-  needsTurn(operation);
+export function askWhetherToTerminate(
+  operation: Operation,
+  machine: string,
+  because: string,
+): Promise<string> {
+  requireLock(operation);
   return operation.ask({
     id: operation.status.nextQuestionId(),
-    text: `${shortened(because, 400)}. Wait again, terminate ${machine} anyway, or abort?`,
+    text: `${truncateMiddle(because, 400)}. Wait again, terminate ${machine} anyway, or abort?`,
     choices: ['wait', 'terminate', 'abort'],
     default: 'abort',
   });
@@ -23,7 +27,7 @@ export function askWhetherItGoes(operation: Operation, machine: string, because:
  * @param rethrown failure types that are thrown without asking, because no answer would help
  * @returns false if the user chose to terminate the machine anyway
  */
-export async function orTerminate(
+export async function waitOrAskToTerminate(
   operation: Operation,
   machine: string,
   wait: () => Promise<unknown>,
@@ -31,13 +35,13 @@ export async function orTerminate(
 ): Promise<boolean> {
   for (;;) {
     try {
-      await operation.orDecide(`waiting to terminate ${machine}`, wait, 'GaveUp', ...rethrown);
+      await operation.askOnFailure(`waiting to terminate ${machine}`, wait, 'GaveUp', ...rethrown);
       return true;
     } catch (error) {
       if (failureType(error) !== 'GaveUp') throw error;
       // Further lines are diagnostic output.
       const [because = ''] = reasonOf(error).split('\n');
-      const choice = await askWhetherItGoes(operation, machine, because);
+      const choice = await askWhetherToTerminate(operation, machine, because);
       if (choice === 'abort') throw declined(`${machine} was not removed: ${because}`);
       if (choice === 'terminate') return false;
     }

@@ -6,8 +6,8 @@
  */
 import { scheduleActivity, type ActivityOptions } from '@temporalio/workflow';
 import type { MutationActivities, QueryActivities } from '../../activities/index.ts';
-import type { admissionMutations } from '../../activities/lock/admission-mutations.ts';
-import type { keeperMutations } from '../../activities/lock/lock-mutations.ts';
+import type { lockRequestMutations } from '../../activities/lock/admission-mutations.ts';
+import type { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import type { accessMutations } from '../../activities/pki/access-mutations.ts';
 import type { Leased } from '../../activities/runtime/wrappers.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
@@ -30,8 +30,8 @@ const MUTATING_WAITS = [
 type WaitActivities = QueryActivities & Pick<MutationActivities, (typeof MUTATING_WAITS)[number]>;
 
 /** Activities that run without a lease: those that manage the zone lock itself, and access grants. */
-type UnfencedActivities = ReturnType<typeof admissionMutations> &
-  ReturnType<typeof keeperMutations> &
+type UnfencedActivities = ReturnType<typeof lockRequestMutations> &
+  ReturnType<typeof lockManagerMutations> &
   ReturnType<typeof accessMutations>;
 
 type InputOf<Activity> = Activity extends (input: infer I) => unknown ? I : never;

@@ -13,12 +13,12 @@ import {
 } from '@temporalio/workflow';
 import type { Fence } from '../../domain/lock/fence.ts';
 import type { AdmissionRequest } from '../../domain/lock/leases.ts';
-import { scopeOf } from '../../domain/lock/scope.ts';
-import type { Answer, InTheWay } from '../../domain/lock/messages.ts';
+import { lockScopeOf } from '../../domain/lock/scope.ts';
+import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { answerSignal } from './messages.ts';
 import type { Operation } from './operation.ts';
-import { wait, WRITE } from './retries.ts';
+import { pollingOptions, RECORD_OPTIONS } from './retries.ts';
 import { scheduleUnfenced } from './activities.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
@@ -29,23 +29,23 @@ export interface Admission {
   /** Returns when the lock is granted, or at once if the operation needs none. */
   admit(): Promise<void>;
   /** Takes over the lock from the operation's previous run, if that held one. */
-  recall(fence: Fence | undefined): void;
+  restore(fence: Fence | undefined): void;
   /** Tells the lock manager that the operation is about to close. The next one is admitted once it has. */
   release(): Promise<void>;
 }
 
 type FinalAnswer =
-  | Extract<Answer, { readonly kind: 'granted' | 'refused' }>
+  | Extract<LockReply, { readonly kind: 'granted' | 'refused' }>
   | { readonly kind: 'failed'; readonly error: unknown };
 
 /**
  * The lock is requested by an activity and granted by a signal, so that neither workflow blocks on the other, and either
  * may be temporarily unavailable.
  */
-export function makeAdmission(operation: Operation): Admission {
+export function createAdmission(operation: Operation): Admission {
   let asked = false;
   let end: FinalAnswer | undefined;
-  let by: InTheWay | undefined;
+  let by: LockBlocker | undefined;
   let fence: Fence | undefined;
   setHandler(answerSignal, (answer) => {
     if (answer.operation !== operation.id) return; // meant for an earlier operation with this workflow id
@@ -55,14 +55,14 @@ export function makeAdmission(operation: Operation): Admission {
   const answered = () => end !== undefined;
   const ask = (request: AdmissionRequest) =>
     scheduleUnfenced['keeper.ask'](request, {
-      ...wait(MONTH_MS),
+      ...pollingOptions(MONTH_MS),
       taskQueue: QUEUES.keeper,
       summary: `requesting the lock on ${request.zone}`,
     }).catch((error: unknown) => {
       if (!isCancellation(error)) end ??= { kind: 'failed', error };
     });
-  const waitInQueue = async (zone: string, first: InTheWay): Promise<void> =>
-    operation.status.during({ what: heldBy(zone, first) }, async (change) => {
+  const waitInQueue = async (zone: string, first: LockBlocker): Promise<void> =>
+    operation.status.whileWaiting({ what: heldBy(zone, first) }, async (change) => {
       while (!answered()) {
         const seen = by;
         await condition(() => answered() || by !== seen);
@@ -76,7 +76,7 @@ export function makeAdmission(operation: Operation): Admission {
     async admit() {
       const request = requestOf(operation);
       if (request === undefined) return;
-      await operation.gate();
+      await operation.waitIfPaused();
       asked = true;
       const asking = new CancellationScope();
       void asking.run(() => ask(request));
@@ -85,7 +85,7 @@ export function makeAdmission(operation: Operation): Admission {
       asking.cancel();
       fence = fenceIn(end as FinalAnswer, request.zone);
     },
-    recall(given) {
+    restore(given) {
       asked = given !== undefined;
       fence = given;
     },
@@ -96,7 +96,7 @@ export function makeAdmission(operation: Operation): Admission {
         await scheduleUnfenced['keeper.release'](
           { zone: input.zone, operation: id, last: endsZone },
           {
-            ...WRITE,
+            ...RECORD_OPTIONS,
             taskQueue: QUEUES.keeper,
             summary: `releasing the lock on ${input.zone}`,
           },
@@ -123,7 +123,7 @@ function fenceIn(end: FinalAnswer, zone: string) {
 }
 
 /** The text of the wait. It has no time, because every wait already shows its own start. */
-const heldBy = (zone: string, { workflowId, ahead }: InTheWay): string =>
+const heldBy = (zone: string, { workflowId, ahead }: LockBlocker): string =>
   `${zone}: held by ${workflowId}${ahead > 0 ? `, ${ahead} ahead in the queue` : ''}`;
 
 /** The lock request, or `undefined` if the operation needs no lock. */
@@ -143,7 +143,7 @@ function requestOf(operation: Operation): AdmissionRequest | undefined {
     askedAt: new Date().toISOString(),
     startedAt: workflowInfo().startTime.toISOString(),
     wait: whenHeld === 'wait',
-    ...(conflicts === 'services' ? scopeOf(operation.input) : {}),
+    ...(conflicts === 'services' ? lockScopeOf(operation.input) : {}),
     ...(parent === undefined ? {} : { under: parent.workflowId }),
   };
 }

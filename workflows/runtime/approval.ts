@@ -1,7 +1,7 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import type { RunControl } from './run-control.ts';
-import { approvedFirst, endWith, lookFirst } from './early-approval.ts';
+import { planApprovedUnlocked, endUnlockedPass, runUnlockedPass } from './early-approval.ts';
 import { declined } from './questions.ts';
 
 /** Operations whose plan has been approved. */
@@ -15,14 +15,18 @@ const isApprovedWithParent = ({ input }: RunControl): boolean =>
   workflowInfo().parent !== undefined && input.doubt === undefined;
 
 /** Asks for the approval before taking the zone lock. Skipped if the input has an approval, or no lock is needed. */
-export async function askFirst(operation: RunControl, body: () => Promise<unknown>): Promise<void> {
+export async function approveBeforeLocking(
+  operation: RunControl,
+  body: () => Promise<unknown>,
+): Promise<void> {
   const { row, input } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && input.approvedPlan === undefined;
-  if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK)) await lookFirst(operation, body);
+  if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK))
+    await runUnlockedPass(operation, body);
 }
 
 /** Marks a continued run as approved: its previous run had already made changes. */
-export const approvedBefore = (operation: RunControl): void => void approved.add(operation);
+export const markApproved = (operation: RunControl): void => void approved.add(operation);
 
 /**
  * Called before every change, so that no operation can skip its approval by mistake.
@@ -35,9 +39,9 @@ export function mustBeApproved(operation: RunControl): void {
 }
 
 /** Requires the approval, then waits while the operation is paused. */
-export async function mayAct(operation: RunControl): Promise<void> {
+export async function beforeMutation(operation: RunControl): Promise<void> {
   mustBeApproved(operation);
-  await operation.gate();
+  await operation.waitIfPaused();
 }
 
 /**
@@ -49,7 +53,7 @@ export async function mayAct(operation: RunControl): Promise<void> {
 export async function approve(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (approved.has(operation)) return;
   await obtainApproval(operation, planHash, what);
-  endWith(operation, planHash);
+  endUnlockedPass(operation, planHash);
   approved.add(operation);
 }
 
@@ -59,7 +63,7 @@ export const questionKey = (plan: string): string =>
 
 async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (operation.input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
-  const { approvedPlan = approvedFirst(operation), doubt } = operation.input;
+  const { approvedPlan = planApprovedUnlocked(operation), doubt } = operation.input;
   if (approvedPlan === planHash) return;
   if (approvedPlan !== undefined) {
     throw declined(

@@ -7,30 +7,33 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
-import type { Part } from '../../domain/operations.ts';
+import type { ChildOperation } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { clusterMadeBy } from './cluster-resources.ts';
+import { readClusterResources } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
-import type { Stuck } from './questions.ts';
+import type { FailedUndo } from './questions.ts';
 
 /** Registers the child operation that undoes `step` if this operation fails later. */
-export const undoneBy = ({ undos }: Operation, { what: step }: Part, by: Part): void =>
-  undos.addPart({ step, by });
+export const registerChildUndo = (
+  { undos }: Operation,
+  { what: step }: ChildOperation,
+  by: ChildOperation,
+): void => undos.addChildUndo({ step, by });
 
 /**
  * Runs a child operation as a step. The child asks about its own failures first; this operation asks if it gives up.
  */
-export async function doPart(operation: Operation, child: Part): Promise<void> {
+export async function runChildOperation(operation: Operation, child: ChildOperation): Promise<void> {
   const { what } = child;
-  await operation.gate();
-  await operation.orDecide(what, () => operation.asStep(what, () => start(operation, child), child.id));
+  await operation.waitIfPaused();
+  await operation.askOnFailure(what, () => operation.asStep(what, () => start(operation, child), child.id));
 }
 
 /**
  * Undoes the child operations, last first. If one undo fails, the earlier children stay, since it may depend on them.
  */
-export async function takeBackParts(operation: Operation): Promise<Stuck[]> {
+export async function undoChildOperations(operation: Operation): Promise<FailedUndo[]> {
   const { status, undos } = operation;
   const parts = undos.parts.toReversed();
   for (const [at, { step, by }] of parts.entries()) {
@@ -53,7 +56,7 @@ export async function takeBackParts(operation: Operation): Promise<Stuck[]> {
 
 /** Refuses to destroy a zone that may have stored data since it started serving. */
 async function refuseIfHoldsData(zone: string): Promise<void> {
-  const made = await clusterMadeBy(zone);
+  const made = await readClusterResources(zone);
   if (made !== undefined && made.kept === undefined) return;
   const why =
     made === undefined ? 'it is not responding, so its volumes are unknown' : `it has volumes: ${made.kept}`;
@@ -64,12 +67,15 @@ async function refuseIfHoldsData(zone: string): Promise<void> {
   );
 }
 
-async function start({ status, input }: Operation, { type, id, what, input: own }: Part): Promise<void> {
+async function start(
+  { status, input }: Operation,
+  { type, id, what, input: own }: ChildOperation,
+): Promise<void> {
   const { actor, actorName, reason, environment, questionDeadlineMs, onFailure } = input;
   const { workflowId } = workflowInfo();
   const inherited = { actor, actorName, environment, questionDeadlineMs, onFailure };
   try {
-    await status.during({ what: `${id} to ${what}` }, () =>
+    await status.whileWaiting({ what: `${id} to ${what}` }, () =>
       executeChild(type, {
         workflowId: id,
         args: [{ ...inherited, reason: `for ${workflowId}${reason === '' ? '' : `: ${reason}`}`, ...own }],

@@ -6,37 +6,37 @@ import {
   TemporalFailure,
   workflowInfo,
 } from '@temporalio/workflow';
-import type { Past } from '../../domain/explain.ts';
+import type { CarriedStatus } from '../../domain/explain.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { runText } from '../../domain/store/operation-text.ts';
+import { runStateName } from '../../domain/store/operation-text.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
 import { scheduleRead } from './activities.ts';
 import type { Admission } from './admission.ts';
-import { approvedBefore } from './approval.ts';
-import { readText, writeText } from './stored-text.ts';
+import { markApproved } from './approval.ts';
+import { readPagedText, writePagedText } from './stored-text.ts';
 import type { Operation } from './operation.ts';
-import { LOOK } from './retries.ts';
-import type { LeftUndos } from './undo.ts';
+import { SHORT_OPTIONS } from './retries.ts';
+import type { SavedUndoStack } from './undo.ts';
 
 /** Continue as new at this many history events. One unit of work adds a few hundred. */
 const MAX_EVENTS = 1_000;
 
 /** True if the run should continue as new. @param most the number of history events from which it should */
-export function isLong(most = MAX_EVENTS): boolean {
+export function isHistoryLong(most = MAX_EVENTS): boolean {
   const { historyLength, continueAsNewSuggested } = workflowInfo();
   return historyLength >= most || continueAsNewSuggested;
 }
 
 /** The state that one run passes to the next. */
 interface SavedState {
-  readonly status: Past;
-  readonly undos: LeftUndos;
+  readonly status: CarriedStatus;
+  readonly undos: SavedUndoStack;
   readonly fence?: Fence | undefined;
   readonly left: unknown;
 }
 
-const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runText(runs) });
+const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runStateName(runs) });
 
 /**
  * Continues as new if the history is long, and returns otherwise. Call it between two units of work, when nothing is in
@@ -44,17 +44,21 @@ const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runTex
  *
  * @param most a lower event limit, if the next unit of work adds more than a few hundred
  */
-export async function goOn(operation: Operation, left: unknown, most = MAX_EVENTS): Promise<void> {
-  if (!isLong(most)) return;
+export async function continueAsNewIfLong(
+  operation: Operation,
+  left: unknown,
+  most = MAX_EVENTS,
+): Promise<void> {
+  if (!isHistoryLong(most)) return;
   const { status, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
   const saved: SavedState = { status: status.past, undos: undos.left, fence, left };
   const text = JSON.stringify(saved);
-  const pages = await writeText(nameOf(operation, runs), text, (page, summary) =>
+  const pages = await writePagedText(nameOf(operation, runs), text, (page, summary) =>
     operation.mutate['page.write'](page, summary),
   );
   // A pause or an abort is not passed to the next run, so both are handled here.
-  do await operation.gate();
+  do await operation.waitIfPaused();
   while (status.paused);
   if (CancellationScope.current().consideredCancelled) throw new CancelledFailure('Aborted');
   const { startedAt } = status.progress();
@@ -62,24 +66,28 @@ export async function goOn(operation: Operation, left: unknown, most = MAX_EVENT
 }
 
 /** Restores the previous run's state. This cannot be cancelled, because a rollback needs that state. */
-export async function recall(operation: Operation, admission: Admission, earlier: Earlier): Promise<void> {
+export async function restorePreviousRun(
+  operation: Operation,
+  admission: Admission,
+  earlier: Earlier,
+): Promise<void> {
   const { status, undos, fence, left } = await CancellationScope.nonCancellable(() =>
     readSavedState(operation, earlier),
   );
-  operation.status.recall(status);
-  operation.undos.recall(undos);
-  operation.left = left;
-  admission.recall(fence);
-  approvedBefore(operation);
-  await operation.gate();
+  operation.status.restore(status);
+  operation.undos.restore(undos);
+  operation.carriedState = left;
+  admission.restore(fence);
+  markApproved(operation);
+  await operation.waitIfPaused();
 }
 
 type Earlier = NonNullable<OperationInput['earlier']>;
 
 async function readSavedState(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<SavedState> {
-  const { scheduleToCloseTimeout: _patient, ...options } = LOOK;
+  const { scheduleToCloseTimeout: _patient, ...options } = SHORT_OPTIONS;
   try {
-    const text = await readText(nameOf(operation, runs), pages, (page, summary) =>
+    const text = await readPagedText(nameOf(operation, runs), pages, (page, summary) =>
       scheduleRead['page.read'](page, { ...options, summary }),
     );
     if (sha256Hex(text) !== sha256)
@@ -101,8 +109,8 @@ const MAX_LISTED_STEPS = 300;
  *
  * @param what the summary shown to the user: "120 workers have joined"
  */
-export function sumUp({ status, undos }: Operation, what: string): void {
-  if (!undos.areSettled || (!undos.areSummedUp && status.past.steps.length <= MAX_LISTED_STEPS)) return;
+export function collapseFinishedSteps({ status, undos }: Operation, what: string): void {
+  if (!undos.isFullyCommitted || (!undos.areSummedUp && status.past.steps.length <= MAX_LISTED_STEPS)) return;
   undos.sumUp(what);
   status.sumUp(what);
 }

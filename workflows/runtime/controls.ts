@@ -1,7 +1,7 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
 import { controlArgs, decideArgs, pausedBy } from '../../domain/explain.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { personName, reasonSuffix } from '../../domain/text/people.ts';
+import { formatActor, reasonSuffix } from '../../domain/text/people.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import type { OperationStatus } from './status.ts';
 import {
@@ -25,16 +25,16 @@ function mustBeWithinLimits(args: ControlArgs): void {
 /** Tells a user whose answer comes too late who has already decided. */
 function earlierAnswerText({ decisions }: OperationStatus, question: string): string {
   const decision = decisions.findLast((one) => one.question === question);
-  return decision === undefined ? '' : `${personName(decision)} has already decided "${decision.choice}", `;
+  return decision === undefined ? '' : `${formatActor(decision)} has already decided "${decision.choice}", `;
 }
 
 /** Headline of an operation that was aborted. */
-export const ABORTED = 'aborted: undoing what was done';
+export const ABORTED_HEADLINE = 'aborted: undoing what was done';
 
 /** Who aborted the operation and why, e.g. ` (bob: superseded by …)`. Empty if no reason was given. */
-export function whyAborted({ decisions }: OperationStatus): string {
+export function abortReasonText({ decisions }: OperationStatus): string {
   const decision = decisions.findLast(({ question }) => question === 'abort');
-  return decision?.reason ? ` (${personName(decision)}${reasonSuffix(decision.reason)})` : '';
+  return decision?.reason ? ` (${formatActor(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
 /**
@@ -91,7 +91,7 @@ export function installControls(status: OperationStatus, abort: () => void): voi
     ({ actor, actorName, reason = '' }) => {
       aborting = true;
       status.decided({ question: 'abort', choice: 'abort', actor, actorName, reason });
-      status.undoing(ABORTED);
+      status.undoing(ABORTED_HEADLINE);
       abort();
       return 'aborting: what was done is being undone';
     },

@@ -14,7 +14,7 @@ const passes = new WeakMap<object, UnlockedPass>();
 class EndOfPass extends Error {}
 
 /** @param body the operation's body; it is stopped at its approval, before it changes anything */
-export async function lookFirst(operation: object, body: () => Promise<unknown>): Promise<void> {
+export async function runUnlockedPass(operation: object, body: () => Promise<unknown>): Promise<void> {
   const pass: UnlockedPass = { isOver: false };
   passes.set(operation, pass);
   try {
@@ -27,13 +27,14 @@ export async function lookFirst(operation: object, body: () => Promise<unknown>)
 }
 
 /** True once the unlocked pass is over. The zone may have changed since then. */
-export const hasLookedFirst = (operation: object): boolean => passes.get(operation)?.isOver === true;
+export const hasRunUnlockedPass = (operation: object): boolean => passes.get(operation)?.isOver === true;
 
 /** Hash of the plan that was approved in the unlocked pass. */
-export const approvedFirst = (operation: object): string | undefined => passes.get(operation)?.approved;
+export const planApprovedUnlocked = (operation: object): string | undefined =>
+  passes.get(operation)?.approved;
 
 /** During the unlocked pass, records the approved plan and ends the pass. Otherwise does nothing. */
-export function endWith(operation: object, planHash: string): void {
+export function endUnlockedPass(operation: object, planHash: string): void {
   const pass = passes.get(operation);
   if (pass === undefined || pass.isOver) return;
   pass.approved = planHash;
@@ -44,6 +45,6 @@ export function endWith(operation: object, planHash: string): void {
  * Ends the unlocked pass, if there is one, so that the operation gets here again with the lock. Call it before any
  * question other than the approval, and before a write that could race with another operation.
  */
-export function needsTurn(operation: object): void {
+export function requireLock(operation: object): void {
   if (passes.get(operation)?.isOver === false) throw new EndOfPass();
 }

@@ -2,29 +2,29 @@
 import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { pagesOf } from '../../domain/store/operation-text.ts';
-import { reasonOf, remarked } from '../../domain/failures/failure.ts';
+import { reasonOf, withRemark } from '../../domain/failures/failure.ts';
 import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
-import { ABORTED, whyAborted } from './controls.ts';
-import { failureType, KEEP } from './failure-types.ts';
-import { writeText } from './stored-text.ts';
+import { ABORTED_HEADLINE, abortReasonText } from './controls.ts';
+import { failureType, KEPT_FAILURE_TYPE } from './failure-types.ts';
+import { writePagedText } from './stored-text.ts';
 import type { Operation } from './operation.ts';
-import { takeBackParts } from './child-operations.ts';
-import type { Stuck } from './questions.ts';
-import { WRITE } from './retries.ts';
-import { sweep, unwindOrAsk, type UndoEntry } from './undo.ts';
+import { undoChildOperations } from './child-operations.ts';
+import type { FailedUndo } from './questions.ts';
+import { RECORD_OPTIONS } from './retries.ts';
+import { sweepForLeftovers, runUndosOrAsk, type UndoEntry } from './undo.ts';
 
 /** Deletes temporary resources and writes the record. If a deletion fails, the operation fails without a rollback. */
-export async function succeed<R>(operation: Operation, result: R): Promise<R> {
+export async function finishSucceeded<R>(operation: Operation, result: R): Promise<R> {
   const { status, undos } = operation;
   const temporary = undos.entries.filter((entry) => entry.temporary);
-  let stuck: readonly Stuck[] = [];
+  let stuck: readonly FailedUndo[] = [];
   let left: string[] = [];
   if (temporary.length > 0) {
     status.undoing('deleting temporary resources');
-    stuck = await unwindOrAsk(temporary, operation);
+    stuck = await runUndosOrAsk(temporary, operation);
     const kinds = kindsOf(operation);
-    left = await sweep(
+    left = await sweepForLeftovers(
       scopeOf(operation),
       { kept: keptIds(operation, temporary), undos: temporary, kinds },
       operation,
@@ -37,7 +37,7 @@ export async function succeed<R>(operation: Operation, result: R): Promise<R> {
     result,
     ...(clean ? {} : { left: [...namesOf(stuck), ...left] }),
   });
-  if (!clean) throw failLeftover(operation, stuck, left);
+  if (!clean) throw leftoverFailure(operation, stuck, left);
   return result;
 }
 
@@ -61,37 +61,40 @@ function keptIds({ status, undos }: Operation, undone: readonly UndoEntry[]): Re
 }
 
 /** Rolls back a failed or aborted operation. Returns the failure that the workflow throws. */
-export async function fail(operation: Operation, error: TemporalFailure): Promise<TemporalFailure> {
+export async function finishFailed(operation: Operation, error: TemporalFailure): Promise<TemporalFailure> {
   const { status, undos } = operation;
-  const kept = error instanceof ApplicationFailure && error.type === KEEP;
+  const kept = error instanceof ApplicationFailure && error.type === KEPT_FAILURE_TYPE;
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
-  status.undoing(outcome === 'aborted' ? ABORTED : 'undoing what was done');
+  status.undoing(outcome === 'aborted' ? ABORTED_HEADLINE : 'undoing what was done');
   await undos.plansEnded();
   const entries = kept ? undos.entries.filter((entry) => entry.temporary) : undos.entries;
-  const stuck = [...(await unwindOrAsk(entries, operation)), ...(kept ? [] : await takeBackParts(operation))];
+  const stuck = [
+    ...(await runUndosOrAsk(entries, operation)),
+    ...(kept ? [] : await undoChildOperations(operation)),
+  ];
   const kinds = kindsOf(operation);
   const undone = entries.map(({ input }) => input.owner.step);
   const of = undos.areSummedUp ? undone : undefined;
   const left =
     kept || kinds.length === 0
       ? []
-      : await sweep(
+      : await sweepForLeftovers(
           scopeOf(operation),
           { kept: keptIds(operation, entries), undos: entries, kinds, of },
           operation,
         );
   status.end(outcome === 'aborted' ? outcome : 'failed');
-  for (const callback of operation.follows)
+  for (const callback of operation.failureCallbacks)
     await logFailure(() => callback({ kept, undone, stuck: namesOf(stuck) }));
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };
   await logFailure(() => writeRecord(operation, end));
-  if (stuck.length + left.length > 0) return failLeftover(operation, stuck, left, error);
+  if (stuck.length + left.length > 0) return leftoverFailure(operation, stuck, left, error);
   if (outcome === 'aborted') {
     return ApplicationFailure.create({
       type: 'Aborted',
       nonRetryable: true,
-      message: `Aborted; ${rollbackText(operation, kept)}${whyAborted(operation.status)}`,
+      message: `Aborted; ${rollbackText(operation, kept)}${abortReasonText(operation.status)}`,
       cause: error,
     });
   }
@@ -99,7 +102,7 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
   return ApplicationFailure.create({
     type: inner,
     nonRetryable: true,
-    message: remarked(reasonOf(error), rollbackText(operation, kept)),
+    message: withRemark(reasonOf(error), rollbackText(operation, kept)),
     cause: error,
   });
 }
@@ -129,12 +132,12 @@ function rollbackText({ status, undos }: Operation, kept: boolean): string {
     : 'everything was undone';
 }
 
-const namesOf = (stuck: readonly Stuck[]): string[] => stuck.map(({ step }) => step);
+const namesOf = (stuck: readonly FailedUndo[]): string[] => stuck.map(({ step }) => step);
 
 /** The `Leftover` failure, which lists the steps that could not be undone and the resources that remain. */
-export function failLeftover(
+export function leftoverFailure(
   operation: Operation,
-  stuck: readonly Stuck[],
+  stuck: readonly FailedUndo[],
   left: readonly string[],
   cause?: Error,
 ) {
@@ -173,10 +176,13 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
   const { id } = operation;
   try {
     const write = (page: MutationInput<'page.write'>, summary: string) =>
-      scheduleMutation['page.write'](page, operation, { ...WRITE, summary });
-    const stepPages = isLong ? await writeText({ operation: id, of: 'steps' }, text, write) : 0;
+      scheduleMutation['page.write'](page, operation, { ...RECORD_OPTIONS, summary });
+    const stepPages = isLong ? await writePagedText({ operation: id, of: 'steps' }, text, write) : 0;
     const record = { operation: id, content, stepPages };
-    await scheduleMutation['record.write'](record, operation, { ...WRITE, summary: 'writing the record' });
+    await scheduleMutation['record.write'](record, operation, {
+      ...RECORD_OPTIONS,
+      summary: 'writing the record',
+    });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     throw ApplicationFailure.create({

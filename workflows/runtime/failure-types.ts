@@ -6,11 +6,11 @@ import {
   TimeoutFailure,
 } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
-import { duration } from '../../domain/durations.ts';
+import { formatDuration } from '../../domain/durations.ts';
 import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 
 /** Type of the failure that ends an operation without a rollback. */
-export const KEEP = 'Kept';
+export const KEPT_FAILURE_TYPE = 'Kept';
 
 /**
  * Ids from a `ForeignResource` failure: resources that have our tags or name but are not ours. A sweep must leave
@@ -26,7 +26,7 @@ export function foreignIds(error: unknown): readonly string[] {
 
 /** The zonewright failure type of an error, unwrapped from Temporal's failure chain. */
 export function failureType(error: unknown): string {
-  if (error instanceof ApplicationFailure && error.type && error.type !== KEEP) {
+  if (error instanceof ApplicationFailure && error.type && error.type !== KEPT_FAILURE_TYPE) {
     if (error.type === UNREGISTERED_ACTIVITY) return 'GateFailed';
     // `NotYet` only surfaces when the retries have run out of time.
     return error.type === 'NotYet' ? 'GaveUp' : error.type;
@@ -41,7 +41,7 @@ export function gaveUpAfter(ms: number, what: string, error: unknown): unknown {
   if (!(error instanceof ActivityFailure)) return error;
   // The deadline can pass between two attempts or during one.
   if (error.retryState !== 'TIMEOUT' && !timedOut(error, 'SCHEDULE_TO_CLOSE')) return error;
-  const message = `Gave up waiting for ${what} after ${duration(ms)}: ${reasonOf(error)}`;
+  const message = `Gave up waiting for ${what} after ${formatDuration(ms)}: ${reasonOf(error)}`;
   return ApplicationFailure.create({
     type: 'GaveUp' satisfies FailureType,
     nonRetryable: true,
@@ -51,11 +51,11 @@ export function gaveUpAfter(ms: number, what: string, error: unknown): unknown {
 }
 
 /** Wraps a failure so that the operation ends without a rollback. */
-export const keeping = (cause: TemporalFailure): TemporalFailure =>
-  ApplicationFailure.create({ type: KEEP, nonRetryable: true, message: reasonOf(cause), cause });
+export const withoutRollback = (cause: TemporalFailure): TemporalFailure =>
+  ApplicationFailure.create({ type: KEPT_FAILURE_TYPE, nonRetryable: true, message: reasonOf(cause), cause });
 
 /** True if no worker picked up the activity in time. */
-export const wasNotTakenUp = (error: unknown): boolean => timedOut(error, 'SCHEDULE_TO_START');
+export const isScheduleToStartTimeout = (error: unknown): boolean => timedOut(error, 'SCHEDULE_TO_START');
 
 const timedOut = (error: unknown, by: TimeoutFailure['timeoutType']): boolean =>
   error instanceof TimeoutFailure

@@ -1,7 +1,12 @@
 import { defineQuery, defineSignal, defineUpdate } from '@temporalio/workflow';
 import type { Explanation, Progress } from '../../domain/explain.ts';
 import type { AdmissionRequest } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, type Answer, type Release, type Standing } from '../../domain/lock/messages.ts';
+import {
+  KEEPER_MESSAGES,
+  type LockReply,
+  type Release,
+  type QueuePosition,
+} from '../../domain/lock/messages.ts';
 
 /** Queries that every operation answers. Clients call them by name. */
 export const explainQuery = defineQuery<Explanation>('explain');
@@ -24,5 +29,5 @@ export const decideUpdate = defineUpdate<string, [DecideArgs]>('decide');
 /** Messages between a zone's lock manager and the operations on that zone. */
 export const askSignal = defineSignal<[AdmissionRequest]>(KEEPER_MESSAGES.ask);
 export const releaseSignal = defineSignal<[Release]>(KEEPER_MESSAGES.release);
-export const standingQuery = defineQuery<Standing, [string]>(KEEPER_MESSAGES.standing);
-export const answerSignal = defineSignal<[Answer]>(KEEPER_MESSAGES.answer);
+export const standingQuery = defineQuery<QueuePosition, [string]>(KEEPER_MESSAGES.standing);
+export const answerSignal = defineSignal<[LockReply]>(KEEPER_MESSAGES.answer);

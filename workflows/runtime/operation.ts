@@ -3,7 +3,7 @@ import { LONGEST_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import type { Wait } from '../../domain/explain.ts';
-import type { OperationRow } from '../../domain/operations/row.ts';
+import type { OperationDefinition } from '../../domain/operations/row.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
@@ -16,12 +16,12 @@ import {
   type ReadCalls,
   type WaitCalls,
 } from './activities.ts';
-import { mayAct, mustBeApproved } from './approval.ts';
+import { beforeMutation, mustBeApproved } from './approval.ts';
 import { RunControl } from './run-control.ts';
 import { gaveUpAfter } from './failure-types.ts';
-import type { Stuck } from './questions.ts';
-import { LOOK, UNDO, wait, WRITE } from './retries.ts';
-import { unwind } from './undo.ts';
+import type { FailedUndo } from './questions.ts';
+import { SHORT_OPTIONS, UNDO_OPTIONS, pollingOptions, RECORD_OPTIONS } from './retries.ts';
+import { runUndos } from './undo.ts';
 
 export interface WaitOptions {
   /** What is waited for, as shown to the user: "builder i-0abc to power off". */
@@ -42,13 +42,13 @@ export interface WaitOptions {
   readonly summary?: string;
 }
 
-export interface MustActOptions {
+export interface NonCancellableOptions {
   readonly zone?: string | undefined;
   /** How long to retry (default: a day, or an hour on a zone's task queue, whose border may be down). */
   readonly giveUpMs?: number;
 }
 
-export interface FailedEnd {
+export interface RollbackOutcome {
   /** True if the created resources are kept instead of rolled back. */
   readonly kept: boolean;
   /** Steps whose undo was attempted. */
@@ -57,7 +57,7 @@ export interface FailedEnd {
   readonly stuck: readonly string[];
 }
 
-export type Follow = (end: FailedEnd) => Promise<void>;
+export type FailureCallback = (end: RollbackOutcome) => Promise<void>;
 
 /** `zone` selects that zone's task queue (default: the `aws` queue). `summary` is shown in the Temporal UI. */
 type CallArgs = [summary: string, zone?: string];
@@ -70,10 +70,10 @@ export class Operation extends RunControl {
   /** The id in resource tags. It includes the first run's id, so that it differs when a workflow id is reused. */
   readonly id: string;
   readonly #fenceOf: () => Fence | undefined;
-  readonly #failureCallbacks: Follow[] = [];
+  readonly #failureCallbacks: FailureCallback[] = [];
   #endsZone = false;
   /** The state that the previous run passed on when it continued as new, if there was one. */
-  left: unknown;
+  carriedState: unknown;
 
   /** Runs a read-only activity. Honours a pause first, and applies the failure policy if the activity fails. */
   readonly read: ReadCalls<CallArgs> = activityProxy(this.#read.bind(this));
@@ -85,9 +85,8 @@ export class Operation extends RunControl {
    * Runs a mutation that must happen despite a pause, an abort or a failure, such as recording a created resource.
    * A failure is thrown without asking the user.
    */
-  readonly mutateNonCancellable: MutationCalls<[summary: string, options?: MustActOptions]> = activityProxy(
-    this.#mutateNonCancellable.bind(this),
-  );
+  readonly mutateNonCancellable: MutationCalls<[summary: string, options?: NonCancellableOptions]> =
+    activityProxy(this.#mutateNonCancellable.bind(this));
 
   /** Retries an activity until its condition holds. At the deadline it applies the failure policy. */
   readonly waitFor: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitFor.bind(this));
@@ -96,7 +95,7 @@ export class Operation extends RunControl {
   readonly waitOrThrow: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitOrThrow.bind(this));
   /** @param fenceOf returns the fencing token, once the zone lock is granted */
   constructor(
-    row: OperationRow,
+    row: OperationDefinition,
     input: RunControl['input'],
     status: OperationStatus,
     fenceOf: () => Fence | undefined,
@@ -116,48 +115,48 @@ export class Operation extends RunControl {
     return this.fence ?? { none: this.id };
   }
   /** True once something is committed, so that a rollback would no longer undo everything. */
-  get hasKept(): boolean {
+  get hasCommitted(): boolean {
     return this.undos.stays.length > 0;
   }
   get endsZone(): boolean {
     return this.#endsZone;
   }
-  get follows(): readonly Follow[] {
+  get failureCallbacks(): readonly FailureCallback[] {
     return this.#failureCallbacks;
   }
 
   /** Declares that the zone no longer exists after this operation, so that its lock manager can end. */
-  zoneEnds(): void {
+  markZoneEnded(): void {
     this.#endsZone = true;
   }
 
   /** Registers a callback that runs after a failure and its rollback, for example to update the manifest. */
-  afterFailure(callback: Follow): void {
+  afterFailure(callback: FailureCallback): void {
     this.#failureCallbacks.push(callback);
   }
 
   // The proxies above check names, inputs and results, so these methods are untyped.
 
   async #read(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
-    await this.gate();
-    const read = () => scheduleByName(name, input, { ...LOOK, summary }, zone);
-    return this.orDecide(summary, read, 'MachineFailed');
+    await this.waitIfPaused();
+    const read = () => scheduleByName(name, input, { ...SHORT_OPTIONS, summary }, zone);
+    return this.askOnFailure(summary, read, 'MachineFailed');
   }
 
   async #mutate(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
-    await mayAct(this);
-    const mutate = () => scheduleWithLease(name, input, this, { ...LOOK, summary }, zone);
-    return this.orDecide(summary, mutate, 'MachineFailed');
+    await beforeMutation(this);
+    const mutate = () => scheduleWithLease(name, input, this, { ...SHORT_OPTIONS, summary }, zone);
+    return this.askOnFailure(summary, mutate, 'MachineFailed');
   }
 
   async #mutateNonCancellable(
     name: string,
     input: unknown,
     summary: string,
-    { zone, giveUpMs }: MustActOptions = {},
+    { zone, giveUpMs }: NonCancellableOptions = {},
   ): Promise<unknown> {
     mustBeApproved(this);
-    const defaults = zone === undefined ? WRITE : UNDO;
+    const defaults = zone === undefined ? RECORD_OPTIONS : UNDO_OPTIONS;
     const options = giveUpMs === undefined ? defaults : { ...defaults, scheduleToCloseTimeout: giveUpMs };
     return CancellationScope.nonCancellable(() =>
       scheduleWithLease(name, input, this, { ...options, summary }, zone),
@@ -166,7 +165,7 @@ export class Operation extends RunControl {
 
   async #waitFor(name: string, input: unknown, options: WaitOptions): Promise<unknown> {
     await this.#beforeWait(name);
-    return this.orDecide(options.what, () => this.#waitOrThrow(name, input, options), 'MachineFailed');
+    return this.askOnFailure(options.what, () => this.#waitOrThrow(name, input, options), 'MachineFailed');
   }
 
   async #waitOrThrow(
@@ -186,9 +185,9 @@ export class Operation extends RunControl {
       progressMs,
       ...(toAdd === undefined ? {} : { toAdd }),
     };
-    const activityOptions = { ...wait(giveUpMs, attemptMs), summary };
+    const activityOptions = { ...pollingOptions(giveUpMs, attemptMs), summary };
     try {
-      return await this.status.during(note, () =>
+      return await this.status.whileWaiting(note, () =>
         isMutatingWait(name)
           ? scheduleWithLease(name, input, this, activityOptions, zone)
           : scheduleByName(name, input, activityOptions, zone),
@@ -199,7 +198,7 @@ export class Operation extends RunControl {
   }
 
   #beforeWait(name: string): Promise<void> {
-    return isMutatingWait(name) ? mayAct(this) : this.gate();
+    return isMutatingWait(name) ? beforeMutation(this) : this.waitIfPaused();
   }
 
   /** Runs `body` and shows it as a step in the operation's progress. */
@@ -220,13 +219,13 @@ export class Operation extends RunControl {
    *
    * @param what what is committed, as shown to the user
    */
-  keep(what: string, kind?: Kind): void {
-    this.undos.keep(what, kind);
+  commit(what: string, kind?: Kind): void {
+    this.undos.commit(what, kind);
   }
 
   /** Undoes the steps of one kind now. Their undos stay registered, so a later rollback retries any that failed. */
-  undoNow(kind: Kind): Promise<readonly Stuck[]> {
-    return unwind(
+  undoNow(kind: Kind): Promise<readonly FailedUndo[]> {
+    return runUndos(
       this.undos.entries.filter((entry) => entry.kind === kind),
       this,
     );
@@ -238,9 +237,9 @@ export class Operation extends RunControl {
    *
    * @param what shown to the user as the reason for refusing an abort, and as what is committed
    */
-  async pastReturn<T>(what: string, body: () => Promise<T>): Promise<T> {
-    await this.gate();
-    this.undos.keep(what);
+  async passCommitPoint<T>(what: string, body: () => Promise<T>): Promise<T> {
+    await this.waitIfPaused();
+    this.undos.commit(what);
     this.status.pastReturn(what);
     const result = await CancellationScope.nonCancellable(body);
     this.status.pastReturn(undefined);

@@ -1,39 +1,39 @@
 import { pagesOf, type Page } from '../../domain/store/operation-text.ts';
-import type { Planned, PlanMade, PlannerInput } from '../../domain/planners.ts';
+import type { PlannedOperation, PlannerResult, PlannerInput } from '../../domain/planners.ts';
 import { planInput, type PlanPath } from '../../domain/store/plan.ts';
 import { scheduleMutation, scheduleRead, type MutationInput } from './activities.ts';
-import { writeText } from './stored-text.ts';
-import { hasLookedFirst } from './early-approval.ts';
+import { writePagedText } from './stored-text.ts';
+import { hasRunUnlockedPass } from './early-approval.ts';
 import type { Operation } from './operation.ts';
-import { LOOK } from './retries.ts';
+import { SHORT_OPTIONS } from './retries.ts';
 
 /**
  * Makes the operation's plan in an activity, which also saves it in the zone store. A replay reads it from the history, so
  * the approved plan holds even if a newer release would plan differently. A failure ends the operation without a question.
  */
-export const planned = <T extends Planned>(
+export const makePlan = <T extends PlannedOperation>(
   operation: Operation,
   type: T,
   input: PlannerInput<T>,
-): Promise<PlanMade<T>> => makeAndRead(operation, type, input, []);
+): Promise<PlannerResult<T>> => makeAndRead(operation, type, input, []);
 
 /** Operation types whose plan has an outline. */
 type Outlined = 'ApplyServices' | 'CreateZone' | 'UpdateZone';
 
 /** Like `makePlan`, for a plan too large for a history: returns only its outline. `readPlanItem` reads the rest. */
-export const outlined = <T extends Outlined>(
+export const makePlanOutline = <T extends Outlined>(
   operation: Operation,
   type: T,
   input: PlannerInput<T>,
-): Promise<NonNullable<PlanMade<T>['outline']>> => makeAndRead(operation, type, input, ['outline']);
+): Promise<NonNullable<PlannerResult<T>['outline']>> => makeAndRead(operation, type, input, ['outline']);
 
 /** Reads one item of an outlined plan. */
-export async function partAt<T extends Outlined, K extends keyof PlanMade<T> & string>(
+export async function readPlanItem<T extends Outlined, K extends keyof PlannerResult<T> & string>(
   operation: Operation,
   _type: T,
   list: K,
   at: number,
-): Promise<NonNullable<PlanMade<T>[K]> extends readonly (infer Part)[] ? Part : never> {
+): Promise<NonNullable<PlannerResult<T>[K]> extends readonly (infer Part)[] ? Part : never> {
   const part = [list, at];
   const read = (page: number) =>
     operation.read['plan.page'](
@@ -45,25 +45,28 @@ export async function partAt<T extends Outlined, K extends keyof PlanMade<T> & s
 
 async function makeAndRead<R>(
   operation: Operation,
-  type: Planned,
-  input: PlannerInput<Planned>,
+  type: PlannedOperation,
+  input: PlannerInput<PlannedOperation>,
   part: PlanPath,
 ): Promise<R> {
-  await operation.gate();
+  await operation.waitIfPaused();
   const { id } = operation;
   const write = (page: MutationInput<'page.write'>, summary: string) =>
-    scheduleMutation['page.write'](page, operation, { ...LOOK, summary });
+    scheduleMutation['page.write'](page, operation, { ...SHORT_OPTIONS, summary });
   const text = JSON.stringify(input);
-  const again = hasLookedFirst(operation) ? ({ again: true } as const) : {};
+  const again = hasRunUnlockedPass(operation) ? ({ again: true } as const) : {};
   const given =
     pagesOf(text).length === 1
       ? input
-      : { pages: await writeText({ operation: id, of: planInput(again) }, text, write) };
+      : { pages: await writePagedText({ operation: id, of: planInput(again) }, text, write) };
   const request = { operation: id, type, input: given, part, ...again };
-  const first = await scheduleMutation['plan.make'](request, operation, { ...LOOK, summary: 'planning' });
+  const first = await scheduleMutation['plan.make'](request, operation, {
+    ...SHORT_OPTIONS,
+    summary: 'planning',
+  });
   return readAllPages(first, (page) => {
     const summary = `reading the plan (${page + 1} of ${first.pages})`;
-    return scheduleRead['plan.page']({ operation: id, part, page }, { ...LOOK, summary });
+    return scheduleRead['plan.page']({ operation: id, part, page }, { ...SHORT_OPTIONS, summary });
   });
 }
 

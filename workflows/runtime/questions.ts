@@ -3,17 +3,17 @@ import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/work
 import { HOUR, LONGEST_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { Question } from '../../domain/explain.ts';
-import { isSchedule, type OperationInput, type OperationRow } from '../../domain/operations/row.ts';
-import { reasonOf, shortened } from '../../domain/failures/failure.ts';
+import { isSchedule, type OperationInput, type OperationDefinition } from '../../domain/operations/row.ts';
+import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationStatus } from './status.ts';
-import { failureType, keeping } from './failure-types.ts';
+import { failureType, withoutRollback } from './failure-types.ts';
 
 /** The parts of an operation that asking a question needs. */
-export interface Asking {
+export interface QuestionContext {
   readonly status: OperationStatus;
   readonly input: OperationInput;
-  readonly row: OperationRow;
+  readonly row: OperationDefinition;
   /** The failure policy: ask, roll back, or keep. */
   readonly onFailure: OperationInput['onFailure'];
   /** The failure that is ending the operation, if any. No question is asked after it is set. */
@@ -24,12 +24,12 @@ export interface Asking {
 /** Long enough for a container registry's error, which has about 400 characters with the cause at the end. */
 const LONGEST_QUESTION = 1_500;
 
-export type Asked = Pick<Question, 'id' | 'text' | 'choices' | 'default'>;
+export type QuestionSpec = Pick<Question, 'id' | 'text' | 'choices' | 'default'>;
 
 /** @param deadlineMs time until the default answer applies (default: the operation's `questionDeadlineMs`) */
-export async function ask(
-  operation: Asking,
-  question: Asked,
+export async function askUser(
+  operation: QuestionContext,
+  question: QuestionSpec,
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
   const { status, input } = operation;
@@ -41,7 +41,11 @@ export async function ask(
 }
 
 /** Opens the question whatever the operation's state. The default answer applies at the deadline. */
-async function openQuestion(status: OperationStatus, question: Asked, deadlineMs: number): Promise<string> {
+async function openQuestion(
+  status: OperationStatus,
+  question: QuestionSpec,
+  deadlineMs: number,
+): Promise<string> {
   const at = new Date();
   const deadline = new Date(at.getTime() + deadlineMs).toISOString();
   const mine: Question = { ...question, askedAt: at.toISOString(), deadline };
@@ -59,7 +63,7 @@ async function openQuestion(status: OperationStatus, question: Asked, deadlineMs
 }
 
 /** A step whose undo failed, and why. */
-export interface Stuck {
+export interface FailedUndo {
   readonly step: string;
   readonly because: string;
 }
@@ -69,8 +73,8 @@ const UNDO_QUESTION_MS = HOUR;
 
 /** Asks what to do about failed undos. Returns `leave` if no user may be asked, or none answers. */
 export async function askAboutUndo(
-  operation: Asking,
-  stuck: readonly Stuck[],
+  operation: QuestionContext,
+  stuck: readonly FailedUndo[],
 ): Promise<'retry' | 'wait' | 'leave'> {
   const { status, input } = operation;
   if (isSchedule(input.actor) || input.onFailure !== 'ask') return 'leave';
@@ -80,7 +84,7 @@ export async function askAboutUndo(
     status,
     {
       id: status.nextQuestionId(),
-      text: shortened(
+      text: truncateMiddle(
         `Cannot undo ${steps}: ${reasons}. Try again, wait an hour for it, or leave it?`,
         LONGEST_QUESTION,
       ),
@@ -96,15 +100,19 @@ export async function askAboutUndo(
 export const declined = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
-async function askAboutFailure(operation: Asking, step: string, error: TemporalFailure): Promise<string> {
+async function askAboutFailure(
+  operation: QuestionContext,
+  step: string,
+  error: TemporalFailure,
+): Promise<string> {
   const { status, input } = operation;
   // After the commit point there is nothing to roll back to.
   const canRollBack = status.noReturn === undefined;
   if (operation.onFailure !== 'ask') return canRollBack ? operation.onFailure : 'keep';
   if (isSchedule(input.actor)) return canRollBack ? 'roll-back' : 'keep';
-  return ask(operation, {
+  return askUser(operation, {
     id: status.nextQuestionId(),
-    text: shortened(failureText(step, error), LONGEST_QUESTION),
+    text: truncateMiddle(failureText(step, error), LONGEST_QUESTION),
     choices: canRollBack ? ['retry', 'roll-back', 'keep'] : ['retry', 'keep'],
     default: canRollBack ? operation.row.onFailure : 'keep',
   });
@@ -123,11 +131,15 @@ const firstLine = (message: string): string => message.split('\n')[0] ?? '';
 const FATAL_TYPES: readonly string[] = ['Conflict', 'Fenced'] satisfies FailureType[];
 
 /** Applies the failure policy to a failed step. Returns if the step is to be retried; otherwise ends the operation. */
-export async function overcome(operation: Asking, step: string, error: TemporalFailure): Promise<void> {
+export async function handleStepFailure(
+  operation: QuestionContext,
+  step: string,
+  error: TemporalFailure,
+): Promise<void> {
   if (operation.ending) throw operation.ending;
   if (FATAL_TYPES.includes(failureType(error)))
-    throw operation.end(operation.status.noReturn === undefined ? error : keeping(error));
+    throw operation.end(operation.status.noReturn === undefined ? error : withoutRollback(error));
   const choice = await askAboutFailure(operation, step, error);
   if (choice === 'retry') return;
-  throw operation.end(choice === 'keep' ? keeping(error) : error);
+  throw operation.end(choice === 'keep' ? withoutRollback(error) : error);
 }

@@ -3,13 +3,13 @@ import { resources, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { Operation } from './operation.ts';
 import { onQueue, queueOf } from './queues.ts';
-import { wait } from './retries.ts';
+import { pollingOptions } from './retries.ts';
 
 /** Images and NAT gateways are known to take up to an hour on a bad day. */
 const READY_GIVE_UP_MS = 2 * 3_600_000;
 
 /** Waits until a created or updated resource is usable. Returns at once for kinds that have no readiness check. */
-export async function untilReady(
+export async function waitUntilReady(
   operation: Operation,
   kind: Kind,
   input: { readonly owner: Owner; readonly plan: unknown },
@@ -18,19 +18,19 @@ export async function untilReady(
   const { noun, readySeconds } = resources[kind];
   if (readySeconds === undefined) return;
   const what = `${noun} ${known.id} to be ready`;
-  await operation.status.during(deadlineOf(what, READY_GIVE_UP_MS), () =>
+  await operation.status.whileWaiting(waitWithDeadline(what, READY_GIVE_UP_MS), () =>
     scheduleActivity(
       `${kind}.ready`,
       [{ ...input, known }],
       onQueue(queueOf(kind, operation.input.zone), {
-        ...wait(READY_GIVE_UP_MS),
+        ...pollingOptions(READY_GIVE_UP_MS),
         summary: `waiting for ${what}`,
       }),
     ),
   );
 }
 
-export const deadlineOf = (what: string, giveUpMs: number) => ({
+export const waitWithDeadline = (what: string, giveUpMs: number) => ({
   what,
   until: new Date(Date.now() + giveUpMs).toISOString(),
   then: 'you are asked what to do, or the default applies',

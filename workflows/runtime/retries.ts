@@ -10,7 +10,7 @@ const heartbeatTimeout = '30 seconds';
  * For a resource handler, which makes a few cloud calls. It is retried while the cloud is unavailable or not ready, and
  * after ten minutes the operation asks what to do. The requests inside time out before the activity does.
  */
-export const EFFECT: ActivityOptions = {
+export const HANDLER_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '2 minutes',
   scheduleToCloseTimeout: '10 minutes',
   heartbeatTimeout,
@@ -19,7 +19,7 @@ export const EFFECT: ActivityOptions = {
 };
 
 /** For a short read or mutation that takes seconds. */
-export const LOOK: ActivityOptions = {
+export const SHORT_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '60 seconds',
   scheduleToCloseTimeout: '5 minutes',
   heartbeatTimeout,
@@ -38,14 +38,14 @@ const LONG_RETRIES = {
  * For an undo. If no worker picks it up within minutes, there is none, as on the queue of a zone whose border is down.
  * After an hour of failures the user is asked, because the operation holds the zone lock meanwhile.
  */
-export const UNDO: ActivityOptions = {
+export const UNDO_OPTIONS: ActivityOptions = {
   ...LONG_RETRIES,
   scheduleToStartTimeout: '5 minutes',
   scheduleToCloseTimeout: '1 hour',
 };
 
 /** For writes of records, manifests and leases. Other operations rely on them, so they are retried for a day. */
-export const WRITE: ActivityOptions = { ...LONG_RETRIES, scheduleToCloseTimeout: '24 hours' };
+export const RECORD_OPTIONS: ActivityOptions = { ...LONG_RETRIES, scheduleToCloseTimeout: '24 hours' };
 
 /**
  * For every wait: the activity throws `NotYet` with its next delay, so that polling adds nothing to the history. Other
@@ -54,7 +54,7 @@ export const WRITE: ActivityOptions = { ...LONG_RETRIES, scheduleToCloseTimeout:
  * @param giveUpMs deadline of the whole wait
  * @param attemptMs timeout of one attempt; an attempt that does lengthy work sends heartbeats
  */
-export const wait = (giveUpMs: number, attemptMs = 60_000): ActivityOptions => ({
+export const pollingOptions = (giveUpMs: number, attemptMs = 60_000): ActivityOptions => ({
   startToCloseTimeout: attemptMs,
   scheduleToCloseTimeout: giveUpMs,
   heartbeatTimeout,

@@ -1,27 +1,27 @@
 import { CancellationScope, condition, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
-import type { About } from '../../domain/lock/scope.ts';
-import type { OperationInput, OperationRow } from '../../domain/operations/row.ts';
+import type { OperationTarget } from '../../domain/lock/scope.ts';
+import type { OperationInput, OperationDefinition } from '../../domain/operations/row.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
 import { failureType, foreignIds } from './failure-types.ts';
-import { needsTurn } from './early-approval.ts';
-import { ask, overcome, type Asked, type Asking } from './questions.ts';
-import { Undos } from './undo.ts';
+import { requireLock } from './early-approval.ts';
+import { askUser, handleStepFailure, type QuestionSpec, type QuestionContext } from './questions.ts';
+import { UndoStack } from './undo.ts';
 
 /** An operation's control flow: pausing, questions, the failure policy, and the failure that ends it. */
-export class RunControl implements Asking {
+export class RunControl implements QuestionContext {
   /** The definition of the operation's type. */
-  readonly row: OperationRow;
-  readonly input: OperationInput & About;
+  readonly row: OperationDefinition;
+  readonly input: OperationInput & OperationTarget;
   readonly status: OperationStatus;
   /** For the runtime only. Operations use `commit` and `passCommitPoint`. */
-  readonly undos = new Undos();
+  readonly undos = new UndoStack();
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
   #onFailure: OperationInput['onFailure'];
 
-  constructor(row: OperationRow, input: RunControl['input'], status: OperationStatus) {
+  constructor(row: OperationDefinition, input: RunControl['input'], status: OperationStatus) {
     this.row = row;
     this.input = input;
     this.status = status;
@@ -34,7 +34,7 @@ export class RunControl implements Asking {
   }
 
   /** Runs `body` under a plan's own failure policy, unless the operation's input sets one other than `ask`. */
-  async deciding<T>(onFailure: 'roll-back' | undefined, body: () => Promise<T>): Promise<T> {
+  async withFailurePolicy<T>(onFailure: 'roll-back' | undefined, body: () => Promise<T>): Promise<T> {
     const { onFailure: requested } = this.input;
     this.#onFailure = requested === 'ask' ? (onFailure ?? requested) : requested;
     try {
@@ -56,19 +56,19 @@ export class RunControl implements Asking {
   }
 
   /** Waits while the operation is paused. Throws if it was aborted, or another step's failure is ending it. */
-  async gate(): Promise<void> {
+  async waitIfPaused(): Promise<void> {
     const { status } = this;
     if (status.paused) await condition(() => !status.paused || this.#ending !== undefined);
     if (this.#ending) throw this.#ending;
   }
 
   /** Asks the user. The default answer applies at the deadline, or at once if a schedule started the operation. */
-  ask(question: Asked, deadlineMs?: number): Promise<string> {
-    return ask(this, question, deadlineMs);
+  ask(question: QuestionSpec, deadlineMs?: number): Promise<string> {
+    return askUser(this, question, deadlineMs);
   }
 
   /** Runs tasks concurrently. The first one to throw cancels the others. */
-  async together(...tasks: readonly (() => Promise<unknown>)[]): Promise<void> {
+  async runConcurrently(...tasks: readonly (() => Promise<unknown>)[]): Promise<void> {
     const scope = new CancellationScope();
     await scope.run(async () => {
       try {
@@ -84,7 +84,7 @@ export class RunControl implements Asking {
    * Runs `body`, and applies the failure policy if it fails: by default the user chooses to retry, roll back or keep.
    * Failures of the `rethrown` types are left to the caller.
    */
-  async orDecide<T>(
+  async askOnFailure<T>(
     step: string,
     body: (retries: number) => Promise<T>,
     ...rethrown: readonly FailureType[]
@@ -97,11 +97,11 @@ export class RunControl implements Asking {
       } catch (error) {
         if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
         if (rethrown.some((type) => type === failureType(error))) throw error;
-        needsTurn(this);
+        requireLock(this);
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
-        for (const id of foreignIds(error)) this.undos.leave(id);
+        for (const id of foreignIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.
-        const decided = this.#lastDecision.then(() => overcome(this, step, error));
+        const decided = this.#lastDecision.then(() => handleStepFailure(this, step, error));
         this.#lastDecision = decided.catch(() => undefined);
         await decided;
       }

@@ -17,23 +17,23 @@ import {
   isWatch,
   type InputSchema,
   type OperationInput,
-  type OperationRow,
+  type OperationDefinition,
 } from '../../domain/operations/row.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
-import { makeAdmission } from './admission.ts';
-import { askFirst } from './approval.ts';
-import { ABORTED, installControls } from './controls.ts';
-import { fail, succeed } from './ending.ts';
+import { createAdmission } from './admission.ts';
+import { approveBeforeLocking } from './approval.ts';
+import { ABORTED_HEADLINE, installControls } from './controls.ts';
+import { finishFailed, finishSucceeded } from './ending.ts';
 import { Operation } from './operation.ts';
-import { recall } from './continue-as-new.ts';
+import { restorePreviousRun } from './continue-as-new.ts';
 
 /**
  * Runs an operation: validates its input, installs the queries and controls, takes the zone lock and runs `body`. After a
  * failure or an abort it runs the registered undos and sweeps for leftovers. It always writes the operation's record.
  */
 export async function runOperation<S extends InputSchema, R>(
-  row: OperationRow<S>,
+  row: OperationDefinition<S>,
   raw: unknown,
   body: (operation: Operation, input: z.output<S>) => Promise<R>,
 ): Promise<R> {
@@ -41,42 +41,42 @@ export async function runOperation<S extends InputSchema, R>(
   const status = new OperationStatus(input);
   const root = new CancellationScope();
   const operation: Operation = new Operation(row, input, status, () => admission.fence);
-  const admission = makeAdmission(operation);
+  const admission = createAdmission(operation);
   installControls(status, () => root.cancel());
   root.cancelRequested.catch(() => {
     // A cancellation from the Temporal UI bypasses the abort validator. Past a commit point the work continues anyway.
     if (status.noReturn !== undefined) return;
     operation.end(new CancelledFailure('Aborted'));
-    if (status.phase === 'running') status.undoing(ABORTED);
+    if (status.phase === 'running') status.undoing(ABORTED_HEADLINE);
   });
   let result: R;
   try {
     result = await root.run(() =>
       asFailures(async () => {
-        if (input.earlier) await recall(operation, admission, input.earlier);
+        if (input.earlier) await restorePreviousRun(operation, admission, input.earlier);
         else {
-          await askFirst(operation, () => body(operation, input));
+          await approveBeforeLocking(operation, () => body(operation, input));
           await admission.admit();
         }
         return body(operation, input);
       }),
     );
     // An abort can arrive together with the last activity result. It was accepted, so roll back if anything can be undone.
-    if (root.consideredCancelled && !operation.undos.areSettled) throw new CancelledFailure('Aborted');
+    if (root.consideredCancelled && !operation.undos.isFullyCommitted) throw new CancelledFailure('Aborted');
   } catch (error) {
     // A bug in workflow code undoes nothing: the task is retried until fixed code is deployed.
     if (!(error instanceof TemporalFailure)) throw error;
     const aborted = root.consideredCancelled && status.noReturn === undefined;
     const cause = aborted && !isCancellation(error) ? new CancelledFailure('Aborted', [], error) : error;
     throw await CancellationScope.nonCancellable(async () => {
-      const failure = await fail(operation, cause);
+      const failure = await finishFailed(operation, cause);
       await admission.release();
       return failure;
     });
   }
   return CancellationScope.nonCancellable(async () => {
     try {
-      const done = await succeed(operation, result);
+      const done = await finishSucceeded(operation, result);
       await admission.release();
       return done;
     } catch (error) {
@@ -102,7 +102,10 @@ async function asFailures<T>(body: () => Promise<T>): Promise<T> {
   }
 }
 
-function parseInput<S extends InputSchema>({ input: schema, startedBy }: OperationRow<S>, raw: unknown) {
+function parseInput<S extends InputSchema>(
+  { input: schema, startedBy }: OperationDefinition<S>,
+  raw: unknown,
+) {
   const { workflowType } = workflowInfo();
   const what = `the input of ${workflowType}`;
   // The worker writes these to its log. The SDK drops them during a replay.
@@ -141,7 +144,7 @@ function refuseForgedState({ earlier }: OperationInput, what: string): void {
 /** Refuses a schedule or a zone watch as the actor if the operation type does not allow it. */
 function refuseDisallowedActor(
   { actor }: OperationInput,
-  startedBy: OperationRow['startedBy'],
+  startedBy: OperationDefinition['startedBy'],
   what: string,
 ): void {
   const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);

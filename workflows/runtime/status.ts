@@ -15,7 +15,7 @@ import {
   pausedBy,
   type Decision,
   type Explanation,
-  type Past,
+  type CarriedStatus,
   type Progress,
   type Question,
   type StepView,
@@ -90,7 +90,7 @@ function timesOf({ state }: Pick<StepView, 'state'>, { startedAt }: Partial<Step
   return state === 'running' || state === 'undoing' ? { startedAt: startedAt ?? now() } : { endedAt: now() };
 }
 
-export interface WaitNote extends Omit<Wait, 'since'> {
+export interface WaitDescription extends Omit<Wait, 'since'> {
   /** After this long the operation's state becomes `blocked`, which notifies users. */
   readonly progressMs?: number | undefined;
 }
@@ -114,7 +114,7 @@ export class Waits {
 
   /** Shows a wait while `body` runs. `change` updates its text. */
   async during<T>(
-    { progressMs, ...wait }: WaitNote,
+    { progressMs, ...wait }: WaitDescription,
     body: (change: (what: string) => void) => Promise<T>,
   ): Promise<T> {
     let noted = { since: new Date().toISOString(), ...wait };
@@ -202,8 +202,8 @@ export class OperationStatus {
   readonly step = (step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void =>
     this.#steps.note(step, change);
   readonly sumUp: StepLog['sumUp'] = (summary) => this.#steps.sumUp(summary);
-  readonly during: Waits['during'] = (wait, body) => this.#waits.during(wait, body);
-  readonly expecting: Waits['expecting'] = (progressMs, what, body) =>
+  readonly whileWaiting: Waits['during'] = (wait, body) => this.#waits.during(wait, body);
+  readonly withProgressDeadline: Waits['expecting'] = (progressMs, what, body) =>
     this.#waits.expecting(progressMs, what, body);
 
   pause(paused: NonNullable<Explanation['paused']>): void {
@@ -248,12 +248,12 @@ export class OperationStatus {
     return `failure-${++this.#questions}`;
   }
 
-  get past(): Past {
+  get past(): CarriedStatus {
     return { steps: this.#steps.views, decisions: this.#decisions, questions: this.#questions };
   }
 
   /** Restores the previous run's status. Decisions that this run has already received stay last. */
-  recall({ steps, decisions, questions }: Past): void {
+  restore({ steps, decisions, questions }: CarriedStatus): void {
     this.#steps.recall(steps);
     this.#decisions.unshift(...decisions);
     this.#questions = questions;
@@ -294,7 +294,7 @@ export class OperationStatus {
     return { state: stateOf(this.#snapshot()), startedAt: this.#startedAt, steps: this.#steps.views };
   }
 
-  #snapshot(): Situation {
+  #snapshot(): StatusSnapshot {
     return {
       phase: this.#phase,
       undoing: this.#undoing,
@@ -336,7 +336,7 @@ export class OperationStatus {
 /** An operation's phase: running, rolling back, or one of its three ends. */
 export type Phase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
 
-export interface Situation {
+export interface StatusSnapshot {
   readonly phase: Phase;
   readonly question: Explanation['question'];
   readonly paused: Explanation['paused'];
@@ -348,14 +348,14 @@ export interface Situation {
   readonly isLate: boolean;
 }
 
-function stateOf({ phase, question, paused, waits, isLate }: Situation): OperationState {
+function stateOf({ phase, question, paused, waits, isLate }: StatusSnapshot): OperationState {
   if (hasEnded(phase)) return phase;
   if (question !== undefined || isLate) return 'blocked';
   if (phase === 'undoing') return phase;
   return paused !== undefined || waits.length > 0 ? 'waiting' : 'running';
 }
 
-function headlineOf({ phase, question, paused, waits, undoing }: Situation): string {
+function headlineOf({ phase, question, paused, waits, undoing }: StatusSnapshot): string {
   if (question) return `asks: ${question.text}`;
   if (paused) return `paused by ${pausedBy(paused)}`;
   if (phase === 'undoing') return undoing;
@@ -364,7 +364,7 @@ function headlineOf({ phase, question, paused, waits, undoing }: Situation): str
 }
 
 /** The available controls. A rollback cannot be paused or aborted, but may have an open question. */
-function youCan({ phase, question, paused, noReturn }: Situation): string[] {
+function youCan({ phase, question, paused, noReturn }: StatusSnapshot): string[] {
   if (hasEnded(phase)) return [];
   const decide = question?.choices.map((choice) => `decide ${choice}`) ?? [];
   if (phase === 'undoing') return decide;

@@ -14,28 +14,28 @@ import { mustBeApproved } from './approval.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
 import { onQueue, queueOf } from './queues.ts';
-import { deadlineOf, untilReady } from './readiness.ts';
-import { EFFECT, UNDO } from './retries.ts';
-import { goOn, isLong } from './continue-as-new.ts';
+import { waitWithDeadline, waitUntilReady } from './readiness.ts';
+import { HANDLER_OPTIONS, UNDO_OPTIONS } from './retries.ts';
+import { continueAsNewIfLong, isHistoryLong } from './continue-as-new.ts';
 import type { UndoEntry } from './undo.ts';
 
 type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
 
 /** A step that has started, as the manifest records it: enough to describe and undo it later. */
-export interface Begun {
+export interface StartedStep {
   readonly step: string;
   readonly kind: Kind;
   readonly owner: Owner;
   readonly plan: unknown;
 }
-export type Made = Begun & { readonly ref: Ref };
+export type FinishedStep = StartedStep & { readonly ref: Ref };
 
 /** Records the steps of a plan, usually in the zone manifest. */
-export interface Ledger {
+export interface StepRecorder {
   /** Records that a step is starting. The step makes no request until this has returned. */
-  readonly begin: (begun: Begun) => Promise<void>;
+  readonly begin: (begun: StartedStep) => Promise<void>;
   /** Queues a finished step for the next write. */
-  readonly note: (made: Made) => void;
+  readonly note: (made: FinishedStep) => void;
   /** Returns once everything queued is written. */
   readonly written: () => Promise<void>;
 }
@@ -50,7 +50,7 @@ export interface ApplyOptions {
    */
   readonly incarnation?: number;
   /** Where to record the steps, for resources that outlive the operation. */
-  readonly ledger?: Ledger;
+  readonly ledger?: StepRecorder;
   /**
    * For plans that grow with the zone: continue as new when the history gets long. The new run starts the operation's
    * body from the top, and skips the steps that are finished.
@@ -59,7 +59,7 @@ export interface ApplyOptions {
 }
 
 /** Outputs of the `inRuns` steps that earlier runs finished. */
-export const madeBefore = ({ left }: Operation): Refs =>
+export const refsFromEarlierRuns = ({ carriedState: left }: Operation): Refs =>
   new Map((left as { readonly made: readonly [string, Ref][] } | undefined)?.made);
 
 /** Thrown by a step that is postponed to the next run. */
@@ -75,7 +75,7 @@ export function applyPlan(
   options: ApplyOptions = {},
 ): Promise<Refs> {
   const plan = applySteps(operation, steps, options);
-  operation.undos.begin(plan);
+  operation.undos.trackPlan(plan);
   return plan;
 }
 
@@ -86,7 +86,7 @@ async function applySteps(
 ): Promise<Refs> {
   mustBeApproved(operation);
   const refs = new Map<string, Ref>(options.refs ?? []);
-  if (options.inRuns) for (const [step, ref] of madeBefore(operation)) refs.set(step, ref);
+  if (options.inRuns) for (const [step, ref] of refsFromEarlierRuns(operation)) refs.set(step, ref);
   const steps = all
     .filter(({ step }) => !refs.has(step))
     .map((step) => ({ ...step, summary: displayText(step.summary) }));
@@ -104,7 +104,7 @@ async function applySteps(
       const needs = local.find((one) => one.step === step)?.needs ?? [];
       const task = Promise.all(needs.map((name) => running.get(name))).then(async () => {
         // Every run starts at least one step, so that the plan always makes progress.
-        if (options.inRuns && begun > 0 && isLong()) throw new LeftToNextRun();
+        if (options.inRuns && begun > 0 && isHistoryLong()) throw new LeftToNextRun();
         begun += 1;
         refs.set(
           step.step,
@@ -120,7 +120,7 @@ async function applySteps(
   const reasons = rejected.filter((reason) => !(reason instanceof LeftToNextRun));
   if (reasons.length === 0) {
     await options.ledger?.written();
-    if (rejected.length > 0) await goOn(operation, { made: [...refs] });
+    if (rejected.length > 0) await continueAsNewIfLong(operation, { made: [...refs] });
     return refs;
   }
   // A bug takes precedence, because it must not cause a rollback. Next is the failure that ended the operation.
@@ -137,7 +137,7 @@ async function applyStep(
   refs: Refs,
   options: ApplyOptions,
 ): Promise<Ref> {
-  await operation.gate();
+  await operation.waitIfPaused();
   const { step, kind, summary } = planned;
   const { zone } = operation.input;
   const plan = resolveOutputs(planned.plan, refs) as HandlerInput['plan'];
@@ -158,7 +158,7 @@ async function applyStep(
     return entry;
   };
   let undo = register();
-  const ref = await operation.orDecide(step, async () => {
+  const ref = await operation.askOnFailure(step, async () => {
     operation.status.step(step, { state: 'running', summary });
     await options.ledger?.begin({ step, kind, owner: inputOf().owner, plan });
     try {
@@ -168,14 +168,14 @@ async function applyStep(
       await scheduleActivity(
         `${kind}.delete`,
         [{ ...undo.input, lease: operation.lease }],
-        onQueue(queueOf(kind, zone), { ...UNDO, summary: `removing failed ${step}` }),
+        onQueue(queueOf(kind, zone), { ...UNDO_OPTIONS, summary: `removing failed ${step}` }),
       );
       incarnation += 1;
       undo = register();
       throw error;
     }
   });
-  if (planned.shared) operation.undos.leave(ref.id);
+  if (planned.shared) operation.undos.exclude(ref.id);
   operation.status.step(step, { state: 'done', made: ref.id });
   options.ledger?.note({ step, kind, owner: inputOf().owner, plan, ref });
   return ref;
@@ -202,7 +202,7 @@ async function createAndWait(
       `${kind}.create`,
       [{ ...input, tags, lease: operation.lease }],
       onQueue(taskQueue, {
-        ...EFFECT,
+        ...HANDLER_OPTIONS,
         ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
         summary,
       }),
@@ -211,13 +211,13 @@ async function createAndWait(
   const ref =
     waitsFor === undefined
       ? await create()
-      : await status.during(
-          deadlineOf(`${noun} (${input.owner.step}): ${waitsFor}`, JOIN_GIVE_UP_MS),
+      : await status.whileWaiting(
+          waitWithDeadline(`${noun} (${input.owner.step}): ${waitsFor}`, JOIN_GIVE_UP_MS),
           create,
         );
   undo.unanswered = false;
   undo.input = { ...input, known: ref } as HandlerInput;
-  await untilReady(operation, kind, input, ref);
+  await waitUntilReady(operation, kind, input, ref);
   return ref;
 }
 

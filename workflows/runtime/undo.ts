@@ -12,15 +12,15 @@ import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { SweepResult } from '../../activities/zone/sweep-queries.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
-import type { Part } from '../../domain/operations.ts';
+import type { ChildOperation } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { scheduleRead } from './activities.ts';
 import type { OperationStatus } from './status.ts';
-import { wasNotTakenUp } from './failure-types.ts';
-import { askAboutUndo, type Asking, type Stuck } from './questions.ts';
+import { isScheduleToStartTimeout } from './failure-types.ts';
+import { askAboutUndo, type QuestionContext, type FailedUndo } from './questions.ts';
 import { onQueue, queueOf } from './queues.ts';
-import { LOOK, UNDO } from './retries.ts';
+import { SHORT_OPTIONS, UNDO_OPTIONS } from './retries.ts';
 
 /**
  * How to undo one step. It is registered before the step is scheduled, since a step that times out may still take
@@ -40,24 +40,24 @@ export interface UndoEntry {
 }
 
 /** The undo stack as it is saved for the next run. */
-export interface LeftUndos {
+export interface SavedUndoStack {
   readonly entries: readonly UndoEntry[];
-  readonly parts?: readonly UndoneBy[];
+  readonly parts?: readonly ChildUndo[];
   readonly stays: readonly string[];
   readonly others: readonly string[];
   readonly areSummedUp?: boolean;
 }
 
 /** A step that a child operation ran, and the child operation that undoes it. */
-export interface UndoneBy {
+export interface ChildUndo {
   readonly step: string;
-  readonly by: Part;
+  readonly by: ChildOperation;
 }
 
 /** An operation's undo stack: what a rollback undoes, what is committed, and which resources belong to others. */
-export class Undos {
+export class UndoStack {
   #entries: readonly UndoEntry[] = [];
-  #parts: readonly UndoneBy[] = [];
+  #parts: readonly ChildUndo[] = [];
   #stays: string[] = [];
   #areSummedUp = false;
   readonly #others = new Set<string>();
@@ -68,7 +68,7 @@ export class Undos {
   }
 
   /** Undos of child operations, in the order of their registration. */
-  get parts(): readonly UndoneBy[] {
+  get parts(): readonly ChildUndo[] {
     return this.#parts;
   }
 
@@ -78,7 +78,7 @@ export class Undos {
   }
 
   /** True if everything is committed, so that an abort has nothing to undo. */
-  get areSettled(): boolean {
+  get isFullyCommitted(): boolean {
     return this.#stays.length > 0 && this.#entries.length + this.#parts.length === 0;
   }
 
@@ -97,13 +97,13 @@ export class Undos {
     return this.#entries.reduce((top, { layer }) => Math.max(top, layer), 0) + 1;
   }
 
-  get left(): LeftUndos {
+  get left(): SavedUndoStack {
     const parts = this.#parts.length === 0 ? {} : { parts: this.#parts };
     const summed = this.#areSummedUp ? { areSummedUp: true } : {};
     return { entries: this.#entries, ...parts, ...summed, stays: this.#stays, others: [...this.#others] };
   }
 
-  recall({ entries, parts = [], stays, others, areSummedUp = false }: LeftUndos): void {
+  restore({ entries, parts = [], stays, others, areSummedUp = false }: SavedUndoStack): void {
     this.#areSummedUp = areSummedUp;
     this.#entries = entries;
     this.#parts = parts;
@@ -115,16 +115,16 @@ export class Undos {
     this.#entries = [...this.#entries, entry];
   }
 
-  addPart(part: UndoneBy): void {
+  addChildUndo(part: ChildUndo): void {
     this.#parts = [...this.#parts, part];
   }
 
-  leave(id: string): void {
+  exclude(id: string): void {
     this.#others.add(id);
   }
 
   /** Commits the steps of one kind (default: all steps) by dropping their undos. */
-  keep(what: string, kind?: Kind): void {
+  commit(what: string, kind?: Kind): void {
     const rest = kind === undefined ? [] : this.#entries.filter((entry) => entry.kind !== kind);
     if (kind !== undefined && rest.length === this.#entries.length) return;
     this.#entries = rest;
@@ -139,7 +139,7 @@ export class Undos {
   }
 
   /** Tracks a running plan, because a step may be undone only after its activity has closed. */
-  begin(plan: Promise<unknown>): void {
+  trackPlan(plan: Promise<unknown>): void {
     this.#plans.add(plan);
     const ended = () => this.#plans.delete(plan);
     plan.then(ended, ended);
@@ -152,7 +152,7 @@ export class Undos {
 }
 
 /** The parts of an operation that an undo needs. Deleting a zone's resources requires the lease. */
-export interface Undoing {
+export interface UndoContext {
   readonly status: OperationStatus;
   readonly lease: Lease;
 }
@@ -161,12 +161,12 @@ export interface Undoing {
  * Runs the undos, highest layer first, even if the operation is cancelled. A failed undo does not stop the others, and is
  * returned. A task queue without workers is waited for only once.
  */
-export async function unwind(
+export async function runUndos(
   entries: readonly UndoEntry[],
-  operation: Undoing,
-  options: ActivityOptions = UNDO,
-): Promise<Stuck[]> {
-  const stuck: Stuck[] = [];
+  operation: UndoContext,
+  options: ActivityOptions = UNDO_OPTIONS,
+): Promise<FailedUndo[]> {
+  const stuck: FailedUndo[] = [];
   const deadQueues = new Set<string>();
   const layers = Map.groupBy(entries, (entry) => entry.layer);
   await CancellationScope.nonCancellable(async () => {
@@ -180,10 +180,10 @@ export async function unwind(
 
 async function undoOne(
   { kind, input, zone, unanswered }: UndoEntry,
-  { status, lease }: Undoing,
+  { status, lease }: UndoContext,
   deadQueues: Set<string>,
   options: ActivityOptions,
-): Promise<Stuck | undefined> {
+): Promise<FailedUndo | undefined> {
   const { step } = input.owner;
   const taskQueue = queueOf(kind, zone);
   status.step(step, { state: 'undoing' });
@@ -199,7 +199,7 @@ async function undoOne(
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    if (wasNotTakenUp(error)) deadQueues.add(taskQueue);
+    if (isScheduleToStartTimeout(error)) deadQueues.add(taskQueue);
     const because = reasonOf(deadQueues.has(taskQueue) ? noWorkerFailure(taskQueue) : error);
     log.error('Cannot undo step', { step, error });
     status.step(step, { state: 'left', error: because });
@@ -211,23 +211,23 @@ const noWorkerFailure = (taskQueue: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(`no worker is polling task queue "${taskQueue}"`, 'CloudUnavailable');
 
 /** For the answer `wait`: gives workers an hour to come back, for example after their machine is repaired. */
-const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO, scheduleToStartTimeout: '1 hour' };
+const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO_OPTIONS, scheduleToStartTimeout: '1 hour' };
 /** A rollback that takes longer than this shows as `blocked`. */
 const SLOW_MS = 10 * 60_000;
 
 /** Runs the undos, and asks about failed ones until all succeed or the user leaves them. */
-export async function unwindOrAsk(
+export async function runUndosOrAsk(
   entries: readonly UndoEntry[],
-  operation: Undoing & Asking,
-): Promise<readonly Stuck[]> {
+  operation: UndoContext & QuestionContext,
+): Promise<readonly FailedUndo[]> {
   let left = entries;
-  for (let options = UNDO; ;) {
-    const stuck = await operation.status.expecting(SLOW_MS, 'undoing what was done', () =>
-      unwind(left, operation, options),
+  for (let options = UNDO_OPTIONS; ;) {
+    const stuck = await operation.status.withProgressDeadline(SLOW_MS, 'undoing what was done', () =>
+      runUndos(left, operation, options),
     );
     const choice = stuck.length === 0 ? 'leave' : await askAboutUndo(operation, stuck);
     if (choice === 'leave') return stuck;
-    options = choice === 'wait' ? WAIT_FOR_WORKERS : UNDO;
+    options = choice === 'wait' ? WAIT_FOR_WORKERS : UNDO_OPTIONS;
     left = left.filter(({ input }) => stuck.some(({ step }) => step === input.owner.step));
   }
 }
@@ -252,10 +252,10 @@ export interface SweepOptions {
  * Verifies that only kept resources remain in the scope, and returns any others. It needs two clean sweeps, far enough
  * apart for every in-flight request to take effect or time out. Resources that appear late are undone first.
  */
-export async function sweep(
+export async function sweepForLeftovers(
   scope: SweepScope,
   { kept, undos, kinds, of }: SweepOptions,
-  operation: Undoing,
+  operation: UndoContext,
 ): Promise<string[]> {
   return CancellationScope.nonCancellable(async () => {
     let clean = 0;
@@ -264,10 +264,10 @@ export async function sweep(
       for (let round = 1; clean < 2 && (round <= MAX_SWEEPS || clean > 0); round++) {
         const summary = `checking for leftovers (${round})`;
         const request = { scope, kept: [...kept], steps: of, ...(kinds === undefined ? {} : { kinds }) };
-        found = await scheduleRead.sweep(request, { ...LOOK, summary });
+        found = await scheduleRead.sweep(request, { ...SHORT_OPTIONS, summary });
         clean = found.left.length === 0 ? clean + 1 : 0;
         const steps = new Set(found.left.map(({ step }) => step));
-        await unwind(
+        await runUndos(
           undos.filter(({ input }) => steps.has(input.owner.step)),
           operation,
         );

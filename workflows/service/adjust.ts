@@ -1,35 +1,35 @@
-import type { FoundService } from '../../activities/service/describe.ts';
-import { added, ended, type Adjustment } from '../../domain/services/plan/change.ts';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
+import { addedInstances, removedInstances, type Adjustment } from '../../domain/services/plan/change.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import type { ServicesKeeper } from './record.ts';
-import { grow, retire, type RollResult } from './roll.ts';
+import type { ServicesRecorder } from './record.ts';
+import { startInBatches, retireInstances, type RollResult } from './roll.ts';
 import { adjustmentStep, growthStep, placementSteps } from './steps.ts';
-import { announced, reached } from './waits.ts';
+import { waitUntilRegistered, waitUntilDefinitionLoaded } from './waits.ts';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function adjustService(
   operation: Operation,
   plan: Adjustment,
-  found: FoundService,
-  recorder: ServicesKeeper,
+  found: ServiceDescription,
+  recorder: ServicesRecorder,
 ): Promise<RollResult> {
   const { service, runs, count, spec } = plan;
-  const [toStart, toStop] = [added(plan), ended(plan)];
+  const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
   const serving = found.generations.reduce((sum, one) => sum + one.announced, 0);
-  await recorder.adjusts(plan);
+  await recorder.beginAdjustment(plan);
   if (toStart.count > 0) await start(operation, plan, toStart, serving);
-  if (!isSame(plan.definition, plan.definedAs)) {
+  if (!isEqualJson(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [adjustmentStep(plan)]);
-    await reached(operation, plan);
+    await waitUntilDefinitionLoaded(operation, plan);
   }
   const keep = Math.max(0, serving - toStop.count);
   const going = toStop.count === 0 ? [] : [toStop];
   const retirement = { going, keep, drainSeconds: spec.drain_seconds, found: found.generations };
-  const cut = going.length === 0 ? [] : await retire(operation, plan, retirement);
+  const cut = going.length === 0 ? [] : await retireInstances(operation, plan, retirement);
   await commit(operation, plan, recorder);
   return {
     service,
@@ -50,19 +50,19 @@ async function start(
   const text = instancesText(service, toStart);
   await operation.asStep(`start ${text}`, async () => {
     await applyPlan(operation, [...placementSteps(plan), growthStep(plan, toStart, keep)]);
-    await grow(operation, plan, toStart, { batches, health });
+    await startInBatches(operation, plan, toStart, { batches, health });
   });
   await operation.asStep(`announce ${text}`, () =>
-    announced(operation, plan, { service, ...toStart }, toStart.count),
+    waitUntilRegistered(operation, plan, { service, ...toStart }, toStart.count),
   );
 }
 
-async function commit(operation: Operation, plan: Adjustment, recorder: ServicesKeeper): Promise<void> {
+async function commit(operation: Operation, plan: Adjustment, recorder: ServicesRecorder): Promise<void> {
   const { zone, service, runs, count, minAvailable } = plan;
-  await operation.pastReturn(`${service} matches its spec`, async () => {
+  await operation.passCommitPoint(`${service} matches its spec`, async () => {
     const what = { service, stopped: [], stays: runs.generation, minAvailable };
     const summary = `setting the disruption budget of ${service} to ${minAvailable} available`;
     await operation.mutate['service.settle'](what, summary, zone);
-    await recorder.settled({ ...plan, next: { ...runs, count } });
+    await recorder.finish({ ...plan, next: { ...runs, count } });
   });
 }

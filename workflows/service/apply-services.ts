@@ -12,22 +12,22 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import { DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { inlineServices } from '../../domain/operations/deprecated-inputs.ts';
-import { changedBy, type ApplyOutline, type Removal } from '../../domain/services/plan/apply.ts';
+import { changedServices, type ApplyOutline, type Removal } from '../../domain/services/plan/apply.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { outlined, partAt } from '../runtime/plan.ts';
-import { LOOK } from '../runtime/retries.ts';
+import { makePlanOutline, readPlanItem } from '../runtime/plan.ts';
+import { SHORT_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { goOn } from '../runtime/continue-as-new.ts';
-import { inBatches, recordedOf } from '../manifest/services.ts';
+import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
+import { readInBatches, readRecordedServices } from '../manifest/services.ts';
 import { adjustService } from './adjust.ts';
-import { servicesKeeper, type ServicesKeeper } from './record.ts';
-import { ended, rollService, type RollResult } from './roll.ts';
+import { servicesRecorder, type ServicesRecorder } from './record.ts';
+import { waitUntilTerminated, rollService, type RollResult } from './roll.ts';
 import { correctRecord, withoutStatus, refuseAutoscalers } from './rolling-service-update.ts';
-import { drained, thawed, type ServiceWait } from './waits.ts';
+import { waitUntilDrained, waitUntilUnfrozen, type ServiceWait } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -55,13 +55,14 @@ interface Checkpoint {
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
   runOperation(operations.ApplyServices, raw, async (operation, input) => {
     await storeInlineServices(operation, input, raw);
-    let checkpoint = (operation.left as Checkpoint | undefined) ?? (await planAndApprove(operation, input));
+    let checkpoint =
+      (operation.carriedState as Checkpoint | undefined) ?? (await planAndApprove(operation, input));
     const { outline, done } = checkpoint;
     const items = itemsOf(outline, input);
     for (const [list, at] of items.slice(done)) {
       const rolled = await applyItem(operation, input, outline, list, at);
       checkpoint = { outline, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
-      if (checkpoint.done < items.length) await goOn(operation, checkpoint);
+      if (checkpoint.done < items.length) await continueAsNewIfLong(operation, checkpoint);
     }
     const { adjustments, unchanged, gone } = outline;
     return {
@@ -79,7 +80,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
   const inline = inlineServices(raw);
   if (inline === undefined) return;
-  const options = { ...LOOK, summary: 'storing the services given in the input' };
+  const options = { ...SHORT_OPTIONS, summary: 'storing the services given in the input' };
   await scheduleMutation['services.store']({ bucket, text: inline.text }, operation, options);
 }
 
@@ -94,19 +95,19 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   const { zone, bucket, services, only, changes } = input;
   const all = await operation.read['services.names']({ bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
-  const running = await inBatches(names, (batch) => {
+  const running = await readInBatches(names, (batch) => {
     const summary = `describing ${batch.join(', ')}`.slice(0, 200);
     return operation.read['services.look']({ services: batch }, summary, zone);
   });
   for (const [service, found] of Object.entries(running)) refuseAutoscalers(service, found);
-  const recorded = await recordedOf(operation, input, names);
+  const recorded = await readRecordedServices(operation, input, names);
   // Correct the record only for locked services. Other operations may be changing the rest.
   const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
-  await correctRecord(servicesKeeper(operation, input, recorded), recorded, Object.fromEntries(held));
+  await correctRecord(servicesRecorder(operation, input, recorded), recorded, Object.fromEntries(held));
   const current = Object.fromEntries(
     Object.entries(running).map(([name, found]) => [name, withoutStatus(found)]),
   );
-  const outline = await outlined(operation, 'ApplyServices', { ...input, running: current });
+  const outline = await makePlanOutline(operation, 'ApplyServices', { ...input, running: current });
   await approve(operation, outline.hash, `change services of ${zone}`);
   checkLockScope(outline, input);
   return { outline, done: 0, rolled: [] };
@@ -114,7 +115,7 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
 
 /** @throws {ApplicationFailure} `Conflict` if the plan changes a service that the operation has not locked */
 function checkLockScope(outline: ApplyOutline, { changes, prune }: Input): void {
-  const others = changedBy(outline, prune).filter((service) => changes?.includes(service) === false);
+  const others = changedServices(outline, prune).filter((service) => changes?.includes(service) === false);
   if (others.length === 0) return;
   throw ApplicationFailure.nonRetryable(
     `Cannot change ${others.join(', ')}: the request covers only ${changes?.join(', ')}; review the plan again`,
@@ -133,17 +134,17 @@ async function applyItem(
   const service = outline[list][at] ?? '';
   const [found, recorded] = await Promise.all([
     operation.read['service.look']({ service }, `describing ${service}`, input.zone),
-    recordedOf(operation, input, [service]),
+    readRecordedServices(operation, input, [service]),
   ]);
-  const recorder = servicesKeeper(operation, input, recorded);
+  const recorder = servicesRecorder(operation, input, recorded);
   if (list === 'rolls')
     return [
-      await rollService(operation, await partAt(operation, 'ApplyServices', list, at), found, recorder),
+      await rollService(operation, await readPlanItem(operation, 'ApplyServices', list, at), found, recorder),
     ];
   if (list === 'adjustments')
-    await adjustService(operation, await partAt(operation, 'ApplyServices', list, at), found, recorder);
+    await adjustService(operation, await readPlanItem(operation, 'ApplyServices', list, at), found, recorder);
   else {
-    const gone = await partAt(operation, 'ApplyServices', list, at);
+    const gone = await readPlanItem(operation, 'ApplyServices', list, at);
     await removeOne(operation, gone, recorded[service]?.spec.drain_seconds ?? DRAIN_SECONDS, input, recorder);
   }
   return [];
@@ -154,9 +155,9 @@ async function removeOne(
   { service, generations }: Removal,
   drainSeconds: number,
   { zone, options }: Input,
-  recorder: ServicesKeeper,
+  recorder: ServicesRecorder,
 ): Promise<void> {
-  await operation.pastReturn(`${service} is being removed`, async () => {
+  await operation.passCommitPoint(`${service} is being removed`, async () => {
     await removeService(operation, { zone, service, options }, generations, drainSeconds);
     await recorder.note({ [service]: null });
   });
@@ -172,11 +173,11 @@ async function removeService(
   const { zone, service } = target;
   const text = generations.map((one) => instancesText(service, one)).join(', ');
   await operation.asStep(`remove ${service}`, async () => {
-    await thawed(operation, target);
+    await waitUntilUnfrozen(operation, target);
     await operation.mutate['service.undefine']({ service }, `removing ${service} from the routers`, zone);
-    await drained(operation, target, generations, drainSeconds);
+    await waitUntilDrained(operation, target, generations, drainSeconds);
     await operation.mutate['service.stop']({ service }, `stopping ${text}`, zone);
-    await ended(operation, target, generations);
+    await waitUntilTerminated(operation, target, generations);
     const stopped = generations.map(({ generation }) => generation);
     await operation.mutate['service.settle'](
       { service, stopped },

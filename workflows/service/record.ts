@@ -1,6 +1,6 @@
 import { CancellationScope } from '@temporalio/workflow';
 import type { Adjustment } from '../../domain/services/plan/change.ts';
-import { needsItsNode } from '../../domain/services/kubernetes/node-mounts.ts';
+import { needsNodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import {
   credentialsOf,
   generationsOf,
@@ -9,11 +9,11 @@ import {
   type RecordedService,
 } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import { scheduleMutation, scheduleRead } from '../runtime/activities.ts';
-import { needsTurn } from '../runtime/early-approval.ts';
+import { requireLock } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { LOOK, WRITE } from '../runtime/retries.ts';
+import { SHORT_OPTIONS, RECORD_OPTIONS } from '../runtime/retries.ts';
 
 type ServiceDetails = Pick<
   RecordedService,
@@ -21,33 +21,33 @@ type ServiceDetails = Pick<
 >;
 
 /** Keeps the zone's `services.json` up to date during a change, and corrects it after a rollback. */
-export interface ServicesKeeper {
+export interface ServicesRecorder {
   /** Records the old and new generations at the start of a roll. After a failure, the actual state is recorded. */
-  begin(plan: RollPlan): Promise<void>;
+  beginRoll(plan: RollPlan): Promise<void>;
   /**
    * Records the new placement before an adjustment, so that newly used nodes get the service's credentials and secrets.
    * After a failure, the actual state is recorded.
    */
-  adjusts(change: Adjustment): Promise<void>;
+  beginAdjustment(change: Adjustment): Promise<void>;
   /** Records the finished change as a new revision. A later failure of the operation no longer affects the entry. */
-  settled(plan: Settled): Promise<void>;
+  finish(plan: Settled): Promise<void>;
   /** Writes entries as given. `null` removes a service. */
-  note(services: Readonly<Record<string, Recorded | null>>): Promise<void>;
+  note(services: Readonly<Record<string, ServiceEntry | null>>): Promise<void>;
 }
 
 type Settled = Pick<RollPlan, 'service' | 'spec' | 'next' | 'definition'> & Pick<ServiceDetails, 'placement'>;
 
-export type Recorded = ServiceDetails & { readonly generations: readonly Generation[] };
+export type ServiceEntry = ServiceDetails & { readonly generations: readonly Generation[] };
 
-export function servicesKeeper(
+export function servicesRecorder(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   recorded: Readonly<Record<string, RecordedService>>,
-): ServicesKeeper {
+): ServicesRecorder {
   /** Services being changed, each with its roll plan, or `undefined` for an adjustment. */
   const open = new Map<string, RollPlan | undefined>();
   const { actor, actorName = actor, reason } = operation.input;
-  const write = async (services: Readonly<Record<string, Recorded | null>>, revised = {}) => {
+  const write = async (services: Readonly<Record<string, ServiceEntry | null>>, revised = {}) => {
     const at = new Date().toISOString();
     const summary = `recording the state of ${Object.keys(services).join(', ')}`;
     const entries = Object.fromEntries(
@@ -56,16 +56,16 @@ export function servicesKeeper(
         one && { ...storedFields(one), operation: operation.id, at },
       ]),
     );
-    needsTurn(operation);
+    requireLock(operation);
     // The record must match what runs, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
       scheduleMutation['services.note']({ bucket, zone, at, services: entries, ...revised }, operation, {
-        ...WRITE,
+        ...RECORD_OPTIONS,
         summary,
       }),
     );
   };
-  const note: ServicesKeeper['note'] = (services) => write(services);
+  const note: ServicesRecorder['note'] = (services) => write(services);
   const detailsDuringRoll = (plan: RollPlan): ServiceDetails => {
     const before = recorded[plan.service];
     return {
@@ -77,7 +77,7 @@ export function servicesKeeper(
   operation.afterFailure(async () => {
     for (const [service, plan] of open) {
       const summary = `describing ${service}`;
-      const found = await scheduleRead['service.look']({ service }, { ...LOOK, summary }, zone);
+      const found = await scheduleRead['service.look']({ service }, { ...SHORT_OPTIONS, summary }, zone);
       const { generations, definition } = found;
       const isThere = generations.some(({ generation }) => generation === plan?.next.generation);
       const details = plan && isThere ? detailsDuringRoll(plan) : recorded[service];
@@ -87,17 +87,17 @@ export function servicesKeeper(
   });
   return {
     note,
-    begin: async (plan) => {
+    beginRoll: async (plan) => {
       open.set(plan.service, plan);
       await note({ [plan.service]: { ...detailsDuringRoll(plan), generations: [...plan.old, plan.next] } });
     },
-    adjusts: async ({ service, spec, placement, placedAt }) => {
+    beginAdjustment: async ({ service, spec, placement, placedAt }) => {
       open.set(service, undefined);
       const before = recorded[service];
-      if (before === undefined || !needsItsNode(spec) || isSame(placement, placedAt)) return;
+      if (before === undefined || !needsNodeMounts(spec) || isEqualJson(placement, placedAt)) return;
       await note({ [service]: { ...before, placement } });
     },
-    settled: async (plan) => {
+    finish: async (plan) => {
       open.delete(plan.service);
       const settled = { ...detailsOfNext(plan), generations: [plan.next] };
       await write({ [plan.service]: settled }, { revisedBy: { actor: actorName, reason } });
@@ -120,7 +120,7 @@ const storedFields = ({
   formerCredentials = [],
   formerSecrets = [],
   generations,
-}: Recorded) => ({
+}: ServiceEntry) => ({
   spec,
   version,
   definition,

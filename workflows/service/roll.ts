@@ -3,11 +3,11 @@
  * the steps.
  */
 import { patched } from '@temporalio/workflow';
-import type { FoundService } from '../../activities/service/describe.ts';
-import { moment } from '../../domain/text/time.ts';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
+import { formatTime } from '../../domain/text/time.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
-import { sumOf, type Move } from '../../domain/services/plan/moves.ts';
+import { totalInstances, type Move } from '../../domain/services/plan/moves.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
@@ -17,9 +17,15 @@ import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import type { ServicesKeeper } from './record.ts';
-import { generationSteps, growthStep, shrinkSteps, withdrawalSteps, type Going } from './steps.ts';
-import { announced, drained, waiting, type ServiceWait } from './waits.ts';
+import type { ServicesRecorder } from './record.ts';
+import {
+  generationSteps,
+  growthStep,
+  shrinkSteps,
+  deregistrationSteps,
+  type StoppingInstances,
+} from './steps.ts';
+import { waitUntilRegistered, waitUntilDrained, serviceWaitOptions, type ServiceWait } from './waits.ts';
 
 export interface RollResult {
   readonly service: string;
@@ -39,11 +45,11 @@ export interface RollResult {
 export async function rollService(
   operation: Operation,
   plan: RollPlan,
-  found: FoundService,
-  recorder: ServicesKeeper,
+  found: ServiceDescription,
+  recorder: ServicesRecorder,
 ): Promise<RollResult> {
   const { service, next, old } = plan;
-  const cut = await operation.deciding(plan.onFailure, async () => {
+  const cut = await operation.withFailurePolicy(plan.onFailure, async () => {
     const routers = await replace(operation, plan, found, recorder);
     await soak(operation, plan);
     await checkMetricGate(operation, plan);
@@ -59,15 +65,16 @@ export async function rollService(
   };
 }
 
-type Found = FoundService['generations'];
-const registeredCount = (found: Found): number => sumOf(found.map(({ announced: count }) => ({ count })));
+type Found = ServiceDescription['generations'];
+const registeredCount = (found: Found): number =>
+  totalInstances(found.map(({ announced: count }) => ({ count })));
 
 /** Starts all new instances and then stops the old ones, or alternates in moves if there is no room for both. */
 async function replace(
   operation: Operation,
   plan: RollPlan,
-  found: FoundService,
-  recorder: ServicesKeeper,
+  found: ServiceDescription,
+  recorder: ServicesRecorder,
 ): Promise<readonly string[]> {
   const { old, next, least, drainSeconds } = plan;
   const atOnce = [{ start: next.count }, ...(old.length === 0 ? [] : [{ stop: old }])];
@@ -86,11 +93,11 @@ async function replace(
     // When stopping in several moves, do not wait for old instances that are unhealthy.
     const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
     const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
-    cut.push(...(await retire(operation, plan, retirement)));
+    cut.push(...(await retireInstances(operation, plan, retirement)));
     generations = staying;
   };
   const [first, ...others] = moves;
-  await inParallel(first ? runMove(first, 0) : Promise.resolve(), recorder.begin(plan));
+  await inParallel(first ? runMove(first, 0) : Promise.resolve(), recorder.beginRoll(plan));
   for (const [at, one] of others.entries()) await runMove(one, at + 1);
   return cut;
 }
@@ -104,7 +111,7 @@ interface Growth {
 }
 
 /** Starts instances in batches. Each batch must be healthy before the next starts. */
-export async function grow(
+export async function startInBatches(
   operation: Operation,
   target: ServiceWait,
   { generation, first }: Generation,
@@ -116,7 +123,7 @@ export async function grow(
     const text = instancesText(service, batch);
     await operation.waitFor['service.grow'](
       { ...batch, health },
-      { ...waiting(target, `${text} to run and be healthy`), summary: `starting ${text}` },
+      { ...serviceWaitOptions(target, `${text} to run and be healthy`), summary: `starting ${text}` },
     );
     await prove?.(count);
   }
@@ -146,10 +153,10 @@ async function start(
     await applyPlan(operation, steps);
     const batches = [...plan.batches.filter((count) => count > from && count < to), to];
     const prove = (count: number) => tryCanary(operation, plan, count);
-    await grow(operation, plan, next, { batches, health: shape.health, prove });
+    await startInBatches(operation, plan, next, { batches, health: shape.health, prove });
   });
   const { generations } = await operation.asStep(`announce ${text}`, () =>
-    announced(operation, plan, { service, ...next, count: to }, to),
+    waitUntilRegistered(operation, plan, { service, ...next, count: to }, to),
   );
   return generations;
 }
@@ -161,7 +168,7 @@ interface Retirement {
   readonly keep: number;
   readonly drainSeconds: number;
   /** The last known state of all generations. */
-  readonly found: FoundService['generations'];
+  readonly found: ServiceDescription['generations'];
   /** Number of the move, if the roll has several. */
   readonly move?: number | undefined;
 }
@@ -171,7 +178,7 @@ interface Retirement {
  *
  * @returns the routers whose connections were still open at the drain timeout
  */
-export async function retire(
+export async function retireInstances(
   operation: Operation,
   target: ServiceWait,
   { going, keep, drainSeconds, found, move }: Retirement,
@@ -179,8 +186,8 @@ export async function retire(
   const { service } = target;
   const text = going.map((one) => instancesText(service, one)).join(', ');
   const cut = await operation.asStep(`withdraw and drain ${text}`, async () => {
-    await applyPlan(operation, withdrawalSteps(target, statusOf(going, found), keep, move));
-    return drained(operation, target, going, drainSeconds);
+    await applyPlan(operation, deregistrationSteps(target, statusOf(going, found), keep, move));
+    return waitUntilDrained(operation, target, going, drainSeconds);
   });
   await operation.asStep(`stop ${text}`, async () => {
     await applyPlan(operation, shrinkSteps(target, statusOf(going, found), move));
@@ -189,7 +196,7 @@ export async function retire(
 }
 
 /** Waits until stopped instances have terminated. */
-export async function ended(
+export async function waitUntilTerminated(
   operation: Operation,
   target: ServiceWait,
   going: readonly Generation[],
@@ -198,7 +205,7 @@ export async function ended(
   const waits = going.map((one) =>
     operation.waitFor['service.stopped'](
       { service, ...one },
-      waiting(target, `${instancesText(service, one)} to terminate`),
+      serviceWaitOptions(target, `${instancesText(service, one)} to terminate`),
     ),
   );
   await Promise.all(waits);
@@ -206,9 +213,9 @@ export async function ended(
 
 /** The state of the generations after the given instances have stopped. */
 function withoutInstances(
-  found: FoundService['generations'],
+  found: ServiceDescription['generations'],
   going: readonly Generation[],
-): FoundService['generations'] {
+): ServiceDescription['generations'] {
   const gone = new Map(statusOf(going, found).map((one) => [one.generation, one]));
   return found.map((one) => {
     const { count = 0, announced = 0, up = 0 } = gone.get(one.generation) ?? {};
@@ -220,7 +227,10 @@ function withoutInstances(
  * The state of the instances to stop. If only part of a generation stops, its unhealthy instances are assumed to be
  * in that part.
  */
-const statusOf = (going: readonly Generation[], found: FoundService['generations']): Going[] =>
+const statusOf = (
+  going: readonly Generation[],
+  found: ServiceDescription['generations'],
+): StoppingInstances[] =>
   going.map((one) => {
     const {
       count = 0,
@@ -240,16 +250,16 @@ async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const instances = { service, ...next, until, health: shape.health };
   await operation.asStep(`watch ${text}`, () =>
     operation.waitFor['service.steady'](instances, {
-      ...waiting(plan, `${text} to stay healthy until ${moment(until)}`, soakSeconds * 1_000),
-      summary: `watching ${text} until ${moment(until)}`,
+      ...serviceWaitOptions(plan, `${text} to stay healthy until ${formatTime(until)}`, soakSeconds * 1_000),
+      summary: `watching ${text} until ${formatTime(until)}`,
     }),
   );
 }
 
 /** The commit point: deletes the stopped generations and keeps the new one. */
-async function commit(operation: Operation, plan: RollPlan, recorder: ServicesKeeper): Promise<void> {
+async function commit(operation: Operation, plan: RollPlan, recorder: ServicesRecorder): Promise<void> {
   const { zone, service, next, old, budget, moves } = plan;
-  await operation.pastReturn(`${instancesText(service, next)} have taken over`, async () => {
+  await operation.passCommitPoint(`${instancesText(service, next)} have taken over`, async () => {
     const stopped = old.map(({ generation }) => generation);
     // After a roll in several moves, also clear the annotations that those moves left on the new generation.
     const stays = moves ? { stays: next.generation } : {};
@@ -257,7 +267,7 @@ async function commit(operation: Operation, plan: RollPlan, recorder: ServicesKe
     const settled = operation.asStep(`settle ${service}`, () =>
       operation.mutate['service.settle'](what, `deleting the stopped generations of ${service}`, zone),
     );
-    await inParallel(settled, recorder.settled(plan));
+    await inParallel(settled, recorder.finish(plan));
   });
 }
 
@@ -271,7 +281,7 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
   const first = { service, ...next, count };
   const text = instancesText(service, first);
   await operation.asStep(`try ${text}`, async () => {
-    await announced(operation, plan, first, count);
+    await waitUntilRegistered(operation, plan, first, count);
     const question = {
       id: `canary-${questionKey(hash)}`,
       text: `${text} ${count === 1 ? 'is' : 'are'} serving next to the old instances. Continue the roll?`,
@@ -290,9 +300,9 @@ async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<vo
   if (gate === undefined) return;
   const what = `${gate.query} to be ${boundText(gate)}`;
   const ask = (query: string) =>
-    operation.waitOrThrow['service.gate']({ ...gate, query }, waiting(plan, what));
-  await operation.gate();
-  await operation.orDecide(what, () => askIgnoringNaN(gate, ask), 'MachineFailed');
+    operation.waitOrThrow['service.gate']({ ...gate, query }, serviceWaitOptions(plan, what));
+  await operation.waitIfPaused();
+  await operation.askOnFailure(what, () => askIgnoringNaN(gate, ask), 'MachineFailed');
 }
 
 /** Patch id. In older runs a NaN fails the gate. */

@@ -16,18 +16,22 @@
  * that has an undo to its resource handler.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
-import type { FoundService } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { operations } from '../../domain/operations.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 import { isRoll, queuedChangeHash } from '../../domain/services/plan/change.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
-import { generationsOf, type RecordedService, type Running } from '../../domain/services/state/record.ts';
+import {
+  generationsOf,
+  type RecordedService,
+  type RunningService,
+} from '../../domain/services/state/record.ts';
 import { approve } from '../runtime/approval.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { adjustService } from './adjust.ts';
-import { servicesKeeper, type Recorded, type ServicesKeeper } from './record.ts';
+import { servicesRecorder, type ServiceEntry, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
 
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
@@ -41,12 +45,12 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
       operation.read['service.look']({ service }, `describing ${service}`, zone),
     );
     refuseAutoscalers(service, found);
-    const recorder = servicesKeeper(operation, input, zoneState.recorded);
+    const recorder = servicesRecorder(operation, input, zoneState.recorded);
     await correctRecord(recorder, zoneState.recorded, { [service]: found });
     const running = withoutStatus(found);
     const [current, ...others] = running.generations;
     const isUpToDate =
-      others.length === 0 && !input.restart && isSame(zoneState.recorded[service]?.spec, input.spec);
+      others.length === 0 && !input.restart && isEqualJson(zoneState.recorded[service]?.spec, input.spec);
     // The roll queued before this one was rolled back, to exactly the spec that this one asks for.
     if (input.queued && current && isUpToDate)
       return {
@@ -56,7 +60,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
         stopped: '',
         cut: [],
       };
-    const plan = await planned(operation, 'RollingServiceUpdate', { ...input, running });
+    const plan = await makePlan(operation, 'RollingServiceUpdate', { ...input, running });
     await approve(operation, plan.hash, what);
     return isRoll(plan)
       ? rollService(operation, plan, found, recorder)
@@ -64,7 +68,11 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   });
 
 /** The service's generations and definition, without the health of its instances. */
-export const withoutStatus = ({ generations, definition, known = [] }: FoundService): Running => ({
+export const withoutStatus = ({
+  generations,
+  definition,
+  known = [],
+}: ServiceDescription): RunningService => ({
   generations: generationsOf(generations),
   definition,
   known,
@@ -72,9 +80,9 @@ export const withoutStatus = ({ generations, definition, known = [] }: FoundServ
 
 /** Makes the record match what runs. A plan made from a wrong record is refused, and the next plan is then correct. */
 export async function correctRecord(
-  recorder: ServicesKeeper,
+  recorder: ServicesRecorder,
   recorded: Readonly<Record<string, RecordedService>>,
-  running: Readonly<Record<string, FoundService>>,
+  running: Readonly<Record<string, ServiceDescription>>,
 ): Promise<void> {
   const wrong = Object.entries(running).flatMap(([service, found]) => {
     const known = recorded[service];
@@ -85,16 +93,17 @@ export async function correctRecord(
 }
 
 /** The corrected entry: `undefined` if the record is right, `null` if the service no longer exists. */
-function correctionOf(recorded: RecordedService, found: FoundService): Recorded | null | undefined {
+function correctionOf(recorded: RecordedService, found: ServiceDescription): ServiceEntry | null | undefined {
   const { definition } = found;
   const generations = generationsOf(found.generations);
-  if (isSame(generations, recorded.generations) && isSame(definition, recorded.definition)) return undefined;
+  if (isEqualJson(generations, recorded.generations) && isEqualJson(definition, recorded.definition))
+    return undefined;
   if (generations.length === 0) return null;
   return { ...recorded, definition: definition ?? recorded.definition, generations };
 }
 
 /** Autoscalers would start and stop instances while a roll counts them. */
-export function refuseAutoscalers(service: string, { autoscalers }: FoundService): void {
+export function refuseAutoscalers(service: string, { autoscalers }: ServiceDescription): void {
   if (autoscalers.length === 0) return;
   throw ApplicationFailure.nonRetryable(
     `Cannot roll "${service}": HorizontalPodAutoscaler ${autoscalers.map((name) => `"${name}"`).join(', ')} scales its instances; remove it and set num_instances`,

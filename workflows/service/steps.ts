@@ -18,7 +18,7 @@ import { nodesText } from '../../domain/services/plan/placement.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { Adjustment } from '../../domain/services/plan/change.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { isSame } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/same.ts';
 
 const budgetStep = (service: string) => `services/${service}/budget`;
 /** A roll in several moves has a separate step for each move. */
@@ -32,7 +32,7 @@ export const placementSteps = ({
   placement,
   placedAt,
 }: RollPlan | Adjustment): PlannedStep[] =>
-  placement === undefined || isSame(placement, placedAt)
+  placement === undefined || isEqualJson(placement, placedAt)
     ? []
     : [
         {
@@ -56,7 +56,7 @@ export function generationSteps(plan: RollPlan, kept: number): PlannedStep[] {
   const { service, object, next, budget, definition, definedAs, drainSeconds } = plan;
   const { generation, version, first, count } = next;
   const name = `${plan.zone}-${service}`;
-  const isDefinitionUnchanged = isSame(definition, definedAs);
+  const isDefinitionUnchanged = isEqualJson(definition, definedAs);
   return [
     {
       step: budgetStep(service),
@@ -117,7 +117,7 @@ const mutable = <T extends { readonly publicNames: readonly string[] }>(definiti
 });
 
 /** Instances to stop, and how many of them are registered and running. */
-export interface Going extends Generation {
+export interface StoppingInstances extends Generation {
   readonly announced: number;
   readonly up: number;
 }
@@ -130,9 +130,9 @@ type ServiceInZone = { readonly zone: string; readonly service: string };
  * @param keep how many other instances must be registered first
  * @param move number of the move, if the roll has several
  */
-export const withdrawalSteps = (
+export const deregistrationSteps = (
   { zone, service }: ServiceInZone,
-  going: readonly Going[],
+  going: readonly StoppingInstances[],
   keep: number,
   move?: number,
 ): PlannedStep[] =>
@@ -147,7 +147,7 @@ export const withdrawalSteps = (
 /** Stops instances. See {@link serviceShrinkHandler}. */
 export const shrinkSteps = (
   { zone, service }: ServiceInZone,
-  going: readonly Going[],
+  going: readonly StoppingInstances[],
   move?: number,
 ): PlannedStep[] =>
   going.map(({ generation, first, count, up }) => ({

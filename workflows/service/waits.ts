@@ -1,6 +1,6 @@
-import type { Instances } from '../../activities/service/instances.ts';
-import type { FoundService } from '../../activities/service/describe.ts';
-import type { Announced, Routed } from '../../activities/service/routing-queries.ts';
+import type { InstanceRange } from '../../activities/service/instances.ts';
+import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { RegistrationWaitResult, RouterWaitResult } from '../../activities/service/routing-queries.ts';
 import { DAY } from '../../domain/durations.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
@@ -14,7 +14,11 @@ export interface ServiceWait {
   readonly options: Pick<RollOptions, 'progressSeconds' | 'giveUpSeconds'>;
 }
 
-export const waiting = ({ zone, options }: ServiceWait, what: string, extraMs = 0): WaitOptions => ({
+export const serviceWaitOptions = (
+  { zone, options }: ServiceWait,
+  what: string,
+  extraMs = 0,
+): WaitOptions => ({
   what,
   zone,
   progressMs: options.progressSeconds * 1_000 + extraMs,
@@ -25,11 +29,11 @@ export const waiting = ({ zone, options }: ServiceWait, what: string, extraMs = 
  * Waits until discovery is not frozen for the service, and returns its state. If all its registrations vanish at once,
  * the fault is assumed to be in discovery: routers keep their routes, and a roll pauses until an instance registers.
  */
-export const thawed = (operation: Operation, target: ServiceWait): Promise<FoundService> =>
+export const waitUntilUnfrozen = (operation: Operation, target: ServiceWait): Promise<ServiceDescription> =>
   operation.waitFor['service.thawed'](
     { service: target.service },
     {
-      ...waiting(
+      ...serviceWaitOptions(
         target,
         `an instance of ${target.service} to register: changes are paused while none is registered`,
       ),
@@ -47,30 +51,33 @@ async function retryWhileFrozen<T extends { readonly frozenSince?: string | unde
   for (;;) {
     const result = await wait();
     if (result.frozenSince === undefined) return result;
-    await thawed(operation, target);
+    await waitUntilUnfrozen(operation, target);
   }
 }
 
 /** Waits until `atLeast` of the instances are registered and known to every router. */
-export function announced(
+export function waitUntilRegistered(
   operation: Operation,
   target: ServiceWait,
-  instances: Instances,
+  instances: InstanceRange,
   atLeast: number,
-): Promise<Announced> {
+): Promise<RegistrationWaitResult> {
   const what = `${instancesText(instances.service, instances)} to be registered and known to every router`;
   const args = { ...instances, atLeast };
   return retryWhileFrozen(operation, target, () =>
-    operation.waitFor['service.announced'](args, waiting(target, what)),
+    operation.waitFor['service.announced'](args, serviceWaitOptions(target, what)),
   );
 }
 
 /** Waits until every router has loaded the service definition. */
-export function reached(operation: Operation, target: ServiceWait): Promise<Routed> {
+export function waitUntilDefinitionLoaded(
+  operation: Operation,
+  target: ServiceWait,
+): Promise<RouterWaitResult> {
   const { service } = target;
   const what = `every router to load the definition of ${service}`;
   return retryWhileFrozen(operation, target, () =>
-    operation.waitFor['service.reached']({ service }, waiting(target, what)),
+    operation.waitFor['service.reached']({ service }, serviceWaitOptions(target, what)),
   );
 }
 
@@ -79,7 +86,7 @@ export function reached(operation: Operation, target: ServiceWait): Promise<Rout
  *
  * @returns the routers whose connections were still open at the drain timeout
  */
-export async function drained(
+export async function waitUntilDrained(
   operation: Operation,
   target: ServiceWait,
   going: readonly Generation[],
@@ -91,7 +98,7 @@ export async function drained(
     operation.waitFor['service.drained'](
       { service, going: going.map(({ first, count }) => ({ first, count })), drainSeconds },
       {
-        ...waiting(
+        ...serviceWaitOptions(
           target,
           `every router to drop ${text}, and their connections to close within ${drainSeconds} s`,
           drainSeconds * 1_000,

@@ -7,7 +7,7 @@
  */
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { DriftPage } from '../../activities/zone/drift-queries.ts';
-import { cut } from '../../domain/text/truncate.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
 import { isSchedule, isWatch } from '../../domain/operations/row.ts';
@@ -39,5 +39,8 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     const drift = { zone, compared, differing: all.length, differences: all.slice(0, MAX_LISTED) };
     if (all.length === 0 || !(isSchedule(actor) || isWatch(actor))) return drift;
     // No user reads the result of an automatic run. Failing triggers a notification.
-    throw ApplicationFailure.nonRetryable(cut(driftText(drift), 2_000), 'GateFailed' satisfies FailureType);
+    throw ApplicationFailure.nonRetryable(
+      truncate(driftText(drift), 2_000),
+      'GateFailed' satisfies FailureType,
+    );
   });

@@ -14,20 +14,25 @@ import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { dependenciesOf, mustRef, type PlannedStep, type Refs } from '../../domain/plan.ts';
+import { dependenciesOf, requireOutput, type PlannedStep, type Refs } from '../../domain/plan.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { manifestKey, type PartRef } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import type { DelegationGate, HealthGate, ZonePlan } from '../../domain/zone/operations/create.ts';
-import { FIRST_WORKERS, hasWaves, WAVE, type Later } from '../../domain/zone/operations/waves.ts';
+import {
+  FIRST_WORKERS,
+  hasWaves,
+  WAVE_SIZE,
+  type RemainingWaves,
+} from '../../domain/zone/operations/waves.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { outlined, partAt, planned } from '../runtime/plan.ts';
+import { makePlanOutline, readPlanItem, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { goOn, sumUp } from '../runtime/continue-as-new.ts';
+import { continueAsNewIfLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
-import { manifestWriter } from '../manifest/manifest.ts';
+import { MAX_EVENTS_BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
+import { newManifestWriter } from '../manifest/manifest.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;
@@ -47,37 +52,37 @@ interface Checkpoint {
   readonly hash: string;
   readonly waves: number;
   readonly done: number;
-  readonly uses: Readonly<Record<string, PartRef>>;
+  readonly uses: Readonly<Record<string, ResourceRef>>;
 }
 
 export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
   runOperation(operations.CreateZone, raw, async (operation, input) => {
-    const left = operation.left as { readonly active?: Checkpoint } | undefined;
+    const left = operation.carriedState as { readonly active?: Checkpoint } | undefined;
     const active = left?.active ?? (await createActiveZone(operation, input));
     const { result, hash, waves, done, uses } = active;
     const place = { zone: result.zone, bucket: input.facts.bucket };
     for (let at = done; at < waves; at++) {
-      const workers = `${FIRST_WORKERS + at * WAVE} workers ("zonewright zone update" adds the others)`;
+      const workers = `${FIRST_WORKERS + at * WAVE_SIZE} workers ("zonewright zone update" adds the others)`;
       const stays = `${place.zone} is active with ${workers}`;
-      if (at === 0) operation.keep(stays);
-      sumUp(operation, stays);
-      await goOn(operation, { active: { ...active, done: at } }, BEFORE_WAVE);
-      const wave = await partAt(operation, 'CreateZone', 'waves', at);
+      if (at === 0) operation.commit(stays);
+      collapseFinishedSteps(operation, stays);
+      await continueAsNewIfLong(operation, { active: { ...active, done: at } }, MAX_EVENTS_BEFORE_WAVE);
+      const wave = await readPlanItem(operation, 'CreateZone', 'waves', at);
       await joinWave(operation, place, { ...wave, hash }, new Map(Object.entries(uses)));
     }
     return result;
   });
 
 async function createActiveZone(operation: Operation, input: Input): Promise<Checkpoint> {
-  const plan: ZonePlan & { readonly later?: Later } = hasWaves(input.spec)
-    ? await outlined(operation, 'CreateZone', input)
-    : await planned(operation, 'CreateZone', input);
+  const plan: ZonePlan & { readonly later?: RemainingWaves } = hasWaves(input.spec)
+    ? await makePlanOutline(operation, 'CreateZone', input)
+    : await makePlan(operation, 'CreateZone', input);
   const { zone, domain, hash, later = { waves: 0, needs: [] } } = plan;
   // Check first, so that the user is not asked to approve a plan that cannot run.
   await refuseOtherAccount(operation, plan);
   if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
   await approve(operation, hash, `create zone ${domain}`);
-  const manifest = manifestWriter(operation, input);
+  const manifest = newManifestWriter(operation, input);
   await manifest.open();
   const { ground, machines } = stages(plan.steps);
   const baseRefs = await applyPlan(operation, ground, { ledger: manifest, inRuns: true });
@@ -88,7 +93,7 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   const { selfReplace } = input.spec;
   if (selfReplace !== undefined) {
     const watched = { zone, selfReplace, approvedBy: input.actor };
-    await operation.pastReturn(`${zone} is active`, () =>
+    await operation.passCommitPoint(`${zone} is active`, () =>
       operation.mutateNonCancellable['zone.watched'](watched, 'starting the zone watch'),
     );
   }
@@ -146,12 +151,12 @@ export function stages(steps: readonly PlannedStep[]): { ground: PlannedStep[]; 
 const publicAddresses = ({ gates }: ZonePlan, refs: Refs): string[] =>
   gates
     .flatMap((gate) => (gate.gate === 'health' ? Object.values(gate.publicNames) : []))
-    .map((step) => mustRef(refs, step, 'publicIp'));
+    .map((step) => requireOutput(refs, step, 'publicIp'));
 
 /** Waits until public DNS returns the zone's name servers. That can take days if the records are added by hand. */
 async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Refs): Promise<void> {
   for (const gate of plan.gates.filter((one): one is DelegationGate => one.gate === 'delegation')) {
-    const nameServers = mustRef(refs, gate.nameServersOf, 'nameServers');
+    const nameServers = requireOutput(refs, gate.nameServersOf, 'nameServers');
     await operation.waitFor['dns.delegated'](
       { domain: gate.domain, nameServers },
       {
@@ -177,11 +182,11 @@ async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs)
   const gate = gates.find((one): one is HealthGate => one.gate === 'health');
   const members = gate?.etcdEndpoints.length ?? 1;
   const nodes = (gate?.nodes ?? []).map((step) => {
-    const instanceId = mustRef(refs, step);
+    const instanceId = requireOutput(refs, step);
     return { instanceId, node: nodeName({ instanceId, role: 'worker' }) };
   });
   const until = (what: string) => ({ what, zone });
-  await operation.together(
+  await operation.runConcurrently(
     () => operation.waitFor['etcd.health']({ members }, until('etcd to pass a write and read check')),
     () => operation.waitFor['apiserver.ready']({}, until('the API server to be ready')),
     () => operation.waitFor['components.ready']({}, until('controller-manager and scheduler')),

@@ -14,14 +14,14 @@ import { machineFolders, type DestroyStep } from '../../domain/zone/operations/d
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { MutationInput, ReadResult } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
-import { failLeftover } from '../runtime/ending.ts';
+import { leftoverFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { undoOfPart } from '../manifest/resources.ts';
-import { clusterMadeBy } from '../runtime/cluster-resources.ts';
+import { undoEntryFor } from '../manifest/resources.ts';
+import { readClusterResources } from '../runtime/cluster-resources.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { goOn, sumUp } from '../runtime/continue-as-new.ts';
-import { sweep, unwind } from '../runtime/undo.ts';
+import { continueAsNewIfLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
+import { sweepForLeftovers, runUndos } from '../runtime/undo.ts';
 
 export interface DestroyZoneResult {
   readonly zone: string;
@@ -39,7 +39,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
   runOperation(operations.DestroyZone, raw, async (operation, { zone, bucket }) => {
     const name = { bucket, key: manifestKey(zone) };
     const change = () => ({ ...name, operation: operation.id, at: new Date().toISOString() });
-    const found = (operation.left as Found | undefined) ?? (await begin(operation, change));
+    const found = (operation.carriedState as Found | undefined) ?? (await begin(operation, change));
     for (;;) {
       const wanted = { ...name, limit: BATCH };
       const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
@@ -54,18 +54,18 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
       const steps = next.map(({ step }) => step);
       const summary = `writing the manifest (${steps.length} removed)`;
       await operation.mutate['manifest.forget']({ ...change(), steps }, summary);
-      sumUp(operation, `the destruction of ${found.domain} has begun`);
-      await goOn(operation, found);
+      collapseFinishedSteps(operation, `the destruction of ${found.domain} has begun`);
+      await continueAsNewIfLong(operation, found);
     }
-    const left = await sweep(
+    const left = await sweepForLeftovers(
       { zone, environment: found.environment },
       { kept: new Set(found.kept), undos: [] },
       operation,
     );
-    if (left.length > 0) throw failLeftover(operation, [], left);
+    if (left.length > 0) throw leftoverFailure(operation, [], left);
     const closed = { ...change(), steps: [], state: 'destroyed' } as const;
     await operation.mutate['manifest.forget'](closed, 'closing the manifest');
-    operation.zoneEnds();
+    operation.markZoneEnded();
     return { zone, removed: found.parts, ...(found.left === undefined ? {} : { left: found.left }) };
   });
 
@@ -83,7 +83,7 @@ async function begin(
     'marking the zone as destroying',
   );
   operation.afterFailure(async () => {
-    if (operation.hasKept) return;
+    if (operation.hasCommitted) return;
     const before = { ...change(), made: [], state: found.state };
     await operation.mutateNonCancellable['manifest.note'](before, `marking the zone as ${found.state} again`);
   });
@@ -101,9 +101,9 @@ async function deleteClusterResources(
   { zone, domain }: Found,
 ): Promise<string | undefined> {
   // A cluster that does not respond does not block the destruction.
-  const { volumes = 0, loadBalancers = 0, kept } = (await clusterMadeBy(zone)) ?? {};
+  const { volumes = 0, loadBalancers = 0, kept } = (await readClusterResources(zone)) ?? {};
   if (volumes + loadBalancers === 0) return undefined;
-  await operation.gate();
+  await operation.waitIfPaused();
   commitDestruction(operation, domain);
   const what = `the cluster of ${zone} to delete its load balancers and volumes`;
   for (let round = 1; ; round++) {
@@ -133,7 +133,7 @@ async function askWhetherToLeave(operation: Operation, round: number, because: s
 }
 
 const commitDestruction = (operation: Operation, domain: string): void => {
-  if (!operation.hasKept) operation.keep(`the destruction of ${domain} has begun`);
+  if (!operation.hasCommitted) operation.commit(`the destruction of ${domain} has begun`);
 };
 
 async function deleteResources(
@@ -141,9 +141,9 @@ async function deleteResources(
   { zone, domain }: Found,
   steps: readonly DestroyStep[],
 ): Promise<void> {
-  const entries = steps.map((part) => undoOfPart(part, 0, zone));
-  await operation.gate();
+  const entries = steps.map((part) => undoEntryFor(part, 0, zone));
+  await operation.waitIfPaused();
   commitDestruction(operation, domain);
-  const stuck = await unwind(entries, operation);
-  if (stuck.length > 0) throw failLeftover(operation, stuck, []);
+  const stuck = await runUndos(entries, operation);
+  if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
 }

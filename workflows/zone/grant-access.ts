@@ -2,12 +2,12 @@
  * LetIn: gives a user access to a zone for an hour, in a single activity with nothing to undo. It is not an operation:
  * it takes no lock, so that troubleshooting never waits for one, and the signing activity records the grant itself.
  */
-import { accessRequestSchema, type Pass } from '../../domain/access.ts';
+import { accessRequestSchema, type AccessPass } from '../../domain/access.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { scheduleUnfenced } from '../runtime/activities.ts';
 
-export async function letIn(raw: unknown): Promise<Pass> {
+export async function grantAccess(raw: unknown): Promise<AccessPass> {
   const request = parse(accessRequestSchema, raw, 'the input of LetIn');
   return scheduleUnfenced['access.grant'](request, {
     taskQueue: QUEUES.pki,

@@ -6,12 +6,12 @@ import { z } from 'zod';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { ClusterState, Wanted } from '../../domain/cluster.ts';
-import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import type { ClusterState, ClusterStateOptions } from '../../domain/cluster.ts';
+import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { scheduleRead } from '../runtime/activities.ts';
-import { LOOK } from '../runtime/retries.ts';
-import { MS_A_MACHINE } from '../../domain/zone/state/health.ts';
+import { SHORT_OPTIONS } from '../runtime/retries.ts';
+import { HEALTH_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
 
 const nodeInput = z.strictObject({
   zone: z.string().min(1),
@@ -40,7 +40,7 @@ const lostInput = zoneInput.extend({ environment: z.string().min(1) });
 export async function lookAtLostZone(raw: unknown) {
   const lost = parse(lostInput, raw, 'the input of LookAtLostZone');
   return scheduleRead['zone.lost'](lost, {
-    ...LOOK,
+    ...SHORT_OPTIONS,
     summary: `listing the resources tagged for ${lost.zone}`,
   });
 }
@@ -50,7 +50,10 @@ const foundInput = lostInput.extend({ remove: z.boolean() });
 /** Reads a zone's state outside Temporal, for the plan of an adoption. */
 export async function lookAtFoundZone(raw: unknown) {
   const found = parse(foundInput, raw, 'the input of LookAtFoundZone');
-  return scheduleRead['zone.found'](found, { ...LOOK, summary: `reading the state of ${found.zone}` });
+  return scheduleRead['zone.found'](found, {
+    ...SHORT_OPTIONS,
+    summary: `reading the state of ${found.zone}`,
+  });
 }
 
 /** Describes the routed instances, the revision that each router has loaded, and the skipped entries. */
@@ -67,7 +70,7 @@ export async function lookAtService(raw: unknown) {
 
 /** Describes the state of a zone's cluster. */
 export const lookAtZone = async (raw: unknown): Promise<ClusterState> =>
-  clusterOf(parse(zoneInput, raw, 'the input of LookAtZone').zone);
+  checkCluster(parse(zoneInput, raw, 'the input of LookAtZone').zone);
 
 const healthInput = zoneInput.extend({
   machines: z.int().min(0).default(0),
@@ -79,13 +82,13 @@ export async function lookAtHealth(raw: unknown) {
   const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
   return scheduleRead['cluster.watch'](
     { directors, limitMs: 0 },
-    shortTimeouts(`checking the health of ${zone}`, machines * MS_A_MACHINE),
+    shortTimeouts(`checking the health of ${zone}`, machines * HEALTH_MS_PER_MACHINE),
     zone,
   );
 }
 
 /** Lists the AWS resources that the cluster's controllers created, for a plan that destroys the zone. */
-export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
+export async function lookAtClusterMade(raw: unknown): Promise<ClusterResources> {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtClusterMade');
   return scheduleRead['cluster.made'](
     {},
@@ -97,7 +100,7 @@ export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
 /**
  * Runs the health checks of zone creation once. A failed check is reported as a problem and does not stop the others.
  */
-export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<ClusterState> {
+export async function checkCluster(zone: string, wanted: ClusterStateOptions = {}): Promise<ClusterState> {
   const once = (what: string) => ({ ...shortTimeouts(`checking ${what}`), ...ONCE });
   const [etcd, api, routing] = await Promise.all([
     orReason('etcd', scheduleRead['etcd.answers']({}, once('etcd'), zone)),

@@ -10,12 +10,12 @@
  */
 import { operations } from '../../domain/operations.ts';
 import { approve } from '../runtime/approval.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { amendPart, zoneParts } from '../manifest/manifest.ts';
+import { updateResource, manifestEditor } from '../manifest/manifest.ts';
 import { registerBorder } from '../node/border.ts';
-import { lookAtMachine } from '../node/remove-machine.ts';
+import { describeMachine } from '../node/remove-machine.ts';
 import { replaceInSlot } from '../node/replace-in-slot.ts';
 
 export interface MigrateZoneResult {
@@ -30,25 +30,25 @@ export interface MigrateZoneResult {
 export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
   runOperation(operations.MigrateZone, raw, async (operation, input) => {
     const { zone, imageId, temporal, schedules } = input;
-    const plan = await planned(operation, 'MigrateZone', input);
+    const plan = await makePlan(operation, 'MigrateZone', input);
     await approve(operation, plan.hash, `migrate ${plan.domain}`);
-    const manifest = zoneParts(operation, input, plan.authorities);
+    const manifest = manifestEditor(operation, input, plan.authorities);
     await manifest.hold();
     await applyPlan(operation, plan.authorities, { ledger: manifest });
-    await operation.pastReturn('the zone has the settings of this release', async () => {
+    await operation.passCommitPoint('the zone has the settings of this release', async () => {
       await manifest.written();
       for (const id of schedules)
         await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);
       await manifest.migrate({ imageId, temporal });
       for (const rules of plan.rules)
-        await amendPart(operation, manifest, rules, `updating security group ${rules.owner.role}`);
+        await updateResource(operation, manifest, rules, `updating security group ${rules.owner.role}`);
       for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
     });
     for (const border of plan.borders)
-      await replaceInSlot(operation, input, border, await lookAtMachine(operation, input, border.remove));
+      await replaceInSlot(operation, input, border, await describeMachine(operation, input, border.remove));
     const { bootstrap } = plan;
     if (bootstrap !== undefined)
-      await operation.pastReturn('cluster DNS is installed', async () => {
+      await operation.passCommitPoint('cluster DNS is installed', async () => {
         await operation.mutate['cluster.bootstrap'](bootstrap, 'installing cluster DNS', zone);
         await manifest.migrate({ imageId, temporal, bootstrapped: true });
       });

@@ -10,20 +10,20 @@
 import { MINUTE } from '../../domain/durations.ts';
 import type { EnvironmentRecord } from '../../domain/environment.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { answersOf, ledTo } from '../../domain/zone/dns/environment-records.ts';
+import { expectedDnsAnswers, wildcardTargets } from '../../domain/zone/dns/environment-records.ts';
 import {
-  forgottenAfterSeconds,
-  leadingText,
-  namesStep,
+  oldRecordsTtlSeconds,
+  promotionText,
+  promotionStep,
   type PromotePlan,
 } from '../../domain/zone/operations/promote.ts';
-import { checkSteps, type ZoneCheck } from '../../domain/zone/dns/weights.ts';
+import { healthCheckSteps, type ZoneCheck } from '../../domain/zone/dns/weights.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { planned } from '../runtime/plan.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { zoneParts } from '../manifest/manifest.ts';
+import { manifestEditor } from '../manifest/manifest.ts';
 
 export interface PromoteZoneResult {
   readonly zone: string;
@@ -36,16 +36,16 @@ export interface PromoteZoneResult {
 
 export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
   runOperation(operations.PromoteZone, raw, async (operation, input) => {
-    const plan = await planned(operation, 'PromoteZone', input);
+    const plan = await makePlan(operation, 'PromoteZone', input);
     const { zone, from, to, share, checks = [], environment } = plan;
-    await approve(operation, plan.hash, leadingText(plan).replace('routing', 'route'));
+    await approve(operation, plan.hash, promotionText(plan).replace('routing', 'route'));
     const noteOf = (where: Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion'>) => ({
       bucket: input.bucket,
       operation: operation.id,
       updatedAt: new Date().toISOString(),
       ...where,
     });
-    const before = ledTo(environment, plan.before);
+    const before = wildcardTargets(environment, plan.before);
     const begun = noteOf({ ...before, promotion: { zone, operation: operation.id } });
     // Not cancellable, so that the undo below is registered exactly when this write has happened.
     await operation.mutateNonCancellable['environment.note'](begun, 'recording the start of the promotion');
@@ -56,9 +56,9 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
       await operation.mutateNonCancellable['environment.note'](noteOf(before), summary);
     });
     const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
-    await applyPlan(operation, [namesStep(plan)], { refs });
+    await applyPlan(operation, [promotionStep(plan)], { refs });
     await waitForDnsPropagation(operation, plan);
-    const after = noteOf(ledTo(environment, plan.records));
+    const after = noteOf(wildcardTargets(environment, plan.records));
     await operation.mutate['environment.note'](after, 'recording the new DNS target');
     return {
       zone,
@@ -74,19 +74,19 @@ async function createHealthChecks(
   input: InputOf<'PromoteZone'>,
   checks: readonly ZoneCheck[],
 ) {
-  const steps = checkSteps(checks);
-  const manifest = zoneParts(operation, input, steps);
+  const steps = healthCheckSteps(checks);
+  const manifest = manifestEditor(operation, input, steps);
   await manifest.hold();
   return applyPlan(operation, steps, { ledger: manifest });
 }
 
 /** Waits until the authoritative name servers return the new records and cached answers have expired. */
 function waitForDnsPropagation(operation: Operation, plan: PromotePlan) {
-  const cacheMs = forgottenAfterSeconds(plan) * 1_000;
+  const cacheMs = oldRecordsTtlSeconds(plan) * 1_000;
   const forgottenAt = new Date(Date.now() + cacheMs).toISOString();
   const { environment } = plan;
   return operation.waitFor['dns.leads'](
-    { domain: environment, answers: answersOf(plan), forgottenAt },
+    { domain: environment, answers: expectedDnsAnswers(plan), forgottenAt },
     {
       what: `cached DNS records of *.${environment} to expire, by ${forgottenAt.slice(11, 19)} UTC`,
       giveUpMs: cacheMs + 30 * MINUTE,

@@ -9,18 +9,18 @@
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { UpdateOutline } from '../../domain/zone/operations/update.ts';
-import { WAVE } from '../../domain/zone/operations/waves.ts';
+import { WAVE_SIZE } from '../../domain/zone/operations/waves.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { doPart } from '../runtime/child-operations.ts';
-import { outlined, partAt } from '../runtime/plan.ts';
+import { runChildOperation } from '../runtime/child-operations.ts';
+import { makePlanOutline, readPlanItem } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { goOn, isLong, sumUp } from '../runtime/continue-as-new.ts';
-import { BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
-import { amendPart, zoneParts } from '../manifest/manifest.ts';
-import { relabel } from '../node/label-node.ts';
+import { continueAsNewIfLong, isHistoryLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
+import { MAX_EVENTS_BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
+import { updateResource, manifestEditor } from '../manifest/manifest.ts';
+import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
-import { lookAtMachine, removeMachine } from '../node/remove-machine.ts';
+import { describeMachine, removeMachine } from '../node/remove-machine.ts';
 import { replaceInSlot } from '../node/replace-in-slot.ts';
 
 export interface UpdateZoneResult {
@@ -42,17 +42,17 @@ interface Checkpoint {
 export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   runOperation(operations.UpdateZone, raw, async (operation, input) => {
     const { outline, done, labelled } =
-      (operation.left as Checkpoint | undefined) ?? (await begin(operation, input));
+      (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
     if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
     const { moves } = outline;
     for (let at = done; at < moves.length;) {
       const waveSize = waveAt(outline, at);
       if (at > done || waveSize > 1) {
-        sumUp(operation, `${at} of ${moves.length} machines match the zone file`);
-        await goOn(
+        collapseFinishedSteps(operation, `${at} of ${moves.length} machines match the zone file`);
+        await continueAsNewIfLong(
           operation,
           { outline, done: at } satisfies Checkpoint,
-          waveSize > 1 ? BEFORE_WAVE : undefined,
+          waveSize > 1 ? MAX_EVENTS_BEFORE_WAVE : undefined,
         );
       }
       await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
@@ -66,12 +66,17 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   });
 
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
-  const outline = await outlined(operation, 'UpdateZone', input);
+  const outline = await makePlanOutline(operation, 'UpdateZone', input);
   await approve(operation, outline.hash, `update ${outline.domain} to match its zone file`);
   const { zone, bucket } = input;
   if (outline.backsUp) {
     const id = `backup-${zone}-before-update`;
-    await doPart(operation, { type: 'EtcdBackupRestore', id, what: 'back up etcd', input: { zone, bucket } });
+    await runChildOperation(operation, {
+      type: 'EtcdBackupRestore',
+      id,
+      what: 'back up etcd',
+      input: { zone, bucket },
+    });
   }
   return { outline, done: 0, labelled: 0 };
 }
@@ -88,39 +93,39 @@ async function changeInPlace(
 ): Promise<void> {
   const { zone, environment } = input;
   const { tags, labels = 0 } = outline;
-  const manifest = zoneParts(operation, input);
+  const manifest = manifestEditor(operation, input);
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
-    if (at > labelled && isLong())
-      await goOn(operation, { outline, done: 0, labelled: at } satisfies Checkpoint);
-    await relabel(operation, manifest, await partAt(operation, 'UpdateZone', 'labels', at));
+    if (at > labelled && isHistoryLong())
+      await continueAsNewIfLong(operation, { outline, done: 0, labelled: at } satisfies Checkpoint);
+    await relabelNode(operation, manifest, await readPlanItem(operation, 'UpdateZone', 'labels', at));
   }
   if (tags !== undefined)
-    await operation.pastReturn("the zone's tags are changed", () =>
+    await operation.passCommitPoint("the zone's tags are changed", () =>
       operation.mutate['zone.tagged']({ zone, environment, tags }, "changing the zone's tags"),
     );
   if (outline.watch !== undefined) {
     const watched = { zone, selfReplace: input.spec.selfReplace, approvedBy: input.actor };
-    await operation.pastReturn(outline.watch, () =>
+    await operation.passCommitPoint(outline.watch, () =>
       operation.mutate['zone.watched'](watched, 'updating the zone watch'),
     );
   }
   await manifest.specify(input.spec, input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
-    const rules = await partAt(operation, 'UpdateZone', 'rules', at);
+    const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =
       rules.kind === 'load-balancer'
         ? "the ports of the zone's load balancer"
         : `the rules of security group ${rules.owner.role}`;
-    await operation.pastReturn(`${what} are changed`, () =>
-      amendPart(operation, manifest, rules, `changing ${what}`),
+    await operation.passCommitPoint(`${what} are changed`, () =>
+      updateResource(operation, manifest, rules, `changing ${what}`),
     );
   }
 }
 
 /** How many moves, starting at `at`, run concurrently. */
 const waveAt = ({ adds }: UpdateOutline, at: number): number =>
-  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WAVE, adds.to - at) : 1;
+  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WAVE_SIZE, adds.to - at) : 1;
 
 async function runWave(
   operation: Operation,
@@ -129,7 +134,9 @@ async function runWave(
   from: number,
   count: number,
 ) {
-  const read = Array.from({ length: count }, (_, at) => partAt(operation, 'UpdateZone', 'moves', from + at));
+  const read = Array.from({ length: count }, (_, at) =>
+    readPlanItem(operation, 'UpdateZone', 'moves', from + at),
+  );
   const joins = (await Promise.all(read)).flatMap(({ join = [] }) => join);
   const [machines, steps] = [joins.map(({ machine }) => machine), joins.flatMap((join) => join.steps)];
   const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
@@ -138,20 +145,20 @@ async function runWave(
 
 /** Runs one move. Unless it takes over the slot, the new machine joins before the old one is removed. */
 async function runMove(operation: Operation, input: Input, at: number): Promise<void> {
-  const { join, remove, inSlot } = await partAt(operation, 'UpdateZone', 'moves', at);
+  const { join, remove, inSlot } = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   if (join && remove && inSlot) {
     await replaceInSlot(
       operation,
       input,
       { join, remove, inSlot },
-      await lookAtMachine(operation, input, remove),
+      await describeMachine(operation, input, remove),
     );
     return;
   }
   if (join !== undefined) {
     await joinMachine(operation, input, join);
-    operation.keep(`${join.machine.name} has joined`);
+    operation.commit(`${join.machine.name} has joined`);
   }
   if (remove !== undefined)
-    await removeMachine(operation, input, remove, await lookAtMachine(operation, input, remove));
+    await removeMachine(operation, input, remove, await describeMachine(operation, input, remove));
 }

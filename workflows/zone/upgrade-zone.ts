@@ -11,22 +11,22 @@ import { ApplicationFailure, patched, sleep } from '@temporalio/workflow';
 import { clusterProblems } from '../../domain/cluster.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
-import { moment } from '../../domain/text/time.ts';
-import { operations, type InputOf, type Part } from '../../domain/operations.ts';
+import { formatTime } from '../../domain/text/time.ts';
+import { operations, type InputOf, type ChildOperation } from '../../domain/operations.ts';
 import type { UpgradePlan } from '../../domain/upgrade.ts';
 import { mustBeRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { unseenText, type StillLed } from '../../domain/zone/dns/live-records.ts';
+import { uncheckedRecordsText, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
 import { approve, questionKey } from '../runtime/approval.ts';
-import { clusterMadeBy } from '../runtime/cluster-resources.ts';
+import { readClusterResources } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { doPart, undoneBy } from '../runtime/child-operations.ts';
-import { planned } from '../runtime/plan.ts';
+import { runChildOperation, registerChildUndo } from '../runtime/child-operations.ts';
+import { makePlan } from '../runtime/plan.ts';
 import { declined } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { goOn } from '../runtime/continue-as-new.ts';
-import { clusterOf, objectProblems } from './inspect.ts';
+import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
+import { checkCluster, objectProblems } from './inspect.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;
@@ -49,17 +49,17 @@ interface Checkpoint {
 
 export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
   runOperation(operations.UpgradeZone, raw, async (operation, input) => {
-    const checkpoint = (operation.left as Checkpoint | undefined) ?? (await begin(operation, input));
+    const checkpoint = (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
     const { plan, soakUntil } = checkpoint;
     const { zone, to, names } = plan;
     const next = { zone: to, facts: input.facts };
-    await checkHealthUntil(operation, next, soakUntil, () => goOn(operation, checkpoint));
+    await checkHealthUntil(operation, next, soakUntil, () => continueAsNewIfLong(operation, checkpoint));
     const destroyed = await confirmDestruction(operation, input, plan);
     // Check again, because the user may have taken days to answer.
     if (destroyed && patched(RECHECKS)) await checkHealthUntil(operation, next, 0);
     if (destroyed)
-      await operation.pastReturn(`the destruction of ${zone} has begun`, () =>
-        doPart(operation, destroy(input, zone)),
+      await operation.passCommitPoint(`the destruction of ${zone} has begun`, () =>
+        runChildOperation(operation, destroy(input, zone)),
       );
     return { zone, to, names, destroyed };
   });
@@ -70,30 +70,30 @@ const RECHECKS = 'upgrade-looks-again';
 /** Runs the steps up to and including the promotion. */
 async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs } = input;
-  const plan = await planned(operation, 'UpgradeZone', input);
+  const plan = await makePlan(operation, 'UpgradeZone', input);
   const { to, creation } = plan;
-  if (!input.loseVolumes) mustBeRecreatable(zone, await clusterMadeBy(zone));
+  if (!input.loseVolumes) mustBeRecreatable(zone, await readClusterResources(zone));
   await approve(operation, plan.hash, `replace ${zone} by ${plan.domain}`);
-  const create: Part = {
+  const create: ChildOperation = {
     type: 'CreateZone',
     id: `create-${to}`,
     what: `create ${to}`,
     input: { zone: to, spec, facts, approvedPlan: creation },
   };
-  await doPart(operation, create);
+  await runChildOperation(operation, create);
   // Registered only after the creation: if that failed because the name was taken, the zone is not ours to destroy.
-  undoneBy(operation, create, destroy(input, to));
+  registerChildUndo(operation, create, destroy(input, to));
   const applied = await copyServices(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
   if (patched(RECHECKS)) await copyServices(operation, plan, bucket, applied);
   if (plan.names.length > 0) {
-    undoneBy(operation, promote(input, to, zone), promote(input, zone, to));
-    await doPart(operation, promote(input, to, zone));
+    registerChildUndo(operation, promote(input, to, zone), promote(input, zone, to));
+    await runChildOperation(operation, promote(input, to, zone));
   }
   return { plan, soakUntil: Date.now() + soakMs };
 }
 
-const destroy = ({ bucket }: Input, zone: string): Part => ({
+const destroy = ({ bucket }: Input, zone: string): ChildOperation => ({
   type: 'DestroyZone',
   id: `destroy-${zone}`,
   what: `destroy ${zone}`,
@@ -101,7 +101,7 @@ const destroy = ({ bucket }: Input, zone: string): Part => ({
 });
 
 /** `onlyFrom` leaves DNS records alone that have been pointed at a third zone in the meantime. */
-const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): Part => ({
+const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): ChildOperation => ({
   type: 'PromoteZone',
   id: `promote-${zone}`,
   what: `promote ${zone}`,
@@ -124,7 +124,7 @@ async function copyServices(
     const copy = { bucket, from: zone, to };
     const services = await operation.mutate['services.copy'](copy, `reading the services of ${zone}`);
     if (services === applied) return applied;
-    await doPart(operation, {
+    await runChildOperation(operation, {
       type: 'ApplyServices',
       id: `services-${to}`,
       what: `start the services of ${zone} in ${to}`,
@@ -148,10 +148,10 @@ async function confirmDestruction(
   plan: UpgradePlan,
 ): Promise<boolean> {
   const { zone, to, hash } = plan;
-  const clusterResources = await clusterMadeBy(zone);
+  const clusterResources = await readClusterResources(zone);
   const lost =
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
-  const checkNames = async (): Promise<StillLed> =>
+  const checkNames = async (): Promise<LiveRecords> =>
     patched(CHECKS_NAMES)
       ? operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`)
       : { names: [] };
@@ -169,8 +169,8 @@ async function confirmDestruction(
   }
 }
 
-function questionText({ zone, to, domain }: UpgradePlan, led: StillLed, lost: string | undefined): string {
-  const unseen = unseenText(zone, led);
+function questionText({ zone, to, domain }: UpgradePlan, led: LiveRecords, lost: string | undefined): string {
+  const unseen = uncheckedRecordsText(zone, led);
   return [
     led.names.length === 0
       ? `${to} ${unseen === undefined ? 'serves and ' : ''}is healthy.`
@@ -211,11 +211,11 @@ async function checkHealthUntil(
   const objects = await initialObjects(operation, facts);
   const what = `watch ${zone}`;
   const pauseMs = Math.min(Math.max((until - Date.now()) / 10, MIN_PAUSE_MS), MAX_PAUSE_MS);
-  const summary = `${zone} to be healthy${until > Date.now() ? ` until ${moment(new Date(until).toISOString())}` : ''}`;
+  const summary = `${zone} to be healthy${until > Date.now() ? ` until ${formatTime(new Date(until).toISOString())}` : ''}`;
   const watch = async () => {
     for (let healthyAt = Date.now(); ;) {
-      await operation.gate();
-      const ofCluster = clusterProblems(await clusterOf(zone, { onlyIll: true }));
+      await operation.waitIfPaused();
+      const ofCluster = clusterProblems(await checkCluster(zone, { onlyIll: true }));
       const problems = [...ofCluster, ...(await objectProblems(zone, objects))];
       const now = Date.now();
       if (problems.length === 0) healthyAt = now;
@@ -227,8 +227,8 @@ async function checkHealthUntil(
       });
     }
   };
-  await operation.orDecide(what, () =>
-    operation.asStep(what, () => operation.status.during({ what: summary }, watch), summary),
+  await operation.askOnFailure(what, () =>
+    operation.asStep(what, () => operation.status.whileWaiting({ what: summary }, watch), summary),
   );
 }
 

@@ -10,16 +10,21 @@ import {
 } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { firstProblem, gistOf, MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
+import {
+  firstProblem,
+  healthKey,
+  HEALTH_MS_PER_MACHINE,
+  type ClusterHealth,
+} from '../../domain/zone/state/health.ts';
 import { approvalOf, type StandingApproval } from '../../domain/zone/operations/watch.ts';
-import { knownOf, type MachinesSeen } from '../../domain/zone/state/witnesses.ts';
+import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { scheduleRead } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
 /**
  * Backoff after consecutive failed checks. It starts short, so that one failure does not blind the watch for minutes.
  */
-export const troubleMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
+export const retryDelayMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
 /** Longest duration of each poll. The border's poll sends no heartbeats, so its death goes unnoticed for this long. */
 const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
@@ -33,7 +38,7 @@ export function reasonOrThrow(error: unknown): string {
   return reasonOf(error);
 }
 
-export const lookAtMachines = (place: Place, known: readonly string[], limitMs: number) =>
+export const pollMachines = (place: Place, known: readonly string[], limitMs: number) =>
   scheduleRead['machines.watch'](
     { bucket: place.bucket, zone: place.zone, known, limitMs, approval: approvalOf(place) },
     {
@@ -48,14 +53,15 @@ export const lookAtMachines = (place: Place, known: readonly string[], limitMs: 
 
 const pollFromBorder = (
   { zone }: Place,
-  { directors = [], machines }: MachinesSeen,
+  { directors = [], machines }: MachineStates,
   known: string | undefined,
 ) =>
   scheduleRead['cluster.watch'](
     { directors, known, limitMs: POLL_MS.cluster },
     {
       scheduleToStartTimeout: MINUTE,
-      startToCloseTimeout: (known === undefined ? 0 : POLL_MS.cluster) + MINUTE / 3 + machines * MS_A_MACHINE,
+      startToCloseTimeout:
+        (known === undefined ? 0 : POLL_MS.cluster) + MINUTE / 3 + machines * HEALTH_MS_PER_MACHINE,
       cancellationType: ActivityCancellationType.ABANDON,
       retry: { maximumAttempts: 5 },
       summary: 'checking the health of the zone',
@@ -66,8 +72,8 @@ const pollFromBorder = (
 /**
  * Runs both checks and holds their latest results. A string in place of a result is the reason why the check failed.
  */
-export class Sight {
-  machines: MachinesSeen | string | undefined;
+export class ZoneMonitor {
+  machines: MachineStates | string | undefined;
   cluster: ClusterHealth | string | undefined;
   readonly #place: Place;
   readonly #scope = new CancellationScope();
@@ -116,7 +122,7 @@ export class Sight {
       [this.machines, this.#isNew] = [seen, true];
       failures = typeof seen === 'string' ? failures + 1 : 0;
       if (typeof seen === 'string')
-        await sleep(troubleMs(failures), { summary: 'retry delay: cannot check the machines' });
+        await sleep(retryDelayMs(failures), { summary: 'retry delay: cannot check the machines' });
       else if (!seen.active) return;
       else if (JSON.stringify(seen) !== JSON.stringify(before)) {
         // Restart the border's check, because it may have been running on the machine that went down.
@@ -128,9 +134,9 @@ export class Sight {
   }
 
   /** @param before the previous result; if absent, the check returns at once */
-  async #pollEc2(before: MachinesSeen | undefined): Promise<MachinesSeen | string> {
+  async #pollEc2(before: MachineStates | undefined): Promise<MachineStates | string> {
     const poll = () =>
-      lookAtMachines(this.#place, before ? knownOf(before) : [], before ? POLL_MS.machines : 0);
+      pollMachines(this.#place, before ? knownProblemKeys(before) : [], before ? POLL_MS.machines : 0);
     this.#atEc2 = new CancellationScope();
     try {
       return await this.#atEc2.run(poll);
@@ -150,17 +156,17 @@ export class Sight {
     if (this.#silent.some((id) => !before.includes(id)) && patched('silence-asks-ec2')) this.#atEc2?.cancel();
   }
 
-  async #watchCluster(seen: MachinesSeen): Promise<void> {
+  async #watchCluster(seen: MachineStates): Promise<void> {
     for (let known: string | undefined, failures = 0; ;) {
       const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known).catch(
         reasonOrThrow,
       );
       [this.cluster, this.#isNew] = [health, true];
       if (typeof health === 'object') this.#noteSilent(health);
-      known = typeof health === 'string' ? undefined : gistOf(health);
+      known = typeof health === 'string' ? undefined : healthKey(health);
       failures = known === undefined ? failures + 1 : 0;
       if (known === undefined)
-        await sleep(troubleMs(failures), {
+        await sleep(retryDelayMs(failures), {
           summary: "retry delay: the zone's Temporal worker is not responding",
         });
     }

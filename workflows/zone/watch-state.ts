@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { displayText } from '../../domain/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { watchRulesSchema, type Watched } from '../../domain/zone/operations/watch.ts';
-import { machineOffSchema, stateText } from '../../domain/zone/state/witnesses.ts';
+import { watchRulesSchema, type WatchStatus } from '../../domain/zone/operations/watch.ts';
+import { machineOffSchema, machineStateText } from '../../domain/zone/state/witnesses.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 
 const watchInput = watchRulesSchema.extend({
@@ -27,7 +27,7 @@ const watchInput = watchRulesSchema.extend({
 export type WatchState = z.output<typeof watchInput>;
 
 /** Invalid input fails the workflow. Any error but an `ApplicationFailure` would retry the first task forever. */
-export function parsed(raw: unknown): WatchState {
+export function parseWatchState(raw: unknown): WatchState {
   try {
     return parse(watchInput, raw, 'the input of ZoneWatch');
   } catch (error) {
@@ -36,11 +36,11 @@ export function parsed(raw: unknown): WatchState {
   }
 }
 
-export const watchedOf = (
+export const watchStatus = (
   { approvedBy, afterMs, most, off, done, failed }: WatchState,
   because: string | undefined,
   unhealthy?: string,
-): Watched => ({
+): WatchStatus => ({
   approvedBy,
   afterMs,
   most,
@@ -51,7 +51,7 @@ export const watchedOf = (
   ...(unhealthy === undefined ? {} : { unhealthy }),
 });
 
-export function say(watched: Watched): void {
+export function publishWatchStatus(watched: WatchStatus): void {
   upsertMemo({ watch: watched });
   show(watched);
 }
@@ -62,16 +62,16 @@ export function say(watched: Watched): void {
  * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
  * replay of such a run, and needs `patched()`.
  */
-export function sayNews(watched: Watched): void {
+export function publishIfChanged(watched: WatchStatus): void {
   if (JSON.stringify(workflowInfo().memo?.['watch']) === JSON.stringify(watched)) show(watched);
-  else say(watched);
+  else publishWatchStatus(watched);
 }
 
 /** Sets the Current Details in the Temporal UI. */
-function show({ off, failed, because, unhealthy }: Watched): void {
+function show({ off, failed, because, unhealthy }: WatchStatus): void {
   const lines = off.map((one) => {
     const why = failed[one.instanceId];
-    return `- ${one.machine} is ${stateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
+    return `- ${one.machine} is ${machineStateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
   });
   const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(displayText(note))] : []));
   setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are running');

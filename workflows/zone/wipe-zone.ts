@@ -8,9 +8,9 @@
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { approve } from '../runtime/approval.ts';
-import { failLeftover } from '../runtime/ending.ts';
+import { leftoverFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { sweep } from '../runtime/undo.ts';
+import { sweepForLeftovers } from '../runtime/undo.ts';
 
 export interface WipeZoneResult {
   readonly zone: string;
@@ -22,15 +22,15 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
     const lost = { zone, environment };
     const found = await operation.read['zone.lost'](lost, `listing the resources tagged for ${zone}`);
     await approve(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
-    operation.keep(`the remaining resources of ${zone} are being deleted`);
+    operation.commit(`the remaining resources of ${zone} are being deleted`);
     await operation.waitFor['zone.wiped'](lost, {
       what: `all resources tagged for ${zone} to be deleted`,
       summary: `removing ${zone}`,
       giveUpMs: HOUR,
       progressMs: 15 * MINUTE,
     });
-    const left = await sweep({ zone, environment }, { kept: new Set(), undos: [] }, operation);
-    if (left.length > 0) throw failLeftover(operation, [], left);
-    operation.zoneEnds();
+    const left = await sweepForLeftovers({ zone, environment }, { kept: new Set(), undos: [] }, operation);
+    if (left.length > 0) throw leftoverFailure(operation, [], left);
+    operation.markZoneEnded();
     return { zone, removed: found.count };
   });

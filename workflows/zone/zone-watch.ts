@@ -22,28 +22,38 @@ import {
 import { displayText } from '../../domain/display-text.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
-import { watcher } from '../../domain/operations/row.ts';
+import { watchActor } from '../../domain/operations/row.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { seesNodes } from '../../domain/zone/state/health.ts';
-import { judge, stillOff, type Judgement } from '../../domain/zone/operations/watch.ts';
+import { canListNodes } from '../../domain/zone/state/health.ts';
 import {
-  knownOf,
+  decideReplacement,
+  trackDownMachines,
+  type ReplacementDecision,
+} from '../../domain/zone/operations/watch.ts';
+import {
+  knownProblemKeys,
   SILENT,
-  stateText,
-  troubled,
+  machineStateText,
+  findDownMachines,
   type MachineOff,
-  type MachinesSeen,
+  type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
-import { isLong } from '../runtime/continue-as-new.ts';
-import { lookAtMachines, reasonOrThrow, Sight, troubleMs } from './watch-checks.ts';
-import { parsed, say, sayNews, watchedOf, type WatchState } from './watch-state.ts';
+import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { pollMachines, reasonOrThrow, ZoneMonitor, retryDelayMs } from './watch-checks.ts';
+import {
+  parseWatchState,
+  publishWatchStatus,
+  publishIfChanged,
+  watchStatus,
+  type WatchState,
+} from './watch-state.ts';
 
 /** Continue as new after this many events, which is about five hours. */
 const MAX_EVENTS = 400;
 
 export const zoneWatch = async (raw: unknown): Promise<void> => {
-  const first = parsed(raw);
+  const first = parseWatchState(raw);
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [first.zone] });
   const last = await (patched('two-witnesses') ? watch(first) : watchByEc2Alone(first));
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
@@ -57,23 +67,23 @@ setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
 /** @returns the input of the next run, or `undefined` once the zone is destroyed */
 async function watch(state: WatchState): Promise<WatchState | undefined> {
-  const monitor = new Sight(state);
-  for (let judged: Judgement = {}; !isLong(MAX_EVENTS);) {
+  const monitor = new ZoneMonitor(state);
+  for (let judged: ReplacementDecision = {}; !isHistoryLong(MAX_EVENTS);) {
     await monitor.next(judged.againMs);
     const { machines: seen, cluster } = monitor;
     if (typeof seen !== 'object') {
       judged = {};
-      sayNews(watchedOf(state, `its machines cannot be looked at: ${seen}`));
+      publishIfChanged(watchStatus(state, `its machines cannot be looked at: ${seen}`));
       continue;
     }
     if (isZoneGone(state, seen)) return undefined;
     // A machine that was unresponsive in the previous run does not count as recovered until a border has reported.
     if (cluster === undefined && state.off.some((one) => one.state === SILENT)) continue;
     const { health } = monitor;
-    state = withObservation(state, { ...seen, off: troubled(seen, health) });
-    const isBlind = !health || !seesNodes(health);
-    judged = judge(state, { ...seen, off: state.off, isBlind }, state, Date.now());
-    sayNews(watchedOf(state, judged.because, monitor.unhealthy));
+    state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
+    const isBlind = !health || !canListNodes(health);
+    judged = decideReplacement(state, { ...seen, off: state.off, isBlind }, state, Date.now());
+    publishIfChanged(watchStatus(state, judged.because, monitor.unhealthy));
     // Results from before a replacement are stale afterwards, so the next run starts over.
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
     if (judged.ask !== undefined)
@@ -84,26 +94,26 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
 }
 
 /** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
-async function replaceWhileMonitoring(state: WatchState, monitor: Sight, off: MachineOff) {
+async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, off: MachineOff) {
   if (!patched('looks-while-it-replaces')) {
     monitor.close();
-    return (await replace(state, off))(state);
+    return (await replaceFailedMachine(state, off))(state);
   }
   // The last result may be an hour old, or come from a restored Temporal database.
-  const now = await lookAtMachines(state, [], 0).catch(reasonOrThrow);
-  if (typeof now === 'string') return sleep(troubleMs(1)).then(() => state);
+  const now = await pollMachines(state, [], 0).catch(reasonOrThrow);
+  if (typeof now === 'string') return sleep(retryDelayMs(1)).then(() => state);
   if (isZoneGone(state, now)) return undefined;
   let hasEnded = false;
-  const replacing = replace(state, off).finally(() => {
+  const replacing = replaceFailedMachine(state, off).finally(() => {
     hasEnded = true;
     monitor.wake();
   });
   // The run cannot end before its child, which may wait for days. Stop monitoring if the history grows too long.
-  for (; !hasEnded && !isLong(2 * MAX_EVENTS); await monitor.next(undefined)) {
+  for (; !hasEnded && !isHistoryLong(2 * MAX_EVENTS); await monitor.next(undefined)) {
     const { machines: seen, health } = monitor;
     if (typeof seen === 'object' && seen.active)
-      state = withObservation(state, { ...seen, off: troubled(seen, health) });
-    sayNews(watchedOf(state, `${off.machine} is being replaced`, monitor.unhealthy));
+      state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
+    publishIfChanged(watchStatus(state, `${off.machine} is being replaced`, monitor.unhealthy));
   }
   monitor.close();
   return (await replacing)(state);
@@ -111,30 +121,30 @@ async function replaceWhileMonitoring(state: WatchState, monitor: Sight, off: Ma
 
 /** For runs that started before the border's check existed. Polls are short, so that the run soon continues as new. */
 async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefined> {
-  while (!isLong(MAX_EVENTS)) {
-    const seen = await lookAtMachines(state, knownOf(state), 10_000).catch(reasonOrThrow);
+  while (!isHistoryLong(MAX_EVENTS)) {
+    const seen = await pollMachines(state, knownProblemKeys(state), 10_000).catch(reasonOrThrow);
     if (typeof seen === 'string') {
-      say(watchedOf(state, `its machines cannot be looked at: ${seen}`));
+      publishWatchStatus(watchStatus(state, `its machines cannot be looked at: ${seen}`));
       await sleep('5 minutes', { summary: 'retry delay: cannot check the machines' });
       continue;
     }
     if (isZoneGone(state, seen)) return undefined;
     state = withObservation(state, seen);
-    const judged = judge(state, { machines: seen.machines, off: state.off }, state, Date.now());
-    say(watchedOf(state, judged.because));
+    const judged = decideReplacement(state, { machines: seen.machines, off: state.off }, state, Date.now());
+    publishWatchStatus(watchStatus(state, judged.because));
     if (judged.replace === undefined) continue;
-    state = (await replace(state, judged.replace))(state);
+    state = (await replaceFailedMachine(state, judged.replace))(state);
     if (judged.replace.instanceId in state.failed) await sleep('1 minute');
   }
   return state;
 }
 
-const isZoneGone = ({ createdAt }: WatchState, seen: MachinesSeen): boolean =>
+const isZoneGone = ({ createdAt }: WatchState, seen: MachineStates): boolean =>
   !seen.active || seen.createdAt !== (createdAt ?? seen.createdAt);
 
 /** Applies a new result. A failed replacement and an approval request are remembered only while the machine is down. */
-function withObservation(state: WatchState, seen: MachinesSeen): WatchState {
-  const off = stillOff(state.off, seen, new Date().toISOString());
+function withObservation(state: WatchState, seen: MachineStates): WatchState {
+  const off = trackDownMachines(state.off, seen, new Date().toISOString());
   const isOff = (id: string | undefined) => off.some(({ instanceId }) => instanceId === id);
   const failed = Object.fromEntries(Object.entries(state.failed).filter(([id]) => isOff(id)));
   return {
@@ -158,8 +168,8 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
     bucket,
     machine,
     instanceId,
-    actor: watcher(zone),
-    reason: `${stateText(off)} since ${since}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
+    actor: watchActor(zone),
+    reason: `${machineStateText(off)} since ${since}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
     // The machine's pods are already lost.
     force: true,
     onlyOff: true,
@@ -172,10 +182,10 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
 }
 
 /** Applies the outcome of a replacement to the watch's state, which may have changed in the meantime. */
-export type Replaced = (state: WatchState) => WatchState;
+export type ReplacementOutcome = (state: WatchState) => WatchState;
 
 /** Runs NodeReplace. A failure is left to the operators, because retrying would only join more machines. */
-export async function replace(state: WatchState, off: MachineOff): Promise<Replaced> {
+export async function replaceFailedMachine(state: WatchState, off: MachineOff): Promise<ReplacementOutcome> {
   // A failed replacement counts toward the limit too, since it may have left an extra machine.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
   try {
@@ -208,7 +218,7 @@ async function checkDriftWhenDue(state: WatchState): Promise<WatchState> {
     zone,
     environment,
     bucket,
-    actor: watcher(zone),
+    actor: watchActor(zone),
     onFailure: 'keep',
   };
   const options = { workflowId: `drift-${zone}`, args: [input], parentClosePolicy };

@@ -6,11 +6,11 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
 import type { Agent } from 'node:http';
-import { asking, type Client } from './read-requests.ts';
-import { reportingGone } from './gone-resources.ts';
-import { measured, type RequestListener } from './request-metrics.ts';
-import { paced } from './rate-limiter.ts';
-import { recorded } from './recording.ts';
+import { withMutationCheck, type SdkClient } from './read-requests.ts';
+import { withNotFoundErrors } from './gone-resources.ts';
+import { withRequestListeners, type RequestListener } from './request-metrics.ts';
+import { withRateLimit } from './rate-limiter.ts';
+import { withRecording } from './recording.ts';
 
 /** AWS clients, created once per Temporal worker. Resource handlers pick what they use: `Pick<Clients, 'ec2'>`. */
 export interface Clients {
@@ -40,9 +40,14 @@ export interface ConnectionOptions {
  * Creates the AWS clients. SDK retries are off because Temporal retries activities. All activities of a process share
  * the clients and their rate limiters. S3 has no rate limiter, so that lock and fence requests never wait.
  */
-export function connect({ requestTimeoutMs, listeners = [], ...options }: ConnectionOptions): Clients {
+export function createAwsClients({
+  requestTimeoutMs,
+  listeners = [],
+  ...options
+}: ConnectionOptions): Clients {
   // The middleware that is added last runs last before a request is sent.
-  const withMiddleware = <C extends Client>(client: C): C => measured(asking(recorded(client)), listeners);
+  const withMiddleware = <C extends SdkClient>(client: C): C =>
+    withRequestListeners(withMutationCheck(withRecording(client)), listeners);
   const config = {
     ...options,
     maxAttempts: 1,
@@ -54,12 +59,12 @@ export function connect({ requestTimeoutMs, listeners = [], ...options }: Connec
     },
   };
   return {
-    ec2: paced(withMiddleware(reportingGone(new EC2Client(config))), (request) => request),
-    elb: paced(withMiddleware(new ElasticLoadBalancingV2Client(config))),
-    iam: paced(withMiddleware(new IAMClient(config))),
-    kms: paced(withMiddleware(new KMSClient(config))),
-    route53: paced(withMiddleware(new Route53Client(config))),
+    ec2: withRateLimit(withMiddleware(withNotFoundErrors(new EC2Client(config))), (request) => request),
+    elb: withRateLimit(withMiddleware(new ElasticLoadBalancingV2Client(config))),
+    iam: withRateLimit(withMiddleware(new IAMClient(config))),
+    kms: withRateLimit(withMiddleware(new KMSClient(config))),
+    route53: withRateLimit(withMiddleware(new Route53Client(config))),
     s3: withMiddleware(new S3Client({ ...config, forcePathStyle: options.endpoint !== undefined })),
-    sts: paced(withMiddleware(new STSClient(config))),
+    sts: withRateLimit(withMiddleware(new STSClient(config))),
   };
 }

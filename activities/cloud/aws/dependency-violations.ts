@@ -4,7 +4,7 @@ import {
   type NetworkInterface,
 } from '@aws-sdk/client-ec2';
 import { NotYet } from '../../../domain/errors.ts';
-import { everything } from '../../../domain/pages.ts';
+import { collectPages } from '../../../domain/pages.ts';
 import { cloudErrorCode } from './errors.ts';
 
 /** A VPC, subnet or security group, as the EC2 filter that finds its network interfaces. */
@@ -21,7 +21,7 @@ const DELAY_MS = 5_000;
  *
  * @throws {NotYet} while the resource has dependencies
  */
-export async function deleteNamingBlockers(
+export async function deleteOrReportBlockers(
   ec2: EC2Client,
   filter: InterfaceFilter,
   signal: AbortSignal,
@@ -33,7 +33,7 @@ export async function deleteNamingBlockers(
     if (cloudErrorCode(error) !== 'DependencyViolation') throw error;
     const Filters = [{ Name: filter.name, Values: [filter.id] }];
     const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal: signal });
-    const found = await everything(pages, ({ NetworkInterfaces }) => NetworkInterfaces);
+    const found = await collectPages(pages, ({ NetworkInterfaces }) => NetworkInterfaces);
     const blockers = found.map(describeInterface);
     const reason = blockers.length > 0 ? blockers.join('; ') : (error as Error).message;
     throw new NotYet(`Cannot delete "${filter.id}" yet: ${reason}`, DELAY_MS, {

@@ -1,12 +1,13 @@
 import type { Route53Client } from '@aws-sdk/client-route-53';
 import type { Dns } from '../../../domain/network/dns.ts';
 import type { NameSources } from '../../../domain/zone/dns/live-records.ts';
-import { orAbsent } from './errors.ts';
-import { recordSetsOf } from './record-sets.ts';
+import { undefinedIfNotFound } from './errors.ts';
+import { listHostedZoneRecords } from './record-sets.ts';
 
 /** The DNS and Route 53 lookups that a Temporal worker uses to find the records that point at a zone. */
-export const nameSources = (route53: Route53Client, dns: Dns, signal: AbortSignal): NameSources => ({
+export const dnsRecordSources = (route53: Route53Client, dns: Dns, signal: AbortSignal): NameSources => ({
   dns,
   signal,
-  recordSets: async (hostedZoneId) => (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [],
+  recordSets: async (hostedZoneId) =>
+    (await undefinedIfNotFound(listHostedZoneRecords(route53, hostedZoneId, signal))) ?? [],
 });

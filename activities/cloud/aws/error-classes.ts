@@ -1,7 +1,7 @@
 /** Classifies AWS errors. `test/aws-answers.jsonl` lists sample errors and the source of each. */
-import { answerCode, remedyOf } from '../../../domain/failures/remedies.ts';
+import { awsErrorCode, remedyOf } from '../../../domain/failures/remedies.ts';
 
-export type Meaning =
+export type AwsErrorClass =
   /** The request was throttled. */
   | 'slower'
   /** A transient server error: the same request may succeed. */
@@ -17,11 +17,11 @@ export type Meaning =
   /** The request can never succeed. */
   | 'final';
 
-export interface AwsAnswer extends Error {
+export interface AwsServiceError extends Error {
   readonly $metadata: { readonly httpStatusCode?: number };
 }
 
-type Rule = readonly [Meaning, code: RegExp, message?: RegExp];
+type Rule = readonly [AwsErrorClass, code: RegExp, message?: RegExp];
 
 /** The first match wins. Some codes are ambiguous without their message, so the rules for those come first. */
 const RULES: readonly Rule[] = [
@@ -56,11 +56,11 @@ const RULES: readonly Rule[] = [
   ],
 ];
 
-export const isAnswer = (error: unknown): error is AwsAnswer =>
+export const isAwsServiceError = (error: unknown): error is AwsServiceError =>
   error instanceof Error && '$metadata' in error;
 
-export function meaningOf({ name, message, $metadata }: AwsAnswer): Meaning {
-  const code = answerCode(name);
+export function classifyAwsError({ name, message, $metadata }: AwsServiceError): AwsErrorClass {
+  const code = awsErrorCode(name);
   const rule = RULES.find(([, codes, messages]) => codes.test(code) && (messages?.test(message) ?? true));
   if (rule) return rule[0];
   if (remedyOf(code, message) !== undefined) return 'ask';

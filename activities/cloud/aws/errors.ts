@@ -1,7 +1,7 @@
 import { NotYet, ZonewrightError, type FailureType } from '../../../domain/errors.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
-import { answerCode } from '../../../domain/failures/remedies.ts';
-import { isAnswer, meaningOf, type Meaning } from './error-classes.ts';
+import { awsErrorCode } from '../../../domain/failures/remedies.ts';
+import { isAwsServiceError, classifyAwsError, type AwsErrorClass } from './error-classes.ts';
 
 const NETWORK = new Set([
   'ECONNREFUSED',
@@ -21,25 +21,26 @@ const NETWORK = new Set([
 const TLS = /^(CERT_|ERR_TLS_|ERR_SSL_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_)/;
 
 /** The code of an AWS error, e.g. `InvalidVpcID.NotFound`. Empty for any other error. */
-export const cloudErrorCode = (error: unknown): string => (isAnswer(error) ? answerCode(error.name) : '');
+export const cloudErrorCode = (error: unknown): string =>
+  isAwsServiceError(error) ? awsErrorCode(error.name) : '';
 
-const hasClass = (error: unknown, ...classes: readonly Meaning[]): boolean =>
-  isAnswer(error) && classes.includes(meaningOf(error));
+const hasClass = (error: unknown, ...classes: readonly AwsErrorClass[]): boolean =>
+  isAwsServiceError(error) && classes.includes(classifyAwsError(error));
 
 /** True if AWS reports that the resource does not exist. */
 export const isNotFound = (error: unknown): boolean => hasClass(error, 'gone');
 
 /** True if AWS reports that the resource already exists, from a repeated create or from another owner. */
-export const isAlreadyThere = (error: unknown): boolean => hasClass(error, 'there');
+export const isAlreadyExists = (error: unknown): boolean => hasClass(error, 'there');
 
 /** True if AWS rejected the request because a dependency is not ready or not visible yet. */
-export const isTooEarly = (error: unknown): boolean => hasClass(error, 'wait');
+export const isDependencyNotReady = (error: unknown): boolean => hasClass(error, 'wait');
 
 export const isThrottled = (error: unknown): boolean => hasClass(error, 'slower');
 
 /** True if AWS rejected the request, so it had no effect. After a timeout or a 5xx the outcome is unknown. */
-export const isRefusal = (error: unknown): boolean => {
-  const status = isAnswer(error) ? (error.$metadata.httpStatusCode ?? 0) : 0;
+export const isRejectedByAws = (error: unknown): boolean => {
+  const status = isAwsServiceError(error) ? (error.$metadata.httpStatusCode ?? 0) : 0;
   return (status >= 400 && status < 500) || hasClass(error, 'slower', 'ask');
 };
 
@@ -47,7 +48,7 @@ const isConnectionLost = (code: unknown): boolean =>
   typeof code === 'string' && (NETWORK.has(code) || TLS.test(code));
 
 /** The failure type decides whether the activity is retried soon, is retried later, or waits for an operator. */
-const FAILURE_FOR: Readonly<Record<Meaning, FailureType>> = {
+const FAILURE_FOR: Readonly<Record<AwsErrorClass, FailureType>> = {
   slower: 'CloudUnavailable',
   retry: 'CloudUnavailable',
   wait: 'NotYet',
@@ -61,27 +62,27 @@ const FAILURE_FOR: Readonly<Record<Meaning, FailureType>> = {
 export function fromCloudError(action: string, error: unknown): ZonewrightError | undefined {
   if (!(error instanceof Error)) return undefined;
   const { name, code } = error as Error & { readonly code?: string };
-  const status = isAnswer(error) ? error.$metadata.httpStatusCode : undefined;
+  const status = isAwsServiceError(error) ? error.$metadata.httpStatusCode : undefined;
   const toFailure = (type: FailureType) =>
     new ZonewrightError(type, `Cannot ${action}: ${reasonOf(error)}`, {
       cause: error,
-      details: { code: answerCode(name), status },
+      details: { code: awsErrorCode(name), status },
     });
   if (name === 'TimeoutError' || name === 'AbortError' || isConnectionLost(code))
     return toFailure('CloudUnavailable');
-  if (!isAnswer(error) || status === undefined) {
+  if (!isAwsServiceError(error) || status === undefined) {
     // undici throws only "fetch failed"; the error code is in `cause`.
     return error.cause instanceof Error && isConnectionLost((error.cause as { code?: string }).code)
       ? fromCloudError(action, error.cause)
       : undefined;
   }
-  const type = FAILURE_FOR[meaningOf(error)];
+  const type = FAILURE_FOR[classifyAwsError(error)];
   if (type !== 'NotYet') return toFailure(type);
-  return new NotYet(`Cannot ${action} yet: ${reasonOf(error)}`, 2_000, { code: answerCode(name) });
+  return new NotYet(`Cannot ${action} yet: ${reasonOf(error)}`, 2_000, { code: awsErrorCode(name) });
 }
 
 /** Awaits a delete request, and treats "not found" as success. */
-export async function unlessGone(call: Promise<unknown>): Promise<void> {
+export async function ignoreNotFound(call: Promise<unknown>): Promise<void> {
   try {
     await call;
   } catch (error) {
@@ -95,17 +96,20 @@ export async function unlessGone(call: Promise<unknown>): Promise<void> {
  *
  * @param describe returns `undefined` if the resource does not exist
  */
-export async function unlessNowhere(call: Promise<unknown>, describe: () => Promise<unknown>): Promise<void> {
+export async function ignoreIamNotFound(
+  call: Promise<unknown>,
+  describe: () => Promise<unknown>,
+): Promise<void> {
   try {
-    await unlessGone(call);
+    await ignoreNotFound(call);
   } catch (error) {
-    const denied = isAnswer(error) && answerCode(error.name) === 'AccessDenied';
+    const denied = isAwsServiceError(error) && awsErrorCode(error.name) === 'AccessDenied';
     if (!denied || (await describe()) !== undefined) throw error;
   }
 }
 
 /** Awaits a read request. Returns `undefined` if the resource does not exist. */
-export async function orAbsent<T>(call: Promise<T>): Promise<T | undefined> {
+export async function undefinedIfNotFound<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Result types of the resource handlers' `describe` and `leftovers`. */
 
 /** An existing resource that may be the one that a plan step asks for. */
-export interface Found<Ref> {
+export interface FoundResource<Ref> {
   readonly ref: Ref;
   /** True if this step created it, judging by its owner tags or, if it cannot be tagged, by its parent and name. */
   readonly owned: boolean;

@@ -12,15 +12,15 @@ import {
   RegisterTargetsCommand,
   type TargetGroup,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
-import { everything } from '../../../domain/pages.ts';
+import { collectPages } from '../../../domain/pages.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import type { Clients } from './clients.ts';
-import { orAbsent, unlessGone } from './errors.ts';
-import { given, tagList } from './tags.ts';
+import { undefinedIfNotFound, ignoreNotFound } from './errors.ts';
+import { requiredField, tagList } from './tags.ts';
 
 type Plan = PlanOf<'load-balancer'>;
 
-export interface BalancedPort {
+export interface LoadBalancerPort {
   readonly port: number;
   /** ARNs of the target group and the listener. */
   readonly group: string;
@@ -38,17 +38,17 @@ const HEALTH_CHECK = {
 };
 
 /** Name of the load balancer that a target group was created for, even if the group is not attached to it. */
-export const balancerOf = ({ TargetGroupName = '' }: TargetGroup): string =>
+export const loadBalancerNameOf = ({ TargetGroupName = '' }: TargetGroup): string =>
   TargetGroupName.replace(/-\d+$/, '');
 
-export const allGroups = (client: Clients['elb'], abortSignal: AbortSignal): Promise<TargetGroup[]> =>
-  everything(paginateDescribeTargetGroups({ client }, {}, { abortSignal }), (page) => page.TargetGroups);
+export const listTargetGroups = (client: Clients['elb'], abortSignal: AbortSignal): Promise<TargetGroup[]> =>
+  collectPages(paginateDescribeTargetGroups({ client }, {}, { abortSignal }), (page) => page.TargetGroups);
 
 /** Addresses of the targets that are not draining. */
-export const targetsOf = (existing: BalancedPort | undefined): string[] =>
+export const activeTargetsOf = (existing: LoadBalancerPort | undefined): string[] =>
   [...(existing?.targets ?? [])].flatMap(([address, state]) => (state.endsWith('draining') ? [] : [address]));
 
-export class BalancedPorts {
+export class LoadBalancerPorts {
   readonly #client: Clients['elb'];
   readonly #arn: string;
   readonly #call: { readonly abortSignal: AbortSignal };
@@ -60,20 +60,20 @@ export class BalancedPorts {
     this.#call = { abortSignal };
   }
 
-  async list(): Promise<BalancedPort[]> {
+  async list(): Promise<LoadBalancerPort[]> {
     const client = this.#client;
     const pages = paginateDescribeListeners({ client }, { LoadBalancerArn: this.#arn }, this.#call);
-    const listeners = (await orAbsent(everything(pages, (page) => page.Listeners))) ?? [];
-    const groups = await allGroups(client, this.#call.abortSignal);
-    const own = groups.filter((group) => balancerOf(group) === this.#arn.split('/').at(-2));
+    const listeners = (await undefinedIfNotFound(collectPages(pages, (page) => page.Listeners))) ?? [];
+    const groups = await listTargetGroups(client, this.#call.abortSignal);
+    const own = groups.filter((group) => loadBalancerNameOf(group) === this.#arn.split('/').at(-2));
     return Promise.all(
       own.map(async ({ Port, TargetGroupArn }) => {
-        const health = await orAbsent(
+        const health = await undefinedIfNotFound(
           client.send(new DescribeTargetHealthCommand({ TargetGroupArn }), this.#call),
         );
         return {
-          port: given(Port, 'Port'),
-          group: given(TargetGroupArn, 'TargetGroupArn'),
+          port: requiredField(Port, 'Port'),
+          group: requiredField(TargetGroupArn, 'TargetGroupArn'),
           listener: listeners.find((one) => one.Port === Port)?.ListenerArn,
           targets: new Map(
             health?.TargetHealthDescriptions?.map((one) => [
@@ -92,7 +92,9 @@ export class BalancedPorts {
     for (const Port of plan.ports) {
       const existing = all.find(({ port }) => port === Port);
       const TargetGroupArn = existing?.group ?? (await this.#group(plan, Port, Tags));
-      const Targets = plan.targets.filter((one) => !targetsOf(existing).includes(one)).map((Id) => ({ Id }));
+      const Targets = plan.targets
+        .filter((one) => !activeTargetsOf(existing).includes(one))
+        .map((Id) => ({ Id }));
       if (Targets.length > 0)
         await this.#client.send(new RegisterTargetsCommand({ TargetGroupArn, Targets }), this.#call);
       if (existing?.listener !== undefined) continue;
@@ -133,11 +135,11 @@ export class BalancedPorts {
       HealthCheckPath: healthPath,
     });
     const { TargetGroups = [] } = await this.#client.send(command, this.#call);
-    return given(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');
+    return requiredField(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');
   }
 
-  async drain(existing: BalancedPort, addresses: readonly string[]): Promise<void> {
-    const Targets = targetsOf(existing)
+  async drain(existing: LoadBalancerPort, addresses: readonly string[]): Promise<void> {
+    const Targets = activeTargetsOf(existing)
       .filter((one) => addresses.includes(one))
       .map((Id) => ({ Id }));
     if (Targets.length > 0)
@@ -147,9 +149,13 @@ export class BalancedPorts {
       );
   }
 
-  async close({ group, listener }: Pick<BalancedPort, 'group' | 'listener'>): Promise<void> {
+  async close({ group, listener }: Pick<LoadBalancerPort, 'group' | 'listener'>): Promise<void> {
     if (listener !== undefined)
-      await unlessGone(this.#client.send(new DeleteListenerCommand({ ListenerArn: listener }), this.#call));
-    await unlessGone(this.#client.send(new DeleteTargetGroupCommand({ TargetGroupArn: group }), this.#call));
+      await ignoreNotFound(
+        this.#client.send(new DeleteListenerCommand({ ListenerArn: listener }), this.#call),
+      );
+    await ignoreNotFound(
+      this.#client.send(new DeleteTargetGroupCommand({ TargetGroupArn: group }), this.#call),
+    );
   }
 }

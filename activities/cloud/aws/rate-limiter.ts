@@ -1,11 +1,11 @@
 import { DefaultRateLimiter } from '@smithy/core/retry';
 import { asyncLocalStorage as atWork } from '@temporalio/activity';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import type { Client } from './read-requests.ts';
+import type { SdkClient } from './read-requests.ts';
 import { isThrottled } from './errors.ts';
 
 /** Maximum wait in the rate limiter. After that the activity fails, and Temporal retries it with backoff. */
-export const LONGEST_WAIT_MS = 10_000;
+export const MAX_RATE_LIMIT_WAIT_MS = 10_000;
 
 /** Rate limiting ends after this long without throttling. The SDK's limiter alone would delay bursts forever. */
 const COOL_DOWN_MS = 60_000;
@@ -17,7 +17,7 @@ const MIN_REQUESTS_PER_SECOND = 2;
  * Limits the AWS request rate of all activities in a process. There is no limit until AWS throttles a request. After
  * that, requests are sent in FIFO order at the rate that the SDK's adaptive limiter estimates.
  */
-export class Pace {
+export class AwsRateLimiter {
   readonly #limiter = new DefaultRateLimiter({ minFillRate: MIN_REQUESTS_PER_SECOND });
   readonly #queue = new Set<PromiseWithResolvers<void>>();
   #limitedUntil = 0;
@@ -28,10 +28,10 @@ export class Pace {
    *
    * @throws {ZonewrightError} `CloudUnavailable` if the wait times out; the signal's reason on an abort
    */
-  async turn(request: string, signal?: AbortSignal): Promise<void> {
+  async acquire(request: string, signal?: AbortSignal): Promise<void> {
     if (Date.now() >= this.#limitedUntil) return;
     const waiter = Promise.withResolvers<void>();
-    const timeout = setTimeout(() => waiter.reject(timeoutError(request)), LONGEST_WAIT_MS);
+    const timeout = setTimeout(() => waiter.reject(timeoutError(request)), MAX_RATE_LIMIT_WAIT_MS);
     const abort = () => waiter.reject(signal?.reason);
     signal?.addEventListener('abort', abort);
     this.#queue.add(waiter);
@@ -46,7 +46,7 @@ export class Pace {
   }
 
   /** Adjusts the rate after a response. */
-  answered(isThrottled: boolean): void {
+  recordResponse(isThrottled: boolean): void {
     if (isThrottled) this.#limitedUntil = Date.now() + COOL_DOWN_MS;
     this.#limiter.updateClientSendingRate(isThrottled ? { errorType: 'THROTTLING' } : {});
   }
@@ -68,7 +68,7 @@ export class Pace {
 const timeoutError = (request: string): ZonewrightError =>
   new ZonewrightError(
     'CloudUnavailable',
-    `Cannot send ${request}: AWS is throttling requests; timed out after ${LONGEST_WAIT_MS / 1_000} s in the rate limiter`,
+    `Cannot send ${request}: AWS is throttling requests; timed out after ${MAX_RATE_LIMIT_WAIT_MS / 1_000} s in the rate limiter`,
   );
 
 /**
@@ -76,10 +76,13 @@ const timeoutError = (request: string): ZonewrightError =>
  *
  * @param bucketOf returns a request's rate limit bucket. EC2 throttles each action separately, other services as a whole.
  */
-export function paced<C extends Client>(client: C, bucketOf: (request: string) => string = () => ''): C {
-  const limiters = new Map<string, Pace>();
+export function withRateLimit<C extends SdkClient>(
+  client: C,
+  bucketOf: (request: string) => string = () => '',
+): C {
+  const limiters = new Map<string, AwsRateLimiter>();
   const limiterOf = (request: string) => {
-    const limiter = limiters.get(bucketOf(request)) ?? new Pace();
+    const limiter = limiters.get(bucketOf(request)) ?? new AwsRateLimiter();
     limiters.set(bucketOf(request), limiter);
     return limiter;
   };
@@ -88,13 +91,13 @@ export function paced<C extends Client>(client: C, bucketOf: (request: string) =
       async (args) => {
         const request = commandName.replace(/Command$/, '');
         const limiter = limiterOf(request);
-        await limiter.turn(request, atWork.getStore()?.cancellationSignal);
+        await limiter.acquire(request, atWork.getStore()?.cancellationSignal);
         try {
           const response = await next(args);
-          limiter.answered(false);
+          limiter.recordResponse(false);
           return response;
         } catch (error) {
-          limiter.answered(isThrottled(error));
+          limiter.recordResponse(isThrottled(error));
           throw error;
         }
       },

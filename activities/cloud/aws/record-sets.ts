@@ -7,11 +7,11 @@ import {
   type ResourceRecordSet,
   type Route53Client,
 } from '@aws-sdk/client-route-53';
-import { plainName } from '../../../domain/network/dns.ts';
+import { normalizeDnsName } from '../../../domain/network/dns.ts';
 import { allPages } from '../../../domain/pages.ts';
 import type { DnsRecord } from '../../../domain/resources/dns-records.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
-import { orAbsent } from './errors.ts';
+import { undefinedIfNotFound } from './errors.ts';
 
 type PageStart = Pick<
   ListResourceRecordSetsCommandInput,
@@ -19,7 +19,7 @@ type PageStart = Pick<
 >;
 
 /** Lists all record sets of a hosted zone. Weighted sets share a name and type, so paging also needs the identifier. */
-export const recordSetsOf = (route53: Route53Client, HostedZoneId: string, signal: AbortSignal) =>
+export const listHostedZoneRecords = (route53: Route53Client, HostedZoneId: string, signal: AbortSignal) =>
   allPages<ResourceRecordSet, PageStart>(async (from) => {
     const command = new ListResourceRecordSetsCommand({ HostedZoneId, ...from });
     const page = await route53.send(command, { abortSignal: signal });
@@ -45,13 +45,13 @@ export async function changeRecords(
 }
 
 /** Returns a reason to wait while a change has not reached all name servers, and `undefined` once it has. */
-export async function changeIsPending(
+export async function pendingChangeReason(
   route53: Route53Client,
   changeId: string | undefined,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (changeId === undefined) return undefined;
-  const response = await orAbsent(
+  const response = await undefinedIfNotFound(
     route53.send(new GetChangeCommand({ Id: changeId }), { abortSignal: signal }),
   );
   // Route 53 no longer lists changes that have been in sync for a long time.
@@ -65,7 +65,7 @@ export async function deleteAllRecords(
   id: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const sets = await recordSetsOf(route53, id, signal);
+  const sets = await listHostedZoneRecords(route53, id, signal);
   const apex = sets.find(({ Type }) => Type === 'SOA')?.Name;
   const own = sets.filter(({ Name, Type }) => !(Name === apex && (Type === 'SOA' || Type === 'NS')));
   const changes = own.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set }));
@@ -99,7 +99,7 @@ type Planned = DnsRecord &
   };
 
 /** Converts a planned record to a Route 53 record set. */
-export const recordSetOf = ({ weighted, aliasIn, ...record }: Planned): ResourceRecordSet => ({
+export const toRecordSet = ({ weighted, aliasIn, ...record }: Planned): ResourceRecordSet => ({
   Name: `${record.name}.`,
   Type: record.type,
   ...(weighted === undefined
@@ -128,10 +128,10 @@ function valueText(type: DnsRecord['type'], value: string): string {
 
 /** Identifies a record in a hosted zone by name and type. */
 export const recordKey = (name: string | undefined, type: string | undefined): string =>
-  `${plainName(name)} ${type}`;
+  `${normalizeDnsName(name)} ${type}`;
 
 /** The values of a record set, sorted for comparison. */
-export const valuesOf = (set: ResourceRecordSet): string[] =>
+export const sortedRecordValues = (set: ResourceRecordSet): string[] =>
   (set.AliasTarget ? [{ Value: set.AliasTarget.DNSName }] : (set.ResourceRecords ?? []))
     .map(({ Value = '' }) => Value.replace(/\.$/, ''))
     .toSorted();

@@ -1,7 +1,7 @@
 /** Records AWS requests and responses in the file named by `ZONEWRIGHT_RECORD`, to analyze a run on a real account. */
 import { createHash } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
-import type { Client } from './read-requests.ts';
+import type { SdkClient } from './read-requests.ts';
 
 /** One line of the file: a request and its response. */
 export interface RecordedCall {
@@ -19,7 +19,7 @@ export interface RecordedCall {
  * Makes a client append each completed call to a file. The file holds no secrets: payloads are replaced by their
  * digest, and account ids by zeros.
  */
-export function recorded<C extends Client>(client: C, file = process.env['ZONEWRIGHT_RECORD']): C {
+export function withRecording<C extends SdkClient>(client: C, file = process.env['ZONEWRIGHT_RECORD']): C {
   if (file === undefined) return client;
   client.middlewareStack.add(
     (next, { commandName = '', clientName = '' }) =>

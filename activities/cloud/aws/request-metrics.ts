@@ -1,11 +1,11 @@
 /** Metrics for the outcome and latency of AWS requests, and for services that exceed their etcd quota. */
 import type { HandlerExecutionContext } from '@smithy/types';
 import type { MetricMeter } from '@temporalio/common';
-import { isAnswer, meaningOf, type Meaning } from './error-classes.ts';
-import type { Client } from './read-requests.ts';
+import { isAwsServiceError, classifyAwsError, type AwsErrorClass } from './error-classes.ts';
+import type { SdkClient } from './read-requests.ts';
 
 /** The value of the `outcome` label for each error class. */
-const OUTCOMES: Readonly<Record<Meaning, string>> = {
+const OUTCOMES: Readonly<Record<AwsErrorClass, string>> = {
   slower: 'throttled',
   retry: 'unavailable',
   wait: 'not yet',
@@ -37,7 +37,7 @@ export function requestMetrics(meter: MetricMeter): RequestListener {
 }
 
 /** Returns a function that sets the gauge to 1 for services over their etcd quota, and back to 0 once they are not. */
-export function overfullMetric(meter: MetricMeter): (services: readonly string[]) => void {
+export function etcdQuotaMetric(meter: MetricMeter): (services: readonly string[]) => void {
   const overfull = meter.createGauge(
     'zonewright_service_overfull',
     'int',
@@ -58,7 +58,10 @@ const requestOf = ({ clientName = '', commandName = '' }: HandlerExecutionContex
 });
 
 /** Reports a client's requests to listeners. Excludes rate limiter waits and requests that the guard rejects. */
-export function measured<C extends Client>(client: C, listeners: readonly RequestListener[]): C {
+export function withRequestListeners<C extends SdkClient>(
+  client: C,
+  listeners: readonly RequestListener[],
+): C {
   const sentAt = new WeakMap<object, number>();
   client.middlewareStack.add(
     (next, request) => (args) => {
@@ -80,7 +83,7 @@ export function measured<C extends Client>(client: C, listeners: readonly Reques
         report('ok');
         return response;
       } catch (error) {
-        report(isAnswer(error) ? OUTCOMES[meaningOf(error)] : 'unanswered');
+        report(isAwsServiceError(error) ? OUTCOMES[classifyAwsError(error)] : 'unanswered');
         throw error;
       }
     },

@@ -12,23 +12,30 @@ import type { PlanOf } from '../../../domain/resources/index.ts';
 type PlannedRule = PlanOf<'security-group-rules'>['ingress'][number];
 
 /** A security group rule with a single peer. EC2 groups such rules by port. */
-export interface Rule extends Omit<PlannedRule, 'description'> {
+export interface SecurityGroupRule extends Omit<PlannedRule, 'description'> {
   readonly direction: 'ingress' | 'egress';
   readonly description?: string | undefined;
 }
 
 /** The rule that EC2 adds to every new security group. */
-export const DEFAULT_EGRESS: Rule = { direction: 'egress', protocol: '-1', peer: { cidr: '0.0.0.0/0' } };
+export const DEFAULT_EGRESS: SecurityGroupRule = {
+  direction: 'egress',
+  protocol: '-1',
+  peer: { cidr: '0.0.0.0/0' },
+};
 
 /** Flattens a security group's permissions into single-peer rules. */
-export function rulesOf(group: SecurityGroup): Rule[] {
-  const expand = (direction: Rule['direction'], permissions: IpPermission[] | undefined) =>
+export function securityGroupRulesOf(group: SecurityGroup): SecurityGroupRule[] {
+  const expand = (direction: SecurityGroupRule['direction'], permissions: IpPermission[] | undefined) =>
     (permissions ?? []).flatMap((permission) => rulesOfPermission(direction, permission));
   return [...expand('ingress', group.IpPermissions), ...expand('egress', group.IpPermissionsEgress)];
 }
 
-function rulesOfPermission(direction: Rule['direction'], permission: IpPermission): Rule[] {
-  const protocol = (permission.IpProtocol ?? '-1') as Rule['protocol'];
+function rulesOfPermission(
+  direction: SecurityGroupRule['direction'],
+  permission: IpPermission,
+): SecurityGroupRule[] {
+  const protocol = (permission.IpProtocol ?? '-1') as SecurityGroupRule['protocol'];
   const ports =
     protocol === '-1'
       ? {}
@@ -52,13 +59,13 @@ function rulesOfPermission(direction: Rule['direction'], permission: IpPermissio
 }
 
 /** Identifies a rule. EC2 treats rules that differ only in their description as the same rule. */
-export const ruleKey = ({ direction, protocol, fromPort, toPort, peer }: Rule): string => {
+export const ruleKey = ({ direction, protocol, fromPort, toPort, peer }: SecurityGroupRule): string => {
   const ports = protocol === '-1' ? '' : ` ${fromPort ?? -1}-${toPort ?? -1}`;
   return `${direction} ${protocol}${ports} ${'cidr' in peer ? peer.cidr : peer.securityGroupId}`;
 };
 
 /** Includes the description even when revoking: emulators compare it, although AWS does not. */
-function permissionOf(rule: Rule): IpPermission {
+function permissionOf(rule: SecurityGroupRule): IpPermission {
   const { protocol, fromPort, toPort, peer, description } = rule;
   const described = description === undefined ? {} : { Description: description };
   return {
@@ -71,13 +78,13 @@ function permissionOf(rule: Rule): IpPermission {
 }
 
 /** Adds rules with at most two requests. */
-export async function authorize(
+export async function authorizeRules(
   ec2: EC2Client,
   GroupId: string,
-  rules: readonly Rule[],
+  rules: readonly SecurityGroupRule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const requestFor = (direction: Rule['direction']) => ({
+  const requestFor = (direction: SecurityGroupRule['direction']) => ({
     GroupId,
     IpPermissions: rules.filter((rule) => rule.direction === direction).map(permissionOf),
   });
@@ -89,13 +96,13 @@ export async function authorize(
 }
 
 /** Removes rules with at most two requests. */
-export async function revoke(
+export async function revokeRules(
   ec2: EC2Client,
   GroupId: string,
-  rules: readonly Rule[],
+  rules: readonly SecurityGroupRule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const requestFor = (direction: Rule['direction']) => ({
+  const requestFor = (direction: SecurityGroupRule['direction']) => ({
     GroupId,
     IpPermissions: rules.filter((rule) => rule.direction === direction).map(permissionOf),
   });

@@ -1,7 +1,7 @@
 import type { Filter, ResourceType, TagSpecification } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../../domain/resources/resource.ts';
-import type { Found, Leftover, SweepScope } from './found.ts';
+import type { FoundResource, Leftover, SweepScope } from './found.ts';
 
 type Tags = Readonly<Record<string, string>>;
 type TagPairs = readonly { Key?: string | undefined; Value?: string | undefined }[] | undefined;
@@ -33,13 +33,13 @@ export const ownerFilters = (owner: Owner): Filter[] => [
 export const scopeFilters = (scope: SweepScope): Filter[] =>
   Object.entries(scope).map(([key, value]) => tagFilter(key, String(value)));
 
-export const inScope = (scope: SweepScope, tags: Tags): boolean =>
+export const isInSweepScope = (scope: SweepScope, tags: Tags): boolean =>
   Object.entries(scope).every(([key, value]) => tags[TAG_PREFIX + key] === value);
 
 /** The actual and the planned value of each property to compare. */
-export type Compared = Readonly<Record<string, readonly [actual: unknown, planned: unknown]>>;
+export type ComparedProperties = Readonly<Record<string, readonly [actual: unknown, planned: unknown]>>;
 
-export const differences = (compared: Compared): string[] =>
+export const describeDifferences = (compared: ComparedProperties): string[] =>
   Object.entries(compared)
     .filter(([, [actual, planned]]) => JSON.stringify(actual) !== JSON.stringify(planned))
     .map(([property, [actual, planned]]) => `${property} is ${text(actual)}, planned ${text(planned)}`);
@@ -48,13 +48,18 @@ const text = (value: unknown): string =>
   value === undefined ? 'none' : typeof value === 'string' ? value : JSON.stringify(value);
 
 /** Builds a resource handler's `describe` result for a tagged resource. */
-export function foundByTags<Ref>(owner: Owner, tags: TagPairs, ref: Ref, compared: Compared): Found<Ref> {
+export function foundByTags<Ref>(
+  owner: Owner,
+  tags: TagPairs,
+  ref: Ref,
+  compared: ComparedProperties,
+): FoundResource<Ref> {
   const record = tagsOf(tags);
   return {
     ref,
     owned: ownsByTags(owner, record),
     attempt: attemptOf(record),
-    mismatch: differences(compared),
+    mismatch: describeDifferences(compared),
   };
 }
 
@@ -77,11 +82,11 @@ export function leftoverOf<Ref extends { readonly id: string }>(ref: Ref, tags: 
  *
  * @throws {ZonewrightError} `CloudUnavailable` if the field is missing
  */
-export function given<T>(value: T | undefined, field: string): T {
+export function requiredField<T>(value: T | undefined, field: string): T {
   if (value !== undefined) return value;
   throw new ZonewrightError('CloudUnavailable', `Cannot read the AWS response: field "${field}" is missing`);
 }
 
 /** Builds the `lacks` field of a `describe` result; omits it if nothing is missing. */
-export const lacking = (lacks: readonly string[] = []): Pick<Found<unknown>, 'lacks'> =>
+export const lacksField = (lacks: readonly string[] = []): Pick<FoundResource<unknown>, 'lacks'> =>
   lacks.length === 0 ? {} : { lacks };

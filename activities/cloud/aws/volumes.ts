@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-ec2';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import type { Volume } from '../../../domain/volume.ts';
-import { given } from './tags.ts';
+import { requiredField } from './tags.ts';
 
 type Plan = PlanOf<'instance'>;
 
@@ -19,7 +19,7 @@ type Plan = PlanOf<'instance'>;
 const DATA_DEVICE = '/dev/sdf';
 
 /** Block device mappings for launching an instance. Volumes that outlive the instance are attached later. */
-export const volumesOf = async (
+export const launchBlockDevices = async (
   ec2: EC2Client,
   { imageId, root }: Plan,
   signal: AbortSignal,
@@ -36,7 +36,7 @@ export async function attachVolume(
   signal: AbortSignal,
 ): Promise<void> {
   const describe = new DescribeVolumesCommand({ VolumeIds: [volumeId] });
-  const volume = given((await ec2.send(describe, { abortSignal: signal })).Volumes?.[0], 'Volumes');
+  const volume = requiredField((await ec2.send(describe, { abortSignal: signal })).Volumes?.[0], 'Volumes');
   if (volume.Attachments?.some(({ InstanceId }) => InstanceId === instanceId)) return;
   const command = new AttachVolumeCommand({
     VolumeId: volumeId,
@@ -57,7 +57,7 @@ async function rootMapping(
   signal: AbortSignal,
 ): Promise<BlockDeviceMapping> {
   const image = await imageOf(ec2, imageId, signal);
-  const DeviceName = given(image.RootDeviceName, 'RootDeviceName');
+  const DeviceName = requiredField(image.RootDeviceName, 'RootDeviceName');
   const minSize =
     image.BlockDeviceMappings?.find((one) => one.DeviceName === DeviceName)?.Ebs?.VolumeSize ?? 0;
   return {
@@ -73,19 +73,19 @@ async function imageOf(ec2: EC2Client, imageId: string, signal: AbortSignal): Pr
   const last = lastImage.get(ec2);
   if (last?.ImageId === imageId) return last;
   const command = new DescribeImagesCommand({ ImageIds: [imageId] });
-  const image = given((await ec2.send(command, { abortSignal: signal })).Images?.[0], 'Images');
+  const image = requiredField((await ec2.send(command, { abortSignal: signal })).Images?.[0], 'Images');
   // A pending image does not list all of its volumes yet.
   if (image.State === 'available') lastImage.set(ec2, image);
   return image;
 }
 
 const ebs = (encrypted: boolean, volume: Volume) => ({
-  ...qualitiesOf(encrypted, volume),
+  ...ebsSettingsOf(encrypted, volume),
   VolumeSize: volume.sizeGib,
 });
 
 /** The EBS settings that RunInstances and CreateVolume have in common. */
-export const qualitiesOf = (encrypted: boolean, { type, iops, throughput, kmsKey }: Volume) => ({
+export const ebsSettingsOf = (encrypted: boolean, { type, iops, throughput, kmsKey }: Volume) => ({
   Encrypted: encrypted,
   VolumeType: type,
   Iops: iops,

@@ -5,7 +5,7 @@ import { InterceptingCall, status, type Interceptor } from '@grpc/grpc-js';
 import { Etcd3, type ITxnRequest } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import type { EtcdCluster } from '../../../domain/etcd/clusters.ts';
-import { mayChange } from '../mutation-guard.ts';
+import { assertMayMutate } from '../mutation-guard.ts';
 
 /** Connection settings for one of a zone's etcd clusters. The Temporal worker uses its machine's certificate. */
 export interface EtcdAccess {
@@ -17,10 +17,10 @@ export interface EtcdAccess {
 }
 
 /** Returns a cluster's connection settings. @throws {ZonewrightError} `InvalidInput` if the zone has no such cluster */
-export type EtcdOf = (cluster: EtcdCluster) => EtcdAccess;
+export type EtcdAccessLookup = (cluster: EtcdCluster) => EtcdAccess;
 
-export const etcdOf =
-  (clusters: Readonly<Partial<Record<EtcdCluster, EtcdAccess>>>): EtcdOf =>
+export const etcdAccessLookup =
+  (clusters: Readonly<Partial<Record<EtcdCluster, EtcdAccess>>>): EtcdAccessLookup =>
   (cluster) => {
     const access = clusters[cluster];
     if (access) return access;
@@ -74,13 +74,16 @@ export function connectEtcd(
 }
 
 /** Lists active alarms, e.g. `NOSPACE on member 123`. While any alarm is active, etcd is read-only. */
-export async function alarmsOf(client: Etcd3): Promise<string[]> {
+export async function listEtcdAlarms(client: Etcd3): Promise<string[]> {
   const { alarms } = await client.maintenance.alarm({ action: 'Get' });
   return alarms.map(({ alarm, memberID }) => `${String(alarm).toUpperCase()} on member ${memberID}`);
 }
 
 /** Returns one member's status, or `undefined` if it does not respond in time. */
-export async function dialMember(access: EtcdAccess, endpoint: string): Promise<MemberStatus | undefined> {
+export async function getMemberStatus(
+  access: EtcdAccess,
+  endpoint: string,
+): Promise<MemberStatus | undefined> {
   if (!(await acceptsConnections(endpoint))) return undefined;
   const client = connectEtcd(access, [endpoint], STATUS_MS);
   try {
@@ -95,11 +98,11 @@ export async function dialMember(access: EtcdAccess, endpoint: string): Promise<
 }
 
 /** Queries the endpoints in parallel and returns the statuses of the members that respond. */
-export async function dialMembers(
+export async function getMemberStatuses(
   access: EtcdAccess,
   endpoints = access.endpoints,
 ): Promise<readonly MemberStatus[]> {
-  const statuses = await Promise.all(endpoints.map((endpoint) => dialMember(access, endpoint)));
+  const statuses = await Promise.all(endpoints.map((endpoint) => getMemberStatus(access, endpoint)));
   return statuses.filter((status) => status !== undefined);
 }
 
@@ -130,7 +133,7 @@ async function respondingVoters(
   const voters: MemberStatus[] = [];
   const first = Promise.withResolvers<void>();
   const dials = access.endpoints.map(async (endpoint) => {
-    const status = await dialMember(access, endpoint);
+    const status = await getMemberStatus(access, endpoint);
     if (!status || status.isLearner || !status.leader || status.id === excludedId) return;
     voters.push(status);
     first.resolve();
@@ -146,10 +149,10 @@ async function respondingVoters(
  * @param convertError converts errors other than `ZonewrightError` (default: to `NotYet`)
  * @throws {NotYet} if no voting member responds
  */
-export async function lendEtcd<T>(
+export async function withEtcdVoters<T>(
   access: EtcdAccess,
   body: (client: Etcd3) => Promise<T>,
-  convertError: (error: Error) => unknown = waitingFor('etcd', access),
+  convertError: (error: Error) => unknown = toEtcdNotYet('etcd', access),
   excludedId?: string,
 ): Promise<T> {
   const client = await openEtcd(access, excludedId);
@@ -162,7 +165,7 @@ export async function lendEtcd<T>(
   }
 }
 
-export const waitingFor =
+export const toEtcdNotYet =
   (what: string, { endpoints }: EtcdAccess, delayMs = 1_000) =>
   ({ message }: Error): NotYet =>
     new NotYet(`waiting for ${what} at ${endpoints.join(', ')}: ${message}`, delayMs);
@@ -201,7 +204,7 @@ const mutationInterceptor =
     return new InterceptingCall(call, {
       sendMessage: (message: ITxnRequest, next) => {
         if (method === 'txn' && onlyReads(message)) return next(message);
-        mayChange(`etcd's ${method}`).then(
+        assertMayMutate(`etcd's ${method}`).then(
           () => next(message),
           (error: Error) => call.cancelWithStatus(status.PERMISSION_DENIED, error.message),
         );

@@ -6,10 +6,10 @@ import {
   type Etcd3,
 } from 'etcd3';
 import type { DiscoveryUser, Grant } from '../../../domain/discovery/access.ts';
-import { endOf } from '../../../domain/discovery/keys.ts';
-import type { Entry } from '../../../domain/discovery/values.ts';
+import { prefixRangeEnd } from '../../../domain/discovery/keys.ts';
+import type { EtcdEntry } from '../../../domain/discovery/values.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { openEtcd, waitingFor, type EtcdAccess } from './client.ts';
+import { openEtcd, toEtcdNotYet, type EtcdAccess } from './client.ts';
 
 /** How long an idle client stays open for reuse. Finding responsive members takes longer than most requests. */
 const IDLE_MS = 3_000;
@@ -39,7 +39,7 @@ export async function withDiscovery<T>(access: EtcdAccess, run: (client: Etcd3) 
     if (sharedClients.get(name) === shared) sharedClients.delete(name);
     throw error instanceof ZonewrightError || !(error instanceof Error)
       ? error
-      : waitingFor('discovery', access)(error);
+      : toEtcdNotYet('discovery', access)(error);
   } finally {
     shared.users -= 1;
     if (shared.users === 0)
@@ -61,7 +61,7 @@ export async function readPrefix(
   prefix: string,
 ): Promise<{
   readonly revision: number;
-  readonly entries: readonly (Entry & { readonly modified: number })[];
+  readonly entries: readonly (EtcdEntry & { readonly modified: number })[];
 }> {
   const { header, kvs } = await client.getAll().prefix(prefix).sort('Key', 'Ascend').exec();
   const entries = kvs.map(({ key, value, create_revision, mod_revision }) => ({
@@ -74,7 +74,7 @@ export async function readPrefix(
 }
 
 /** Creates a user and a role of the same name unless they exist. The user authenticates by certificate only. */
-export async function ensureUser({ auth }: Etcd3, { name, grants }: DiscoveryUser): Promise<void> {
+export async function ensureDiscoveryUser({ auth }: Etcd3, { name, grants }: DiscoveryUser): Promise<void> {
   await auth.roleAdd({ name }).catch(ignoring(EtcdRoleExistsError));
   for (const grant of grants) await auth.roleGrantPermission({ name, perm: permission(grant) });
   await auth.userAdd({ name, options: { no_password: true } }).catch(ignoring(EtcdUserExistsError));
@@ -82,7 +82,7 @@ export async function ensureUser({ auth }: Etcd3, { name, grants }: DiscoveryUse
 }
 
 /** Updates the permissions of a user's role. Skips unchanged grants, and does nothing if the role does not exist. */
-export async function permit({ auth }: Etcd3, { name, grants }: DiscoveryUser): Promise<void> {
+export async function updateUserGrants({ auth }: Etcd3, { name, grants }: DiscoveryUser): Promise<void> {
   const role = await auth.roleGet({ role: name }).catch(ignoring(EtcdRoleNotFoundError));
   for (const grant of role === undefined ? [] : grants) {
     const perm = permission(grant);
@@ -94,7 +94,7 @@ export async function permit({ auth }: Etcd3, { name, grants }: DiscoveryUser): 
 }
 
 /** Deletes a user and its role. Succeeds if they do not exist. */
-export async function removeUser({ auth }: Etcd3, { name }: DiscoveryUser): Promise<void> {
+export async function removeDiscoveryUser({ auth }: Etcd3, { name }: DiscoveryUser): Promise<void> {
   await auth.userDelete({ name }).catch(ignoring(EtcdUserNotFoundError));
   await auth.roleDelete({ role: name }).catch(ignoring(EtcdRoleNotFoundError));
 }
@@ -103,7 +103,7 @@ export async function removeUser({ auth }: Etcd3, { name }: DiscoveryUser): Prom
 const permission = ({ key, permission: permType }: Grant) => ({
   permType,
   key: Buffer.from(key),
-  range_end: Buffer.from(key.endsWith('/') ? endOf(key) : ''),
+  range_end: Buffer.from(key.endsWith('/') ? prefixRangeEnd(key) : ''),
 });
 
 const ignoring =

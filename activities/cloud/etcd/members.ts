@@ -2,14 +2,20 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import {
-  missedWhileAway,
-  projectChange,
+  quorumLossWhileDown,
+  projectMembershipChange,
   type EtcdMember,
   type MembershipChange,
-  type Projection,
+  type QuorumProjection,
 } from '../../../domain/etcd/quorum.ts';
-import type { MemberOf } from '../../../domain/resources/etcd-member.ts';
-import { connectEtcd, dialMember, dialMembers, lendEtcd, type EtcdAccess } from './client.ts';
+import type { EtcdMembership } from '../../../domain/resources/etcd-member.ts';
+import {
+  connectEtcd,
+  getMemberStatus,
+  getMemberStatuses,
+  withEtcdVoters,
+  type EtcdAccess,
+} from './client.ts';
 
 /** Runs `body` with a client of the responding voting members. Transient etcd errors are thrown as `NotYet`. */
 export const withEtcd = <T>(
@@ -17,7 +23,7 @@ export const withEtcd = <T>(
   action: string,
   body: (client: Etcd3) => Promise<T>,
   without?: string,
-): Promise<T> => lendEtcd(access, body, (error) => fromEtcdError(action, error), without);
+): Promise<T> => withEtcdVoters(access, body, (error) => fromEtcdError(action, error), without);
 
 type ListedMember = Omit<EtcdMember, 'healthy'> & { readonly clientUrls: readonly string[] };
 
@@ -36,21 +42,21 @@ export const listMembers = (access: EtcdAccess): Promise<ListedMember[]> =>
   });
 
 /** Lists the members with their health. A member is healthy if it responds, knows a leader and reports no errors. */
-export async function examineMembers(access: EtcdAccess): Promise<EtcdMember[]> {
+export async function listMembersWithHealth(access: EtcdAccess): Promise<EtcdMember[]> {
   const members = await listMembers(access);
   return Promise.all(
     members.map(async ({ clientUrls, ...member }) => {
       const [url] = clientUrls;
-      const status = url === undefined ? undefined : await dialMember(access, url);
+      const status = url === undefined ? undefined : await getMemberStatus(access, url);
       const healthy = status?.id === member.id && status.leader !== undefined && status.errors.length === 0;
       return { ...member, healthy };
     }),
   );
 }
 
-export const memberAt = <M extends Pick<EtcdMember, 'peerUrls'>>(
+export const findMemberByPeerUrl = <M extends Pick<EtcdMember, 'peerUrls'>>(
   members: readonly M[],
-  { peerUrl }: Pick<MemberOf, 'peerUrl'>,
+  { peerUrl }: Pick<EtcdMembership, 'peerUrl'>,
 ): M | undefined => members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
 
 const MAX_CHECKS = 3;
@@ -62,17 +68,17 @@ const CHECK_INTERVAL_MS = 1_000;
  *
  * @throws {ZonewrightError} `GateFailed` with the reasons
  */
-export async function requireProjection(
+export async function requireSafeMembershipChange(
   access: EtcdAccess,
   action: string,
   changeOf: (members: readonly EtcdMember[]) => MembershipChange | undefined,
   signal: AbortSignal,
-): Promise<Projection | undefined> {
+): Promise<QuorumProjection | undefined> {
   for (let attempt = 1; ; attempt++) {
-    const members = await examineMembers(access);
+    const members = await listMembersWithHealth(access);
     const change = changeOf(members);
     if (change === undefined) return undefined;
-    const projection = projectChange(members, change);
+    const projection = projectMembershipChange(members, change);
     if (projection.allowed) return projection;
     if (attempt === MAX_CHECKS) throw unsafeChangeError(action, members, projection);
     await sleep(CHECK_INTERVAL_MS, undefined, { signal });
@@ -80,15 +86,15 @@ export async function requireProjection(
 }
 
 /** @throws {ZonewrightError} `GateFailed` if etcd could not accept writes while this member is down */
-export async function requireSpared(
+export async function requireQuorumWithout(
   access: EtcdAccess,
-  member: MemberOf,
+  member: EtcdMembership,
   signal: AbortSignal,
 ): Promise<void> {
   for (let attempt = 1; ; attempt++) {
-    const members = await examineMembers(access);
-    const away = memberAt(members, member);
-    const reason = away && missedWhileAway(members, away.id);
+    const members = await listMembersWithHealth(access);
+    const away = findMemberByPeerUrl(members, member);
+    const reason = away && quorumLossWhileDown(members, away.id);
     if (reason === undefined) return;
     if (attempt === MAX_CHECKS)
       throw new ZonewrightError('GateFailed', `Cannot take etcd member "${member.name}" offline: ${reason}`);
@@ -99,7 +105,7 @@ export async function requireSpared(
 function unsafeChangeError(
   action: string,
   members: readonly EtcdMember[],
-  { reasons, first }: Projection,
+  { reasons, first }: QuorumProjection,
 ): ZonewrightError {
   const named = first.map((id) => {
     const member = members.find((each) => each.id === id);
@@ -124,12 +130,12 @@ function fromEtcdError(action: string, error: Error): Error {
 }
 
 /** Checks that a member can be removed; `undefined` if it is already gone. @throws {ZonewrightError} `GateFailed` */
-export const requireRemovable = (access: EtcdAccess, member: MemberOf, signal: AbortSignal) =>
-  requireProjection(
+export const requireRemovable = (access: EtcdAccess, member: EtcdMembership, signal: AbortSignal) =>
+  requireSafeMembershipChange(
     access,
     `remove etcd member "${member.name}"`,
     (members) => {
-      const found = memberAt(members, member);
+      const found = findMemberByPeerUrl(members, member);
       return found && { change: 'remove', id: found.id };
     },
     signal,
@@ -144,13 +150,13 @@ export const requireRemovable = (access: EtcdAccess, member: MemberOf, signal: A
  */
 export async function removeMember(
   access: EtcdAccess,
-  member: MemberOf,
+  member: EtcdMembership,
   signal: AbortSignal,
   afterwards: (client: Etcd3) => Promise<void>,
 ): Promise<void> {
   const action = `remove etcd member "${member.name}"`;
   const projection = await requireRemovable(access, member, signal);
-  const id = projection && memberAt(await listMembers(access), member)?.id;
+  const id = projection && findMemberByPeerUrl(await listMembers(access), member)?.id;
   if (id !== undefined) await transferLeadership(access, action, id);
   const remove = async (client: Etcd3) => {
     try {
@@ -165,7 +171,7 @@ export async function removeMember(
 
 /** Removing the leader directly would leave etcd leaderless for a second and stall in-flight writes for seven. */
 async function transferLeadership(access: EtcdAccess, action: string, id: string): Promise<void> {
-  const members = await dialMembers(access);
+  const members = await getMemberStatuses(access);
   const leader = members.find((member) => member.id === id && member.leader === id);
   const successor = members.find((member) => member.id !== id && member.leader === id && !member.isLearner);
   if (!leader || !successor) return;

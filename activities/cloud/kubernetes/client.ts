@@ -12,7 +12,7 @@ import {
   type RequestContext,
 } from '@kubernetes/client-node';
 import { Agent, fetch } from 'undici';
-import { mayChange } from '../mutation-guard.ts';
+import { assertMayMutate } from '../mutation-guard.ts';
 
 /** Connection settings for a zone's API server. The Temporal worker uses its machine's certificate. */
 export interface KubernetesAccess {
@@ -31,10 +31,10 @@ export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal)
       {
         pre: async (context: RequestContext) => {
           context.setSignal(signal);
-          context.setDispatcher(connectionsTo(access));
+          context.setDispatcher(apiServerPool(access));
           const method = context.getHttpMethod().toString();
           if (method === 'PATCH') context.setHeaderParam('Content-Type', PatchStrategy.MergePatch);
-          if (method !== 'GET') await mayChange(`${method} ${new URL(context.getUrl()).pathname}`);
+          if (method !== 'GET') await assertMayMutate(`${method} ${new URL(context.getUrl()).pathname}`);
           return context;
         },
         post: async (context) => context,
@@ -64,7 +64,7 @@ export async function watchList(
   url.searchParams.set('watch', '1');
   const response = await fetch(url, {
     signal,
-    dispatcher: connectionsTo(access),
+    dispatcher: apiServerPool(access),
     headers: { accept: METADATA_ONLY },
   });
   if (!response.ok || response.body === null) throw new Error(`Cannot watch ${path}: ${response.status}`);
@@ -72,13 +72,17 @@ export async function watchList(
   for await (const _ of response.body) onChange();
 }
 
-export interface PlainAnswer {
+export interface RawResponse {
   readonly status: number;
   readonly body: string;
 }
 
 /** Sends an authenticated GET for a non-resource path such as `/readyz?verbose`. */
-export function getPath(access: KubernetesAccess, path: string, signal: AbortSignal): Promise<PlainAnswer> {
+export function getApiServerPath(
+  access: KubernetesAccess,
+  path: string,
+  signal: AbortSignal,
+): Promise<RawResponse> {
   const options = {
     ca: readFileSync(access.caFile),
     cert: readFileSync(access.certFile),
@@ -118,7 +122,7 @@ const pools = new Map<string, Pool>();
  * Returns a shared connection pool for an API server, because a TLS handshake takes longer than most requests. Rereads
  * the certificate files on each call, so a renewed certificate takes effect without a restart.
  */
-export function connectionsTo({ server, caFile, certFile, keyFile }: KubernetesAccess): Agent {
+export function apiServerPool({ server, caFile, certFile, keyFile }: KubernetesAccess): Agent {
   const [ca, cert, key] = [readFileSync(caFile), readFileSync(certFile), readFileSync(keyFile)];
   const certificates = `${cert.toString()}${ca.toString()}`;
   const name = `${server} ${certFile}`;

@@ -1,6 +1,6 @@
 import type { ApiException } from '@kubernetes/client-node';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
-import { reasonOf, statusIn } from '../../../domain/failures/failure.ts';
+import { reasonOf, parseKubernetesStatus } from '../../../domain/failures/failure.ts';
 
 /** Checks the shape instead of using `instanceof`, so that Temporal workers need not load the client library for it. */
 const isApiException = (error: unknown): error is ApiException<unknown> =>
@@ -15,7 +15,7 @@ export const kubernetesStatus = (error: unknown): number | undefined =>
   isApiException(error) ? error.code : undefined;
 
 /** Awaits a request. Returns `undefined` if the API server responds with 404. */
-export async function orNoObject<T>(call: Promise<T>): Promise<T | undefined> {
+export async function undefinedIf404<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {
@@ -29,7 +29,7 @@ export function fromKubernetesError(action: string, error: unknown): ZonewrightE
   if (!isApiException(error)) return undefined;
   const status = error.code;
   const text = `Cannot ${action}: ${reasonOf(error)}`;
-  const details = { status, reason: statusIn(error.body).reason };
+  const details = { status, reason: parseKubernetesStatus(error.body).reason };
   // A write conflict: the next attempt rereads the object.
   if (status === 409) return new NotYet(text, 500, details);
   // In a new zone, the operators' role bindings appear shortly after the API server starts responding.
@@ -40,14 +40,14 @@ export function fromKubernetesError(action: string, error: unknown): ZonewrightE
 }
 
 /** The API server's reason for an error. Prefers `causes`, which has the detail for disruption budgets and namespaces. */
-export function refusalText(error: unknown): string {
-  const { causes } = statusIn(isApiException(error) ? error.body : '');
+export function kubernetesErrorReason(error: unknown): string {
+  const { causes } = parseKubernetesStatus(isApiException(error) ? error.body : '');
   return causes.length > 0 ? causes.join('; ') : reasonOf(error);
 }
 
 /** The `Retry-After` delay of an overloaded API server. Returns 0 for an eviction that a disruption budget blocks. */
 export function retryAfterMs(error: unknown): number {
-  if (!isApiException(error) || statusIn(error.body).causes.length > 0) return 0;
+  if (!isApiException(error) || parseKubernetesStatus(error.body).causes.length > 0) return 0;
   const seconds = Number(error.headers['retry-after'] ?? 0);
   return Number.isFinite(seconds) ? seconds * 1_000 : 0;
 }

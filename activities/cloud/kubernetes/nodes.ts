@@ -1,8 +1,8 @@
 import type { V1Node, V1Taint } from '@kubernetes/client-node';
 import { connectKubernetes, type KubernetesAccess } from './client.ts';
-import { orNoObject } from './errors.ts';
-import { differences, given } from '../aws/tags.ts';
-import type { Found } from '../aws/found.ts';
+import { undefinedIf404 } from './errors.ts';
+import { describeDifferences, requiredField } from '../aws/tags.ts';
+import type { FoundResource } from '../aws/found.ts';
 
 /** Identifies a node and its EC2 instance in a plan. */
 export interface NodePlan {
@@ -11,38 +11,39 @@ export interface NodePlan {
 }
 
 /** The instance id in a node's provider id, such as `aws:///eu-west-1a/i-0abc`. */
-export const instanceOf = (node: V1Node): string | undefined => node.spec?.providerID?.split('/').at(-1);
+export const instanceIdOfNode = (node: V1Node): string | undefined =>
+  node.spec?.providerID?.split('/').at(-1);
 
 export const readNode = (
   access: KubernetesAccess,
   name: string,
   signal: AbortSignal,
-): Promise<V1Node | undefined> => orNoObject(connectKubernetes(access, signal).core.readNode({ name }));
+): Promise<V1Node | undefined> => undefinedIf404(connectKubernetes(access, signal).core.readNode({ name }));
 
 /** Reads the node of an instance. Returns `undefined` if the node of that name belongs to another instance. */
-export async function readNodeOf(
+export async function readNodeOfInstance(
   access: KubernetesAccess,
   { node: name, instanceId }: NodePlan,
   signal: AbortSignal,
 ): Promise<V1Node | undefined> {
   const node = await readNode(access, name, signal);
-  return node && instanceOf(node) === instanceId ? node : undefined;
+  return node && instanceIdOfNode(node) === instanceId ? node : undefined;
 }
 
-export const uidOf = (node: V1Node): string => given(node.metadata?.uid, 'uid');
+export const nodeUid = (node: V1Node): string => requiredField(node.metadata?.uid, 'uid');
 
 /** The values of the given labels on a node; `null` for missing labels. */
 export const labelsOn = ({ metadata }: V1Node, keys: readonly string[]): Record<string, string | null> =>
   Object.fromEntries(keys.map((key) => [key, metadata?.labels?.[key] ?? null]));
 
 /** Builds a resource handler's `describe` result for a node. The node of another instance is not `owned`. */
-export function foundNode(node: V1Node, { instanceId }: NodePlan): Found<{ id: string }> {
-  const mismatch = differences({ instance: [instanceOf(node), instanceId] });
-  return { ref: { id: uidOf(node) }, owned: mismatch.length === 0, attempt: 0, mismatch };
+export function foundNode(node: V1Node, { instanceId }: NodePlan): FoundResource<{ id: string }> {
+  const mismatch = describeDifferences({ instance: [instanceIdOfNode(node), instanceId] });
+  return { ref: { id: nodeUid(node) }, owned: mismatch.length === 0, attempt: 0, mismatch };
 }
 
 /** The kubelet's reason why a node is not ready; `undefined` if it is ready. */
-export function unreadiness(node: V1Node): string | undefined {
+export function nodeNotReadyReason(node: V1Node): string | undefined {
   const ready = node.status?.conditions?.find(({ type }) => type === 'Ready');
   if (ready?.status === 'True') return undefined;
   return ready ? `${ready.reason ?? 'Unknown'}: ${ready.message ?? ''}` : 'the kubelet has not reported yet';
@@ -63,7 +64,7 @@ export async function patchNode(
   signal: AbortSignal,
 ): Promise<void> {
   await connectKubernetes(access, signal).core.patchNode({
-    name: given(node.metadata?.name, 'name'),
+    name: requiredField(node.metadata?.name, 'name'),
     body: {
       metadata: {
         resourceVersion: node.metadata?.resourceVersion,

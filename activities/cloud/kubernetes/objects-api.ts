@@ -9,9 +9,9 @@ import {
   type KubernetesObject,
   type ObjectRef,
 } from '../../../domain/zone/kubernetes/initial-resources.ts';
-import { kubernetesStatus, orNoObject } from './errors.ts';
-import { connectionsTo, type KubernetesAccess } from './client.ts';
-import { mayChange } from '../mutation-guard.ts';
+import { kubernetesStatus, undefinedIf404 } from './errors.ts';
+import { apiServerPool, type KubernetesAccess } from './client.ts';
+import { assertMayMutate } from '../mutation-guard.ts';
 
 /** The field manager for server-side apply. */
 const MANAGER = 'zonewright';
@@ -41,11 +41,11 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
     body?: object,
     contentType = 'application/json',
   ): Promise<unknown> => {
-    if (method !== 'GET') await mayChange(`${method} ${path.split('?')[0]}`);
+    if (method !== 'GET') await assertMayMutate(`${method} ${path.split('?')[0]}`);
     const response = await fetch(new URL(path, access.server), {
       method,
       signal,
-      dispatcher: connectionsTo(access),
+      dispatcher: apiServerPool(access),
       ...(body && {
         body: exactJson(body),
         headers: { 'content-type': contentType },
@@ -124,8 +124,8 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
     remove: async (ref: ObjectRef): Promise<boolean> => {
       try {
         const path = await pathOf(ref);
-        await orNoObject(send('DELETE', `${path}?propagationPolicy=Background`));
-        return (await orNoObject(send('GET', path))) === undefined;
+        await undefinedIf404(send('DELETE', `${path}?propagationPolicy=Background`));
+        return (await undefinedIf404(send('GET', path))) === undefined;
       } catch (error) {
         if (error instanceof UnknownKind) return true;
         throw error;

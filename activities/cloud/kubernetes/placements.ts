@@ -1,12 +1,12 @@
 /** Manages the node labels that decide where services may run. The pods' node affinity selects on them. */
 import type { V1Node } from '@kubernetes/client-node';
 import { nodeName } from '../../../domain/pki/facts.ts';
-import { groupsIn, NO_PODS, placedLabel, servicesIn } from '../../../domain/zone/spec/node-labels.ts';
-import { placeWithout, type WorkerNode } from '../../../domain/services/plan/placement.ts';
+import { groupsIn, NO_PODS, placementLabel, servicesIn } from '../../../domain/zone/spec/node-labels.ts';
+import { placeOnRemainingWorkers, type WorkerNode } from '../../../domain/services/plan/placement.ts';
 import type { Placement } from '../../../domain/resources/service-placement.ts';
 import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
 import type { connectKubernetes } from './client.ts';
-import { orNoObject } from './errors.ts';
+import { undefinedIf404 } from './errors.ts';
 
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 type Labels = Readonly<Record<string, string>>;
@@ -33,24 +33,24 @@ async function misplaced({ core }: Cluster, service: string, placement: Placemen
       node,
       group: instances.some((id) => isNodeOf(node, id)) ? placement?.group : undefined,
     }))
-    .filter(({ node, group }) => labelsOf(node)[placedLabel(service)] !== group);
+    .filter(({ node, group }) => labelsOf(node)[placementLabel(service)] !== group);
 }
 
 /** True if exactly the existing nodes of `placement` are labeled for the service (none if there is no placement). */
-export const isPlaced = async (
+export const isPlacementApplied = async (
   cluster: Cluster,
   service: string,
   placement: Placement | undefined,
 ): Promise<boolean> => (await misplaced(cluster, service, placement)).length === 0;
 
 /** Labels the nodes of `placement` for a service and unlabels all others. Running pods are not affected. */
-export async function place(
+export async function applyPlacement(
   cluster: Cluster,
   service: string,
   placement: Placement | undefined,
 ): Promise<void> {
   for (const { node, group = null } of await misplaced(cluster, service, placement))
-    await label(cluster, node, { [placedLabel(service)]: group });
+    await label(cluster, node, { [placementLabel(service)]: group });
 }
 
 const workerOf = (node: V1Node): WorkerNode => ({
@@ -72,26 +72,30 @@ export async function hostGroups({ core }: Cluster): Promise<ReadonlyMap<string,
 }
 
 /** For each service, the name of the node that replaces a departing node. */
-export type Successors = Readonly<Record<string, string>>;
+export type ReplacementNodes = Readonly<Record<string, string>>;
 
 /**
  * Chooses a replacement node for each service that is placed on a cordoned node. A service that already uses all of
  * its eligible nodes gets none, and its instances move to its remaining nodes.
  */
-export async function successorsOf({ core }: Cluster, leaving: V1Node): Promise<Successors> {
+export async function chooseReplacementNodes({ core }: Cluster, leaving: V1Node): Promise<ReplacementNodes> {
   const others = (await core.listNode()).items.filter((node) => node.metadata?.uid !== leaving.metadata?.uid);
   const chosen = servicesIn(labelsOf(leaving)).flatMap((service) => {
-    const key = placedLabel(service);
+    const key = placementLabel(service);
     const placed = [leaving, ...others].filter((node) => labelsOf(node)[key] !== undefined);
     const nodes = Object.fromEntries(
       placed.map(workerOf).map(({ machine, instanceId }) => [machine, instanceId]),
     );
     const candidates = others.filter((node) => placed.includes(node) || isSchedulable(node)).map(workerOf);
-    const next = placeWithout(service, { group: labelsOf(leaving)[key] ?? '', nodes }, candidates).nodes;
+    const next = placeOnRemainingWorkers(
+      service,
+      { group: labelsOf(leaving)[key] ?? '', nodes },
+      candidates,
+    ).nodes;
     const [successor] = Object.entries(next).filter(([machine, id]) => nodes[machine] !== id);
     return successor ? [[service, nodeName({ instanceId: successor[1], role: 'worker' })]] : [];
   });
-  return Object.fromEntries(chosen) as Successors;
+  return Object.fromEntries(chosen) as ReplacementNodes;
 }
 
 const isSchedulable = ({ spec }: V1Node): boolean =>
@@ -99,15 +103,15 @@ const isSchedulable = ({ spec }: V1Node): boolean =>
   spec?.taints?.some(({ key }) => key === JOINING_TAINT || key === NO_PODS) !== true;
 
 /** Adds or removes the placement labels on the replacement nodes. */
-export async function labelSuccessors(
+export async function labelReplacementNodes(
   cluster: Cluster,
   leaving: V1Node,
-  successors: Successors,
+  successors: ReplacementNodes,
   isOn: boolean,
 ): Promise<void> {
   for (const [service, name] of Object.entries(successors)) {
-    const key = placedLabel(service);
+    const key = placementLabel(service);
     const value = isOn ? (labelsOf(leaving)[key] ?? null) : null;
-    await orNoObject(label(cluster, { metadata: { name } }, { [key]: value }));
+    await undefinedIf404(label(cluster, { metadata: { name } }, { [key]: value }));
   }
 }

@@ -1,23 +1,26 @@
 import type { CoreV1Api, CoreV1Event, V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
 import { SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../../domain/discovery/values.ts';
 import { allPages } from '../../../domain/pages.ts';
-import { whyNotUp, type PodSeen } from '../../../domain/failures/pod.ts';
+import { whyPodIsNotReady, type PodStatusView } from '../../../domain/failures/pod.ts';
 import type { BudgetView, LabelSelector } from '../../../domain/zone/kubernetes/disruption-budgets.ts';
 import type { PodView } from '../../../domain/zone/kubernetes/pods.ts';
-import { orNoObject } from './errors.ts';
+import { undefinedIf404 } from './errors.ts';
 import type { connectKubernetes } from './client.ts';
 
-export type Cluster = ReturnType<typeof connectKubernetes>;
+export type KubernetesApis = ReturnType<typeof connectKubernetes>;
 
 /** All pods that are bound to a node. */
-export const podsOn = async ({ core }: Cluster, node: string): Promise<readonly V1Pod[]> =>
+export const listPodsOnNode = async ({ core }: KubernetesApis, node: string): Promise<readonly V1Pod[]> =>
   (await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` })).items;
 
 /** Page size for listing pods. The zone's Temporal worker has too little memory for all full pod objects at once. */
 const PAGE_SIZE = 250;
 
 /** Lists all pods of the zone, grouped by node name. */
-export async function podsByNode({ core }: Cluster, limit = PAGE_SIZE): Promise<Map<string, PodView[]>> {
+export async function podsByNode(
+  { core }: KubernetesApis,
+  limit = PAGE_SIZE,
+): Promise<Map<string, PodView[]>> {
   const pods = await allPages(async (marker) => {
     const page = marker === undefined ? {} : { _continue: marker };
     const { items, metadata } = await core.listPodForAllNamespaces({ limit, ...page });
@@ -29,10 +32,10 @@ export async function podsByNode({ core }: Cluster, limit = PAGE_SIZE): Promise<
 }
 
 /** Lists the pods of all services. */
-export const instancesOfZone = async ({ core }: Cluster): Promise<readonly V1Pod[]> =>
+export const listServicePods = async ({ core }: KubernetesApis): Promise<readonly V1Pod[]> =>
   (await core.listPodForAllNamespaces({ labelSelector: SERVICE_LABEL })).items;
 
-export const budgetsOfZone = async ({ policy }: Cluster): Promise<readonly BudgetView[]> =>
+export const listDisruptionBudgets = async ({ policy }: KubernetesApis): Promise<readonly BudgetView[]> =>
   (await policy.listPodDisruptionBudgetForAllNamespaces()).items.map(budgetView);
 
 function budgetView({ metadata, spec, status }: V1PodDisruptionBudget): BudgetView {
@@ -72,7 +75,7 @@ export function podView({ metadata, spec, status }: V1Pod): PodView {
 }
 
 /** Annotation on a deregistered pod, for later polls: when the routers dropped it, and until when it may still serve. */
-export const UNROUTED = 'zonewright.dev/unrouted';
+export const UNROUTED_ANNOTATION = 'zonewright.dev/unrouted';
 
 export interface PodName {
   readonly namespace: string;
@@ -80,7 +83,7 @@ export interface PodName {
   readonly uid: string;
 }
 
-export const nameOf = ({ metadata }: V1Pod): PodName => ({
+export const podNameOf = ({ metadata }: V1Pod): PodName => ({
   namespace: metadata?.namespace ?? '',
   name: metadata?.name ?? '',
   uid: metadata?.uid ?? '',
@@ -88,28 +91,36 @@ export const nameOf = ({ metadata }: V1Pod): PodName => ({
 
 /** Patches the annotations of the pod with this UID. Does nothing if the pod is gone. */
 export const annotatePod = async (
-  { core }: Cluster,
+  { core }: KubernetesApis,
   { namespace, name, uid }: PodName,
   annotations: Readonly<Record<string, string | null>>,
 ): Promise<void> => {
   const body = { metadata: { uid, annotations } };
-  await orNoObject(core.patchNamespacedPod({ name, namespace, body, fieldManager: 'zonewright' }));
+  await undefinedIf404(core.patchNamespacedPod({ name, namespace, body, fieldManager: 'zonewright' }));
 };
 
 /** Deregisters a service instance on behalf of an operation, or registers it again if `operation` is null. */
-export const withdrawPod = (cluster: Cluster, pod: PodName, operation: string | null): Promise<void> =>
-  annotatePod(cluster, pod, { [WITHDRAWN_ANNOTATION]: operation, [UNROUTED]: null });
+export const setPodDeregistered = (
+  cluster: KubernetesApis,
+  pod: PodName,
+  operation: string | null,
+): Promise<void> =>
+  annotatePod(cluster, pod, { [WITHDRAWN_ANNOTATION]: operation, [UNROUTED_ANNOTATION]: null });
 
 /** Explains why a pod is not running. Includes its events, the only place that has an image registry's error. */
 export async function whyPodIsDown(
   core: CoreV1Api,
-  { namespace, uid, status }: { readonly namespace: string; readonly uid: string; readonly status: PodSeen },
+  {
+    namespace,
+    uid,
+    status,
+  }: { readonly namespace: string; readonly uid: string; readonly status: PodStatusView },
 ): Promise<string> {
   const { items } = await core.listNamespacedEvent({
     namespace,
     fieldSelector: `involvedObject.uid=${uid}`,
   });
-  return whyNotUp(
+  return whyPodIsNotReady(
     status,
     items.toSorted((a, b) => timeOf(a) - timeOf(b)),
   );

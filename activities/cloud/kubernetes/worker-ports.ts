@@ -4,9 +4,9 @@
  * node's port, so two versions can run side by side.
  */
 import { SERVE_PORT, SERVICE_LABEL } from '../../../domain/discovery/values.ts';
-import { MANAGED, NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
+import { MANAGED_BY_LABEL, NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
 import type { connectKubernetes } from './client.ts';
-import { orNoObject } from './errors.ts';
+import { undefinedIf404 } from './errors.ts';
 
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 
@@ -22,14 +22,15 @@ export async function openWorkerPort(
   port: number | undefined,
 ): Promise<void> {
   const { core } = cluster;
-  const found = await orNoObject(core.readNamespacedService(named(service)));
+  const found = await undefinedIf404(core.readNamespacedService(named(service)));
   const before = found?.spec?.ports?.[0]?.port;
-  if (before !== port && before !== undefined) await orNoObject(core.deleteNamespacedService(named(service)));
+  if (before !== port && before !== undefined)
+    await undefinedIf404(core.deleteNamespacedService(named(service)));
   if (before !== port && port !== undefined)
     await core.createNamespacedService({
       namespace: NAMESPACE,
       body: {
-        metadata: { ...named(service), labels: { ...MANAGED, [SERVICE_LABEL]: service } },
+        metadata: { ...named(service), labels: { ...MANAGED_BY_LABEL, [SERVICE_LABEL]: service } },
         spec: {
           type: 'LoadBalancer',
           loadBalancerClass: CLASS,
@@ -39,11 +40,11 @@ export async function openWorkerPort(
         },
       },
     });
-  if (port !== undefined) await tellWorkers(cluster);
+  if (port !== undefined) await syncWorkerPortAddresses(cluster);
 }
 
 /** Sets the ingress addresses of all these Services to the current worker nodes. */
-export async function tellWorkers({ core }: Cluster): Promise<void> {
+export async function syncWorkerPortAddresses({ core }: Cluster): Promise<void> {
   const all = await core.listNamespacedService({ namespace: NAMESPACE, labelSelector: SERVICE_LABEL });
   const ours = all.items.filter(({ spec }) => spec?.loadBalancerClass === CLASS);
   if (ours.length === 0) return;
@@ -51,7 +52,7 @@ export async function tellWorkers({ core }: Cluster): Promise<void> {
   const ingress = nodes.filter(({ type }) => type === 'InternalIP').map(({ address: ip }) => ({ ip }));
   for (const { metadata } of ours)
     // Another service's port may have been closed since the list was read.
-    await orNoObject(
+    await undefinedIf404(
       core.patchNamespacedServiceStatus({
         name: metadata?.name ?? '',
         namespace: NAMESPACE,

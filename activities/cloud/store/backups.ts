@@ -1,12 +1,12 @@
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { readBackups, type Backup, type BackupStore } from '../../../domain/etcd/catalogue.ts';
-import { isAlreadyThere } from '../aws/errors.ts';
-import { overSeen, putObject, readObject } from './objects.ts';
+import { isAlreadyExists } from '../aws/errors.ts';
+import { ifUnchanged, putObject, readObject } from './objects.ts';
 import { allPages } from '../../../domain/pages.ts';
 
 /** Implements `BackupStore` on an S3 bucket. */
-export const storeOf = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {
+export const s3BackupStore = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {
   return {
     list: (Prefix) =>
       allPages(async (ContinuationToken) => {
@@ -21,22 +21,22 @@ export const storeOf = (s3: S3Client, bucket: string, signal: AbortSignal): Back
     read: (key) => readObject(s3, { bucket, key }, signal),
     write: async (key, text, seen) => {
       try {
-        await putObject(s3, { bucket, key }, text, overSeen(seen), { signal });
+        await putObject(s3, { bucket, key }, text, ifUnchanged(seen), { signal });
         return true;
       } catch (error) {
-        if (isAlreadyThere(error)) return false;
+        if (isAlreadyExists(error)) return false;
         throw error;
       }
     },
   };
 };
 
-export interface BackupsOf {
+export interface ZoneBackupsRef {
   readonly bucket: string;
   readonly zone: string;
 }
 
-export interface BackupName extends BackupsOf {
+export interface BackupName extends ZoneBackupsRef {
   readonly backup: string;
 }
 
@@ -46,7 +46,7 @@ export async function describeBackup(
   { bucket, zone, backup }: BackupName,
   signal: AbortSignal,
 ): Promise<Backup & { readonly seen: readonly string[] }> {
-  const all = await readBackups(storeOf(s3, bucket, signal), zone, Date.now());
+  const all = await readBackups(s3BackupStore(s3, bucket, signal), zone, Date.now());
   const found = all.find((one) => one.backup === backup);
   const seen = all.flatMap(({ snapshot }) => snapshot?.lastRevision ?? []);
   if (found) return { ...found, seen: seen.toSorted((a, b) => Number(a) - Number(b)).slice(-1) };

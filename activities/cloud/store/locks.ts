@@ -1,30 +1,30 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { NotYet } from '../../../domain/errors.ts';
 import { fenceKey } from '../../../domain/lock/fence.ts';
-import { holdingSchema, unheld, type Holding } from '../../../domain/lock/leases.ts';
+import { lockStateSchema, initialLockState, type LockState } from '../../../domain/lock/leases.ts';
 import { readStored } from '../../../domain/store/formats.ts';
-import { isAlreadyThere, isNotFound } from '../aws/errors.ts';
-import { deleteVersion, overSeen, putObject, readObject } from './objects.ts';
+import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
+import { deleteVersion, ifUnchanged, putObject, readObject } from './objects.ts';
 
 /** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
-export interface Seen {
-  readonly holding: Holding;
+export interface StoredLock {
+  readonly holding: LockState;
   /** Undefined if the record has never been written. */
   readonly etag: string | undefined;
   /** Absent if there is no record or the bucket is not versioned. */
   readonly versionId?: string;
 }
 
-export async function readHolding(
+export async function readLockRecord(
   s3: S3Client,
   bucket: string,
   zone: string,
   signal: AbortSignal,
-): Promise<Seen> {
+): Promise<StoredLock> {
   const key = fenceKey(zone);
   const object = await readObject(s3, { bucket, key }, signal);
-  if (object === undefined) return { holding: unheld(zone), etag: undefined };
-  const holding = readStored(holdingSchema, object.text, `fence "${key}"`);
+  if (object === undefined) return { holding: initialLockState(zone), etag: undefined };
+  const holding = readStored(lockStateSchema, object.text, `fence "${key}"`);
   return { holding, etag: object.etag, ...versionOf(object) };
 }
 
@@ -37,19 +37,19 @@ const versionOf = ({ versionId }: { readonly versionId: string }) =>
  *
  * @throws {NotYet} after a concurrent write; the caller must read the record again
  */
-export async function writeHolding(
+export async function writeLockRecord(
   s3: S3Client,
   bucket: string,
-  holding: Holding,
-  previous: Seen,
+  holding: LockState,
+  previous: StoredLock,
   signal: AbortSignal,
-): Promise<Seen> {
+): Promise<StoredLock> {
   const name = { bucket, key: fenceKey(holding.zone) };
-  const put = putObject(s3, name, JSON.stringify({ format: 1, ...holding }), overSeen(previous.etag), {
+  const put = putObject(s3, name, JSON.stringify({ format: 1, ...holding }), ifUnchanged(previous.etag), {
     signal,
   });
   const written = await put.catch((error: unknown) => {
-    if (!isAlreadyThere(error) && !isNotFound(error)) throw error;
+    if (!isAlreadyExists(error) && !isNotFound(error)) throw error;
     throw new NotYet(`"${name.key}" was modified concurrently`, 100, {});
   });
   if (previous.versionId !== undefined) await deleteVersion(s3, name, previous.versionId, signal);

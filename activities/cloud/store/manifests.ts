@@ -2,7 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { readStored } from '../../../domain/store/formats.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import { GROWING_BYTES, readObject, type ObjectName } from './objects.ts';
+import { MAX_LARGE_OBJECT_BYTES, readObject, type ObjectName } from './objects.ts';
 
 export interface StoredManifest {
   readonly manifest: ZoneManifest;
@@ -14,7 +14,7 @@ export async function readManifest(
   name: ObjectName,
   signal: AbortSignal,
 ): Promise<StoredManifest | undefined> {
-  const object = await readObject(s3, name, signal, GROWING_BYTES);
+  const object = await readObject(s3, name, signal, MAX_LARGE_OBJECT_BYTES);
   if (!object) return undefined;
   const manifest = readStored(zoneManifestSchema, object.text, `manifest "${name.key}"`);
   return { manifest, etag: object.etag };

@@ -9,7 +9,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import type { ObjectName } from './objects.ts';
-import { given } from '../aws/tags.ts';
+import { requiredField } from '../aws/tags.ts';
 
 /** An object version and its size. */
 export interface CopySource extends ObjectName {
@@ -25,7 +25,7 @@ export interface CopyOptions {
   readonly partBytes: number;
 }
 
-export interface Copied {
+export interface CopyResult {
   readonly versionId: string;
   /** Base64 checksum of the whole copy. S3 reports it only for a single-request copy. */
   readonly sha256?: string;
@@ -41,7 +41,7 @@ export async function copyVersion(
   from: CopySource,
   { bucket: Bucket, key: Key }: ObjectName,
   { metadata: Metadata, signal: abortSignal, partBytes }: CopyOptions,
-): Promise<Copied> {
+): Promise<CopyResult> {
   const version = from.versionId === 'null' ? '' : `?versionId=${from.versionId}`;
   const CopySource = `${from.bucket}/${encodeURIComponent(from.key)}${version}`;
   const to = { Bucket, Key, ChecksumAlgorithm: 'SHA256', Metadata } as const;
@@ -53,7 +53,7 @@ export async function copyVersion(
     return { versionId, sha256 };
   }
   const { UploadId } = await s3.send(new CreateMultipartUploadCommand(to), { abortSignal });
-  const upload = { Bucket, Key, UploadId: given(UploadId, 'UploadId') };
+  const upload = { Bucket, Key, UploadId: requiredField(UploadId, 'UploadId') };
   try {
     const Parts = await copyParts(Math.ceil(from.bytes / partBytes), async (at): Promise<CompletedPart> => {
       const last = Math.min((at + 1) * partBytes, from.bytes) - 1;

@@ -10,13 +10,13 @@ import {
 } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import { allPages } from '../../../domain/pages.ts';
 import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../../domain/resources/resource.ts';
 import { refuseNewerObject, type ObjectMetadata } from '../../../domain/store/formats.ts';
-import { isAlreadyThere, orAbsent, unlessGone } from '../aws/errors.ts';
-import { underLeave } from '../mutation-guard.ts';
+import { isAlreadyExists, undefinedIfNotFound, ignoreNotFound } from '../aws/errors.ts';
+import { withMutationGuard } from '../mutation-guard.ts';
 
 export interface ObjectName {
   readonly bucket: string;
@@ -37,7 +37,7 @@ export interface StoredObject {
 type Tags = Readonly<Record<string, string>>;
 
 /** Encodes owner tags as object metadata (ASCII only), which S3 writes with the object instead of in a second request. */
-export const metadataOf = (tags: Tags): Record<string, string> =>
+export const tagsToMetadata = (tags: Tags): Record<string, string> =>
   Object.fromEntries(
     Object.entries(tags)
       .filter(([key]) => key.startsWith(TAG_PREFIX))
@@ -56,7 +56,7 @@ export const ownsObject = (owner: Owner, object: Pick<StoredObject, 'tags'>): bo
 export const attemptOfObject = (object: Pick<StoredObject, 'tags'>): number => attemptOf(object.tags);
 
 /** Size limit for objects that grow with a zone and that machines cannot write. A worker node adds about 8 KB. */
-export const GROWING_BYTES = 64 * 1_048_576;
+export const MAX_LARGE_OBJECT_BYTES = 64 * 1_048_576;
 
 /**
  * Reads a small object as text. Returns `undefined` if it does not exist.
@@ -70,7 +70,9 @@ export async function readObject(
   signal: AbortSignal,
   maxBytes = 1_048_576,
 ): Promise<StoredObject | undefined> {
-  const response = await orAbsent(s3.send(new GetObjectCommand({ Bucket, Key }), { abortSignal: signal }));
+  const response = await undefinedIfNotFound(
+    s3.send(new GetObjectCommand({ Bucket, Key }), { abortSignal: signal }),
+  );
   if (response === undefined) return undefined;
   if ((response.ContentLength ?? 0) > maxBytes) {
     await response.Body?.transformToWebStream().cancel();
@@ -91,7 +93,7 @@ export async function readObject(
 }
 
 /** The condition for a write that succeeds only if the object still has this ETag, or still does not exist. */
-export const overSeen = (etag: string | undefined): Condition =>
+export const ifUnchanged = (etag: string | undefined): Condition =>
   etag === undefined ? { ifNew: true } : { ifMatch: etag };
 
 type Condition = { readonly ifNew: true } | { readonly ifMatch: string };
@@ -109,7 +111,7 @@ export async function putObject(
     Key,
     Body: Buffer.from(text),
     ContentType: contentType,
-    Metadata: { ...metadata, ...metadataOf(tags) },
+    Metadata: { ...metadata, ...tagsToMetadata(tags) },
     ...(condition && 'ifNew' in condition ? { IfNoneMatch: '*' } : {}),
     ...(condition && 'ifMatch' in condition ? { IfMatch: condition.ifMatch } : {}),
   });
@@ -129,7 +131,7 @@ const UNMATCHABLE_ETAG = `"${'0'.repeat(32)}"`;
  */
 export async function mustBeWritable(s3: S3Client, name: ObjectName, signal: AbortSignal): Promise<void> {
   try {
-    await underLeave(
+    await withMutationGuard(
       () => Promise.resolve(),
       () => putObject(s3, name, '', { ifMatch: UNMATCHABLE_ETAG }, { signal }),
     );
@@ -164,11 +166,11 @@ export async function deleteVersion(
     Key,
     ...(versionId === 'null' ? {} : { VersionId: versionId }),
   });
-  await unlessGone(s3.send(command, { abortSignal: signal }));
+  await ignoreNotFound(s3.send(command, { abortSignal: signal }));
 }
 
 /** Lists all versions of all objects with a prefix, excluding delete markers. */
-export const versionsBelow = (s3: S3Client, Bucket: string, Prefix: string, signal: AbortSignal) =>
+export const listObjectVersions = (s3: S3Client, Bucket: string, Prefix: string, signal: AbortSignal) =>
   allPages<{ key: string; versionId: string }>(async (marker) => {
     const [KeyMarker, VersionIdMarker] = marker?.split('\n') ?? [];
     const command = new ListObjectVersionsCommand({
@@ -188,7 +190,7 @@ export const versionsBelow = (s3: S3Client, Bucket: string, Prefix: string, sign
   });
 
 /** @throws {ZonewrightError} `GateFailed` if the text is not JSON */
-export function jsonOf(text: string, { bucket, key }: ObjectName): unknown {
+export function parseObjectJson(text: string, { bucket, key }: ObjectName): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
@@ -212,9 +214,9 @@ export async function putOnce(
   try {
     await putObject(s3, name, text, { ifNew: true }, { signal, metadata });
   } catch (error) {
-    if (!isAlreadyThere(error)) throw error;
+    if (!isAlreadyExists(error)) throw error;
     const existing = await readObject(s3, name, signal);
-    if (existing && isDeepStrictEqual(jsonOf(existing.text, name), JSON.parse(text))) return;
+    if (existing && isDeepStrictEqual(parseObjectJson(existing.text, name), JSON.parse(text))) return;
     throw new ZonewrightError(
       'Conflict',
       `Cannot write "${name.bucket}/${name.key}": it already exists with different content`,
@@ -229,7 +231,7 @@ export async function putOnce(
  * @param etag the ETag that the caller read; undefined if the object did not exist
  * @throws {NotYet} if an earlier attempt or another operation has written the object since
  */
-export async function writeSeen(
+export async function writeIfUnchanged(
   s3: S3Client,
   name: ObjectName,
   document: object,
@@ -237,9 +239,9 @@ export async function writeSeen(
 ): Promise<void> {
   const { cancellationSignal: signal } = Context.current();
   try {
-    await putObject(s3, name, JSON.stringify(document), overSeen(etag), { signal });
+    await putObject(s3, name, JSON.stringify(document), ifUnchanged(etag), { signal });
   } catch (error) {
-    if (isAlreadyThere(error))
+    if (isAlreadyExists(error))
       throw new NotYet(`retrying the write of "${name.key}": it was modified concurrently`, 500);
     throw error;
   }
@@ -249,13 +251,17 @@ export async function writeSeen(
 const DELETE_BATCH_SIZE = 1_000;
 
 /** Deletes all versions of all objects with these prefixes. @returns the number of deleted versions */
-export async function emptyFolders(
+export async function deletePrefixes(
   s3: S3Client,
   bucket: string,
   prefixes: readonly string[],
   signal: AbortSignal,
 ): Promise<number> {
-  const found = await pMap(prefixes, (prefix) => versionsBelow(s3, bucket, prefix, signal), SOME_AT_ONCE);
+  const found = await pMap(
+    prefixes,
+    (prefix) => listObjectVersions(s3, bucket, prefix, signal),
+    BOUNDED_CONCURRENCY,
+  );
   await deleteVersions(s3, bucket, found.flat(), signal);
   return found.flat().length;
 }

@@ -1,10 +1,10 @@
 import { HeadObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../../domain/batches.ts';
-import { orAbsent } from '../aws/errors.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
+import { undefinedIfNotFound } from '../aws/errors.ts';
 import type { SweepScope } from '../aws/found.ts';
-import { tagsOfMetadata, versionsBelow } from './objects.ts';
-import { inScope } from '../aws/tags.ts';
+import { tagsOfMetadata, listObjectVersions } from './objects.ts';
+import { isInSweepScope } from '../aws/tags.ts';
 
 export interface OwnedObject {
   readonly key: string;
@@ -24,7 +24,7 @@ export async function objectsInScope(
   scope: SweepScope,
   signal: AbortSignal,
 ): Promise<OwnedObject[]> {
-  const versions = (await versionsBelow(s3, bucket, prefix, signal)).filter(({ key }) => isWanted(key));
+  const versions = (await listObjectVersions(s3, bucket, prefix, signal)).filter(({ key }) => isWanted(key));
   // S3 lists the newest version of each key first.
   const newest = new Map(versions.toReversed().map(({ key, versionId }) => [key, versionId]));
   const readOwner = async ([key, versionId]: readonly [string, string]) => {
@@ -33,8 +33,10 @@ export async function objectsInScope(
       Key: key,
       ...(versionId === 'null' ? {} : { VersionId: versionId }),
     });
-    const head = await orAbsent(s3.send(command, { abortSignal: signal }));
+    const head = await undefinedIfNotFound(s3.send(command, { abortSignal: signal }));
     return { key, versionId, tags: tagsOfMetadata(head?.Metadata) };
   };
-  return (await pMap(newest, readOwner, SOME_AT_ONCE)).filter(({ tags }) => inScope(scope, tags));
+  return (await pMap(newest, readOwner, BOUNDED_CONCURRENCY)).filter(({ tags }) =>
+    isInSweepScope(scope, tags),
+  );
 }

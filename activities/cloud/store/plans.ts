@@ -1,15 +1,15 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
-import type { Planned, PlanMade } from '../../../domain/planners.ts';
+import type { PlannedOperation, PlannerResult } from '../../../domain/planners.ts';
 import type { StoredText } from '../../../domain/resources/instance.ts';
 import { pageKey, type PageName } from '../../../domain/store/operation-text.ts';
 import { planKey } from '../../../domain/store/plan.ts';
 import { FORMAT_METADATA } from '../../../domain/store/formats.ts';
-import { isAlreadyThere } from '../aws/errors.ts';
-import { GROWING_BYTES, putObject, readObject } from './objects.ts';
+import { isAlreadyExists } from '../aws/errors.ts';
+import { MAX_LARGE_OBJECT_BYTES, putObject, readObject } from './objects.ts';
 
 /** Stores the plans and other large texts of operations. */
 export interface PlanStore {
@@ -21,13 +21,13 @@ export interface PlanStore {
 
 export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
   bucket,
-  read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, GROWING_BYTES))?.text,
+  read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES))?.text,
   write: async (key, text, signal) => {
     try {
       await putObject(s3, { bucket, key }, text, { ifNew: true }, { signal, metadata: FORMAT_METADATA });
       return true;
     } catch (error) {
-      if (isAlreadyThere(error)) return false;
+      if (isAlreadyExists(error)) return false;
       throw error;
     }
   },
@@ -53,7 +53,7 @@ export async function mustReadPages(
   signal: AbortSignal,
 ): Promise<string> {
   const read = (page: number) => mustReadPage(store, { ...text, page }, signal);
-  return (await pMap(Array(pages).keys(), read, SOME_AT_ONCE)).join('');
+  return (await pMap(Array(pages).keys(), read, BOUNDED_CONCURRENCY)).join('');
 }
 
 /** Reads an operation's plan as JSON text. @throws {ZonewrightError} `GateFailed` if it does not exist */
@@ -69,18 +69,18 @@ export async function mustReadPlan(
 }
 
 /** Reads and parses an operation's plan. */
-export const readPlan = async <T extends Planned>(
+export const readPlan = async <T extends PlannedOperation>(
   store: PlanStore,
   operation: string,
   signal: AbortSignal,
-): Promise<PlanMade<T>> => JSON.parse(await mustReadPlan(store, operation, signal)) as PlanMade<T>;
+): Promise<PlannerResult<T>> => JSON.parse(await mustReadPlan(store, operation, signal)) as PlannerResult<T>;
 
 /**
  * Returns a text that a plan contains inline or references in S3.
  *
  * @throws {ZonewrightError} `GateFailed` if the object is missing or its digest differs from the plan
  */
-export async function textOf(
+export async function readPlannedText(
   s3: S3Client,
   planned: string | StoredText,
   signal: AbortSignal,

@@ -1,7 +1,7 @@
 /** Reads which release each machine of a zone runs. Clients use clients/zones/releases.ts. */
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
-import { everything } from '../../../domain/pages.ts';
-import { mustBeServed, type OperationOn } from '../../../domain/zone/state/border-needs.ts';
+import { collectPages } from '../../../domain/pages.ts';
+import { mustHaveCapableBorders, type OperationOn } from '../../../domain/zone/state/border-needs.ts';
 import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import {
   findReleases,
@@ -39,7 +39,9 @@ export async function mustHaveBordersFor(
   const found = await readManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
   if (found === undefined) return;
   const { manifest } = found;
-  await mustBeServed(manifest, operation, () => machineReleases(clients, manifest, signal, 'border'));
+  await mustHaveCapableBorders(manifest, operation, () =>
+    machineReleases(clients, manifest, signal, 'border'),
+  );
 }
 
 /** @throws {InvalidInput} if machines of one of these images could not join */
@@ -60,6 +62,6 @@ async function imageTags(
   // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
   const Filters = [{ Name: 'image-id', Values: [...ids] }];
   const pages = paginateDescribeImages({ client: ec2 }, { Filters }, { abortSignal: signal });
-  const images = await everything(pages, (page) => page.Images);
+  const images = await collectPages(pages, (page) => page.Images);
   return new Map(images.map(({ ImageId = '', Tags }) => [ImageId, tagsOf(Tags)]));
 }

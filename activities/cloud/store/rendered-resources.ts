@@ -13,7 +13,11 @@ import type { RenderedDocument, Stage } from '../../../domain/zone/kubernetes/re
 import { readObject } from './objects.ts';
 
 /** @throws {ZonewrightError} `GateFailed` if the document is missing or its digest differs from the plan */
-export async function readRendered(s3: S3Client, bucket: string, digest: string): Promise<RenderedDocument> {
+export async function readRenderedResources(
+  s3: S3Client,
+  bucket: string,
+  digest: string,
+): Promise<RenderedDocument> {
   const name = { bucket, key: renderedKey(digest) };
   const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_RENDERED_BYTES);
   if (found === undefined || hash('sha256', found.text) !== digest) {
@@ -46,7 +50,13 @@ interface LoadedStage {
 }
 
 export async function readStage(s3: S3Client, { bucket, digest, stage }: StageRef): Promise<LoadedStage> {
-  const { namespace, objects, origins = [], stages = [], sealed } = await readRendered(s3, bucket, digest);
+  const {
+    namespace,
+    objects,
+    origins = [],
+    stages = [],
+    sealed,
+  } = await readRenderedResources(s3, bucket, digest);
   const found = stages[stage];
   if (found === undefined)
     throw new ZonewrightError(

@@ -1,11 +1,11 @@
 /** Reads the zone store's copies of schedules and watches. The live ones are in Temporal. */
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { SOME_AT_ONCE } from '../../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
 import { allPages } from '../../../domain/pages.ts';
-import { keptScheduleSchema, SCHEDULES_FOLDER, type KeptSchedule } from '../../../domain/schedules.ts';
+import { storedScheduleSchema, SCHEDULES_FOLDER, type StoredSchedule } from '../../../domain/schedules.ts';
 import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
-import { keptWatchSchema, watchKey, type KeptWatch } from '../../../domain/zone/operations/watch.ts';
+import { storedWatchSchema, watchKey, type StoredWatch } from '../../../domain/zone/operations/watch.ts';
 import { readObject, type ObjectName } from './objects.ts';
 
 /** Reads a zone's watch settings; undefined if the zone is not watched. */
@@ -14,11 +14,11 @@ export async function readWatch(
   bucket: string,
   zone: string,
   signal: AbortSignal,
-): Promise<KeptWatch | undefined> {
+): Promise<StoredWatch | undefined> {
   const name = { bucket, key: watchKey(zone) };
   const object = await readObject(s3, name, signal);
   if (object === undefined) return undefined;
-  const watch = readStored(keptWatchSchema, object.text, `watch "${name.key}"`);
+  const watch = readStored(storedWatchSchema, object.text, `watch "${name.key}"`);
   // The watch is a workflow input and part of the plan of `zone adopt`, whose hash must not depend on the format number.
   Reflect.deleteProperty(watch, 'format');
   return watch;
@@ -31,7 +31,7 @@ export async function readSchedules(
   targets: readonly string[],
   signal: AbortSignal,
   onUnreadable: OnUnreadable,
-): Promise<KeptSchedule[]> {
+): Promise<StoredSchedule[]> {
   const keys = await allPages<string>(async (ContinuationToken) => {
     const command = new ListObjectsV2Command({
       Bucket: bucket,
@@ -47,7 +47,7 @@ export async function readSchedules(
       const schedule = await skipUnreadable(readSchedule(s3, { bucket, key }, signal), onUnreadable);
       return schedule !== undefined && targets.includes(schedule.zone) ? [schedule] : [];
     },
-    SOME_AT_ONCE,
+    BOUNDED_CONCURRENCY,
   );
   return all.flat().toSorted((a, b) => a.id.localeCompare(b.id));
 }
@@ -56,7 +56,7 @@ async function readSchedule(
   s3: S3Client,
   name: ObjectName,
   signal: AbortSignal,
-): Promise<KeptSchedule | undefined> {
+): Promise<StoredSchedule | undefined> {
   const object = await readObject(s3, name, signal);
-  return object && readStored(keptScheduleSchema, object.text, `schedule "${name.key}"`);
+  return object && readStored(storedScheduleSchema, object.text, `schedule "${name.key}"`);
 }

@@ -11,7 +11,7 @@ import { z } from 'zod';
 import { parseStored } from '../../../domain/store/formats.ts';
 import { TAG_PREFIX } from '../../../domain/resources/resource.ts';
 import { SEALING_KEY } from '../../../domain/store/keys.ts';
-import { isAlreadyThere, isNotFound } from '../aws/errors.ts';
+import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
 
 const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
 
@@ -120,6 +120,6 @@ async function createAliasedKey(kms: KMSClient): Promise<void> {
   } catch (error) {
     // Nothing was encrypted with this key, and a key that is pending deletion costs nothing.
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
-    if (!isAlreadyThere(error)) throw error;
+    if (!isAlreadyExists(error)) throw error;
   }
 }

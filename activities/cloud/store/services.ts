@@ -12,7 +12,7 @@ import { zoneStateOf, type ZoneState } from '../../../domain/services/plan/zone-
 import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { manifestKey } from '../../../domain/zone/state/manifest.ts';
 import { mustReadManifest } from './manifests.ts';
-import { GROWING_BYTES, readObject } from './objects.ts';
+import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
 
 export interface ServicesName {
   readonly bucket: string;
@@ -28,7 +28,7 @@ export interface StoredServices {
 export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesName, signal: AbortSignal) {
   const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
   const key = servicesRecordKey(zone);
-  const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
+  const found = await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES);
   const stored: StoredServices | undefined = found && {
     record: readStored(servicesRecordSchema, found.text, `record "${key}"`),
     etag: found.etag,
@@ -54,7 +54,7 @@ export async function mustReadServices(
   signal: AbortSignal,
 ): Promise<ServicesSpec> {
   const key = servicesKey(services);
-  const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
+  const found = await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES);
   if (found !== undefined && sha256Hex(found.text) === services)
     return parse(servicesSchema, JSON.parse(found.text), `"${key}"`);
   const reason = found === undefined ? 'the object does not exist' : 'the content does not match its digest';

@@ -14,9 +14,9 @@ import {
 import type { HttpRequest } from '@smithy/types';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { allPages } from '../../../domain/pages.ts';
-import { fromCloudError, unlessGone } from '../aws/errors.ts';
+import { fromCloudError, ignoreNotFound } from '../aws/errors.ts';
 import type { ObjectName } from './objects.ts';
-import { given } from '../aws/tags.ts';
+import { requiredField } from '../aws/tags.ts';
 
 export interface UploadOptions {
   readonly signal: AbortSignal;
@@ -26,7 +26,7 @@ export interface UploadOptions {
   readonly partBytes?: number;
 }
 
-export interface Uploaded {
+export interface UploadResult {
   readonly versionId: string;
   readonly bytes: number;
   /** Hexadecimal checksum of the whole object. */
@@ -47,12 +47,12 @@ export async function uploadStream(
   name: ObjectName,
   source: AsyncIterable<Uint8Array>,
   options: UploadOptions,
-): Promise<Uploaded> {
+): Promise<UploadResult> {
   const { bucket: Bucket, key: Key } = name;
   const { signal } = options;
   const begin = new CreateMultipartUploadCommand({ Bucket, Key, ChecksumAlgorithm: 'SHA256' });
   const { UploadId } = await s3.send(begin, { abortSignal: signal });
-  const upload = { Bucket, Key, UploadId: given(UploadId, 'UploadId') };
+  const upload = { Bucket, Key, UploadId: requiredField(UploadId, 'UploadId') };
   try {
     const sent = await sendParts(s3, upload, source, options);
     const complete = new CompleteMultipartUploadCommand({
@@ -111,7 +111,7 @@ async function sendParts(
 async function compareStored(
   s3: S3Client,
   { bucket: Bucket, key: Key, versionId }: ObjectName & { readonly versionId: string },
-  sent: Pick<Uploaded, 'bytes' | 'partsSha256'>,
+  sent: Pick<UploadResult, 'bytes' | 'partsSha256'>,
   signal: AbortSignal,
 ): Promise<void> {
   const command = new HeadObjectCommand({
@@ -153,7 +153,7 @@ export async function abortUploads(
     };
   });
   for (const upload of uploads) {
-    await unlessGone(
+    await ignoreNotFound(
       s3.send(new AbortMultipartUploadCommand({ Bucket, ...upload }), { abortSignal: signal }),
     );
   }

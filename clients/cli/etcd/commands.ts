@@ -3,7 +3,13 @@ import { InvalidArgumentError } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { redactUrls } from '../../../domain/text/url-credentials.ts';
-import { duration, megabytes, table, verb, type Output } from '../../terminal/output.ts';
+import {
+  formatDuration,
+  formatMegabytes,
+  formatTable,
+  commandAction,
+  type Output,
+} from '../../terminal/output.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
@@ -84,7 +90,7 @@ function addBackupCommands(etcd: CliCommand): void {
     .argument('<zone>', ZONE)
     .description("list a zone's backups, their verification state and the rules that keep them")
     .example('etcd backups zone03')
-    .action(verb(list));
+    .action(commandAction(list));
   etcd
     .command('pin')
     .argument('<zone>', ZONE)
@@ -92,26 +98,29 @@ function addBackupCommands(etcd: CliCommand): void {
     .addOption(reasonOption())
     .description('exempt a backup from the retention rules')
     .example('etcd pin zone03 latest --reason "before the upgrade"')
-    .action(verb(pin));
+    .action(commandAction(pin));
   etcd
     .command('unpin')
     .argument('<zone>', ZONE)
     .argument('<backup>', BACKUP)
     .description('apply the retention rules to a pinned backup again')
     .example('etcd unpin zone03 69300b96')
-    .action(verb(unpin));
+    .action(commandAction(unpin));
 }
 
 async function list(output: Output, name: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
   const { rulesText } = await import('../../../domain/etcd/retention.ts');
-  const { backupsOf, retentionOf } = await import('../../etcd/backups.ts');
+  const { listZoneBackups, readZoneRetention } = await import('../../etcd/backups.ts');
   const { retentionAfterNext } = await import('../../requests/etcd-backup-restore.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
   const { zone } = await findZone(name, context);
-  const [backups, retention] = await Promise.all([backupsOf(context, zone), retentionOf(context, zone)]);
+  const [backups, retention] = await Promise.all([
+    listZoneBackups(context, zone),
+    readZoneRetention(context, zone),
+  ]);
   const { keep } = retentionAfterNext(backups, retention);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
   const rows = backups.map((one) => [
@@ -120,7 +129,7 @@ async function list(output: Output, name: string): Promise<void> {
   ]);
   const head = ['backup', 'state', 'revision', 'keys', 'size', 'age', 'proof (UTC)', 'kept by'];
   const text = [
-    rows.length > 0 ? table(head, rows) : `${zone} has no backups`,
+    rows.length > 0 ? formatTable(head, rows) : `${zone} has no backups`,
     '',
     ...backups.flatMap(skippedChecks),
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
@@ -137,8 +146,8 @@ const backupColumns = ({ backup, state, startedAt, snapshot, proofs }: Backup): 
   state,
   snapshot?.lastRevision ?? '',
   snapshot?.keys ?? '',
-  snapshot === undefined ? '' : megabytes(snapshot.bytes),
-  duration(Date.now() - Date.parse(startedAt)),
+  snapshot === undefined ? '' : formatMegabytes(snapshot.bytes),
+  formatDuration(Date.now() - Date.parse(startedAt)),
   proofs[0]?.endedAt.slice(0, 19) ?? '',
 ];
 
@@ -152,8 +161,8 @@ const skippedChecks = ({ backup, state, proofs }: Backup): string[] =>
 
 async function pin(output: Output, name: string, selector: string, { reason }: { reason: string }) {
   const { pinBackup } = await import('../../etcd/pins.ts');
-  const { actor } = await import('../../operations/actor.ts');
-  const who = { actor: actor(), reason: redactUrls(reason), at: new Date().toISOString() };
+  const { currentActor } = await import('../../operations/actor.ts');
+  const who = { actor: currentActor(), reason: redactUrls(reason), at: new Date().toISOString() };
   const { zone, backup } = await pinBackup(name, selector, who);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: true },

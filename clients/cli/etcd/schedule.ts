@@ -4,9 +4,9 @@ import type { ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type { ScheduleDetails, ScheduleSummary } from '../../../domain/schedules.ts';
 import { printable } from '../../../domain/text/printable.ts';
-import { conclude } from '../../terminal/conclude.ts';
+import { reportOutcome } from '../../terminal/conclude.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { duration, table, verb, type Output } from '../../terminal/output.ts';
+import { formatDuration, formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { reasonOption, withFollowOptions } from '../shared/operation-options.ts';
 
 const ID = 'schedule id, from "schedule list"';
@@ -15,13 +15,13 @@ export function addScheduleCommands(program: CliCommand): void {
   const schedule = program
     .command('schedule')
     .description('manage recurring operations, which are created with --every');
-  schedule.command('list').description('list schedules').example('schedule list').action(verb(list));
+  schedule.command('list').description('list schedules').example('schedule list').action(commandAction(list));
   schedule
     .command('show')
     .argument('<schedule>', ID)
     .description("show a schedule's interval, next run and recent operations")
     .example('schedule show backup-zone03')
-    .action(verb(show));
+    .action(commandAction(show));
   for (const [name, paused] of [
     ['pause', true],
     ['resume', false],
@@ -33,7 +33,7 @@ export function addScheduleCommands(program: CliCommand): void {
       .description(paused ? 'pause a schedule' : 'resume a paused schedule')
       .example(`schedule ${name} backup-zone03 --reason maintenance`)
       .action(
-        verb((output, id: string, { reason }: { reason: string }) =>
+        commandAction((output, id: string, { reason }: { reason: string }) =>
           pauseOrResume(output, id, paused, reason),
         ),
       );
@@ -42,14 +42,14 @@ export function addScheduleCommands(program: CliCommand): void {
     .option('--detach', 'print the operation id and return without waiting')
     .description("start a schedule's operation now, even if the schedule is paused")
     .example('schedule trigger backup-zone03')
-    .action(verb(trigger));
+    .action(commandAction(trigger));
   schedule
     .command('rm')
     .argument('<schedule>', ID)
     .option('--yes', 'do not ask for confirmation')
     .description('delete a schedule; operations that it already started keep running')
     .example('schedule rm backup-zone03')
-    .action(verb(remove));
+    .action(commandAction(remove));
 }
 
 const timeText = (iso: string | null | undefined): string => iso?.slice(0, 19) ?? '';
@@ -61,12 +61,15 @@ async function list(output: Output): Promise<void> {
     id,
     type,
     zone,
-    duration(everyMs),
+    formatDuration(everyMs),
     paused ? 'paused' : timeText(next),
     timeText(recent[0]?.at),
   ]);
   const head = ['id', 'type', 'zone', 'every', 'next (UTC)', 'last (UTC)'];
-  output.result({ format: 'schedules/1', schedules }, rows.length > 0 ? table(head, rows) : 'No schedules');
+  output.result(
+    { format: 'schedules/1', schedules },
+    rows.length > 0 ? formatTable(head, rows) : 'No schedules',
+  );
 }
 
 async function show(output: Output, id: string): Promise<void> {
@@ -78,7 +81,7 @@ async function show(output: Output, id: string): Promise<void> {
 function detailsText(details: ScheduleDetails): string {
   const { id, type, zone, everyMs, taken, skipped, missed, recent, running, note } = details;
   const lines = [
-    `${id}: ${type} of ${zone}, every ${duration(everyMs)}`,
+    `${id}: ${type} of ${zone}, every ${formatDuration(everyMs)}`,
     stateText(details),
     `started ${taken}; skipped ${skipped} because the previous run was still open; missed ${missed}`,
     ...running.map((operation) => `running: ${operation}`),
@@ -87,17 +90,17 @@ function detailsText(details: ScheduleDetails): string {
   const rows = recent.map(({ operation, at }) => [operation, timeText(at)]);
   return rows.length === 0
     ? lines.join('\n')
-    : `${lines.join('\n')}\n\n${table(['operation', 'started (UTC)'], rows)}`;
+    : `${lines.join('\n')}\n\n${formatTable(['operation', 'started (UTC)'], rows)}`;
 }
 
 const stateText = ({ paused, next }: ScheduleSummary): string =>
   paused ? 'paused' : `next at ${timeText(next)} UTC`;
 
 async function pauseOrResume(output: Output, id: string, paused: boolean, reason: string): Promise<void> {
-  const { setPaused } = await import('../../schedules/control-schedule.ts');
-  const { keepSchedule } = await import('../../schedules/kept-schedules.ts');
+  const { setSchedulePaused } = await import('../../schedules/control-schedule.ts');
+  const { saveScheduleCopy } = await import('../../schedules/kept-schedules.ts');
   await withTemporal(async ({ client, context }) =>
-    keepSchedule(context, await setPaused(client, id, paused, reason)),
+    saveScheduleCopy(context, await setSchedulePaused(client, id, paused, reason)),
   );
   output.result({ format: 'held-schedule/1', id, paused }, `${id} ${paused ? 'is paused' : 'is resumed'}`);
 }
@@ -109,24 +112,24 @@ interface TriggerOptions {
 
 async function trigger(output: Output, id: string, options: TriggerOptions): Promise<ExitCode> {
   const { triggerSchedule } = await import('../../schedules/control-schedule.ts');
-  const { follow } = await import('../../terminal/follow.ts');
+  const { followOperation } = await import('../../terminal/follow.ts');
   return withTemporal(async (session) => {
     const { client } = session;
     const operation = await triggerSchedule(client, id);
-    const outcome = await follow<unknown>(session, client.workflow.getHandle(operation), options);
-    return conclude(output, outcome, options, () => `${operation}: done`);
+    const outcome = await followOperation<unknown>(session, client.workflow.getHandle(operation), options);
+    return reportOutcome(output, outcome, options, () => `${operation}: done`);
   });
 }
 
 async function remove(output: Output, id: string, { yes }: { yes?: boolean }): Promise<void> {
   const { removeSchedule } = await import('../../schedules/control-schedule.ts');
   const { showSchedule } = await import('../../operations/read-schedules.ts');
-  const { forgetSchedule } = await import('../../schedules/kept-schedules.ts');
+  const { deleteScheduleCopy } = await import('../../schedules/kept-schedules.ts');
   await withTemporal(async ({ client, context }) => {
     const { type, zone, everyMs } = await showSchedule(client, id);
-    const question = `Remove schedule ${id} (${type} of ${zone}, every ${duration(everyMs)})?`;
+    const question = `Remove schedule ${id} (${type} of ${zone}, every ${formatDuration(everyMs)})?`;
     await confirm(output, { question, yes });
-    await forgetSchedule(context, id);
+    await deleteScheduleCopy(context, id);
     await removeSchedule(client, id);
   });
   output.result({ format: 'removed-schedule/1', id, removed: true }, `removed ${id}`);

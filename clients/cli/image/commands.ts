@@ -6,7 +6,7 @@ import { DEFAULT_KUBERNETES } from '../../../domain/zone/spec/versions.ts';
 import type { BakedImage } from '../../images/catalog.ts';
 import type { BakeOptions } from '../../requests/bake-ami.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
 export function addImageCommands(program: CliCommand): void {
@@ -47,7 +47,7 @@ function addListCommand(image: CliCommand): void {
     .description('list the images baked in this AWS account')
     .example('image list')
     .action(
-      verb(async (output) => {
+      commandAction(async (output) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { withAws } = await import('../../../connections/aws.ts');
         const { listImages } = await import('../../images/catalog.ts');
@@ -61,7 +61,10 @@ function addListCommand(image: CliCommand): void {
           bake,
         ]);
         const head = ['id', 'recipe', 'verified', 'state', 'created (UTC)', 'bake'];
-        output.result({ format: 'images/1', images }, rows.length > 0 ? table(head, rows) : 'No images');
+        output.result(
+          { format: 'images/1', images },
+          rows.length > 0 ? formatTable(head, rows) : 'No images',
+        );
       }),
     );
 }
@@ -73,7 +76,7 @@ function addShowCommand(image: CliCommand): void {
     .description('show how an image was built and what uses it')
     .example('image show ami-0123456789abcdef0')
     .action(
-      verb(async (output, idOrName: string) => {
+      commandAction(async (output, idOrName: string) => {
         const [found] = await findImagesWithUsers([idOrName]);
         if (found === undefined) return;
         const { users, ...shown } = found;
@@ -92,7 +95,7 @@ async function findImagesWithUsers(
 ): Promise<(BakedImage & { readonly users: readonly string[] })[]> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { findImage, listImages, usersOf } = await import('../../images/catalog.ts');
+  const { findImage, listImages, findImageUsers } = await import('../../images/catalog.ts');
   const { listManifests } = await import('../../zones/manifests.ts');
   const context = loadContext();
   return withAws(context, async (aws) => {
@@ -101,7 +104,9 @@ async function findImagesWithUsers(
         ? await listImages(aws)
         : await Promise.all(idsOrNames.map((one) => findImage(aws, one)));
     const manifests = await listManifests(aws, context.store.bucket);
-    return Promise.all(images.map(async (one) => ({ ...one, users: await usersOf(aws, one, manifests) })));
+    return Promise.all(
+      images.map(async (one) => ({ ...one, users: await findImageUsers(aws, one, manifests) })),
+    );
   });
 }
 
@@ -113,7 +118,7 @@ function addRemoveCommand(image: CliCommand): void {
     .description('delete unused images and their snapshots')
     .example('image rm ami-0123456789abcdef0')
     .action(
-      verb(async (output, idsOrNames: string[], { yes }: { yes?: boolean }) => {
+      commandAction(async (output, idsOrNames: string[], { yes }: { yes?: boolean }) => {
         const images = await findImagesWithUsers(idsOrNames);
         const used = images.find(({ users }) => users.length > 0);
         if (used !== undefined) {
@@ -140,10 +145,10 @@ function addCollectCommand(image: CliCommand): void {
     .description('delete unused images that are old or were never verified')
     .example('image gc --keep 1 --plan', 'Preview the cleanup')
     .action(
-      verb(async (output, { keep, plan, yes }: CollectOptions) => {
-        const { garbage } = await import('../../images/catalog.ts');
+      commandAction(async (output, { keep, plan, yes }: CollectOptions) => {
+        const { imagesToCollect } = await import('../../images/catalog.ts');
         const images = await findImagesWithUsers();
-        const old = new Set(garbage(images, keep).map(({ id }) => id));
+        const old = new Set(imagesToCollect(images, keep).map(({ id }) => id));
         const unused = images.filter(({ id, users }) => old.has(id) && users.length === 0);
         if (plan === true || unused.length === 0) {
           const text = unused.map(({ id, recipe, createdAt }) => `${id} ${recipe} ${createdAt}`).join('\n');

@@ -2,15 +2,15 @@
 import { InvalidArgumentError } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { grepExpression, lastLines, type LogLine, type LogFilter } from '../../../domain/logs/logs.ts';
+import { grepExpression, tailLength, type LogLine, type LogFilter } from '../../../domain/logs/logs.ts';
 import { printable, printableMessage } from '../../../domain/text/printable.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { InstanceLogOptions } from '../../access/instance-logs.ts';
-import type { Whose } from '../../access/stored-logs.ts';
+import type { LogSource } from '../../access/stored-logs.ts';
 import type { MachineLogOptions } from '../../access/machine-logs.ts';
-import type { Entry } from '../../access/credentials.ts';
-import { verb, type Output } from '../../terminal/output.ts';
-import { whole } from '../shared/numbers.ts';
+import type { ZoneCredentials } from '../../access/credentials.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
+import { integerParser } from '../shared/numbers.ts';
 import { parseLookBack } from '../shared/operation-options.ts';
 
 const withLogOptions = (command: CliCommand): CliCommand =>
@@ -20,7 +20,7 @@ const withLogOptions = (command: CliCommand): CliCommand =>
     .option(
       '--tail <lines>',
       'number of recent lines to show (default: 100, or all with --since or --grep)',
-      whole(0),
+      integerParser(0),
     )
     .option(
       '--grep <pattern>',
@@ -32,14 +32,14 @@ export function addZoneLogs(zone: CliCommand): void {
   withLogOptions(zone.command('logs').argument('<zone>', 'zone name'))
     .description('search all stored logs of a zone (requires "monitoring: true")')
     .example('zone logs zone03 --since 1h --grep "(?i)error"')
-    .action(verb(zoneLogs));
+    .action(commandAction(zoneLogs));
 }
 
 export function addServiceLogs(service: CliCommand): void {
   withLogOptions(
     service.command('logs').argument('<zone>', 'zone name').argument('<service>', 'service name'),
   )
-    .option('--instance <number>', 'only this instance, e.g. 7 for web@7', whole(1))
+    .option('--instance <number>', 'only this instance, e.g. 7 for web@7', integerParser(1))
     .option('--previous', 'show the logs from before the last container restart')
     .option('--gone', 'include deleted instances (requires "monitoring: true")')
     .description("print the logs of a service's instances")
@@ -47,7 +47,7 @@ export function addServiceLogs(service: CliCommand): void {
       'service logs zone03 web --follow',
       'Stream logs, including those of instances that a roll starts later',
     )
-    .action(verb(serviceLogs));
+    .action(commandAction(serviceLogs));
 }
 
 export function addNodeLogs(node: CliCommand): void {
@@ -57,7 +57,7 @@ export function addNodeLogs(node: CliCommand): void {
     .option('--unit <unit>', 'only this systemd unit')
     .description('print the journal of a machine (with "monitoring: true", also of a terminated one)')
     .example('node logs zone03 worker-2 --unit kubelet --since 10m')
-    .action(verb(nodeLogs));
+    .action(commandAction(nodeLogs));
 }
 
 function pattern(text: string): string {
@@ -82,13 +82,13 @@ async function serviceLogs(
 ): Promise<ExitCode> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
-  const { mustKnow, readZoneState } = await import('../../services/zone-state.ts');
-  const { instanceLogs } = await import('../../access/instance-logs.ts');
+  const { requireService, readZoneState } = await import('../../services/zone-state.ts');
+  const { streamInstanceLogs } = await import('../../access/instance-logs.ts');
   const { instance, gone } = options;
   // Skip the check below: the service itself may have been removed.
   if (gone) return showStoredLogs(output, await findZone(name), { service, instance }, options);
   const { zone, recorded } = await readZoneState(loadContext(), name);
-  const { spec } = mustKnow(recorded, service, zone);
+  const { spec } = requireService(recorded, service, zone);
   if (spec.containers.length === 0)
     throw new ClientError(
       EXIT.usage,
@@ -98,7 +98,7 @@ async function serviceLogs(
   const matches = grepExpression(options.grep ?? '');
   return readThroughTunnel(output, zone, undefined, ({ address, entry, signal, problem }) =>
     showLines(output, zone, options, (onLine) =>
-      instanceLogs(
+      streamInstanceLogs(
         { address, entry },
         service,
         options,
@@ -115,18 +115,18 @@ async function nodeLogs(
   node: string,
   options: MachineLogOptions,
 ): Promise<ExitCode | void> {
-  const { machineLogs } = await import('../../access/machine-logs.ts');
+  const { streamMachineLogs } = await import('../../access/machine-logs.ts');
   const { withSsh } = await import('../../access/ssh.ts');
-  const { instanceGone } = await import('../../access/gone.ts');
+  const { findRemovedInstance } = await import('../../access/gone.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
   const manifest = await findZone(name, context);
-  const machine = await instanceGone(context, manifest, node);
+  const machine = await findRemovedInstance(context, manifest, node);
   if (machine !== undefined)
     return showStoredLogs(output, manifest, { machine, unit: options.unit }, options);
   return withSsh(manifest.zone, node, (connection) =>
-    showLines(output, manifest.zone, options, (onLine) => machineLogs(connection, options, onLine)),
+    showLines(output, manifest.zone, options, (onLine) => streamMachineLogs(connection, options, onLine)),
   );
 }
 
@@ -134,10 +134,10 @@ async function nodeLogs(
 async function showStoredLogs(
   output: Output,
   manifest: ZoneManifest,
-  whose: Whose,
+  whose: LogSource,
   options: LogFilter,
 ): Promise<ExitCode> {
-  const { keptLogs } = await import('../../access/stored-logs.ts');
+  const { streamStoredLogs } = await import('../../access/stored-logs.ts');
   const { machinesOf } = await import('../../zones/machines.ts');
   const { LOG_STORE_PORT } = await import('../../../domain/machines/kept-logs.ts');
   const { zone, spec } = manifest;
@@ -150,15 +150,15 @@ async function showStoredLogs(
   const machines = whose === 'all' ? names : undefined;
   return readThroughTunnel(output, zone, LOG_STORE_PORT, ({ address, signal }) =>
     showLines(output, zone, options, (onLine) =>
-      keptLogs(address, { whose, wish: options, ...(machines && { machines }) }, onLine, signal),
+      streamStoredLogs(address, { whose, wish: options, ...(machines && { machines }) }, onLine, signal),
     ),
   );
 }
 
-export interface Reading {
+export interface LogTunnel {
   /** Local address of the tunnel. */
   readonly address: string;
-  readonly entry: Entry;
+  readonly entry: ZoneCredentials;
   /** Aborted when the user interrupts the command or the tunnel closes. */
   readonly signal: AbortSignal;
   /** Reports why lines are missing, and makes the command exit with 1. */
@@ -174,12 +174,12 @@ async function readThroughTunnel(
   output: Output,
   zone: string,
   port: number | undefined,
-  read: (tunnel: Reading) => Promise<void>,
+  read: (tunnel: LogTunnel) => Promise<void>,
 ): Promise<ExitCode> {
   const { withSsh } = await import('../../access/ssh.ts');
   const { freePort } = await import('../../access/free-port.ts');
   const { openTunnel } = await import('../../access/tunnel.ts');
-  const { untilTold } = await import('../../until-told.ts');
+  const { waitForShutdownSignal } = await import('../../until-told.ts');
   const { LOG_BORDER } = await import('../../../domain/machines/kept-logs.ts');
   // Users without full access may tunnel only to the API server.
   return withSsh(zone, port === undefined ? undefined : LOG_BORDER, async (connection) => {
@@ -191,7 +191,7 @@ async function readThroughTunnel(
       output.progress(text);
     };
     // Ctrl-C also closes the tunnel, which must not count as a failure.
-    void untilTold().then(() => stop.abort());
+    void waitForShutdownSignal().then(() => stop.abort());
     void ended.then(() => {
       if (!stop.signal.aborted) problem('The tunnel to the zone closed: some lines are missing');
       stop.abort();
@@ -217,7 +217,7 @@ export async function showLines(
   const isLive = options.follow === true && !output.json;
   await read((line) => (isLive ? output.line(textOf(line)) : void lines.push(line)));
   if (isLive) return;
-  const limit = options.follow ? undefined : lastLines(options);
+  const limit = options.follow ? undefined : tailLength(options);
   const from = Math.max(0, lines.length - (limit ?? Infinity));
   const shown = lines.toSorted((a, b) => a.at.localeCompare(b.at)).slice(from);
   output.result({ format: 'logs/1', zone, lines: shown }, shown.map(textOf).join('\n'));

@@ -4,9 +4,9 @@ import type { ScriptOptions } from '../../requests/join-script.ts';
 import type { JoinOptions } from '../../requests/node-join.ts';
 import type { RemoveOptions } from '../../requests/node-remove.ts';
 import type { ReplaceOptions } from '../../requests/node-replace.ts';
-import { verb, type Output } from '../../terminal/output.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import { addNodeLogs } from '../logs/commands.ts';
-import { wholeNumber } from '../shared/numbers.ts';
+import { parseWholeNumber } from '../shared/numbers.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 
@@ -26,10 +26,10 @@ export function addNodeCommands(program: CliCommand): void {
       .option(
         '--pool <number>',
         'index of the worker pool in the zone file, from 0 (required if there are several)',
-        wholeNumber,
+        parseWholeNumber,
       )
       .option('--machine <name>', MACHINE)
-      .option('--count <number>', 'number of machines to join, one at a time', wholeNumber, 1)
+      .option('--count <number>', 'number of machines to join, one at a time', parseWholeNumber, 1)
       .description('launch EC2 instances and join them to a zone')
       .example('node join zone03 --count 2', 'Add two worker nodes')
       .example('node join zone03 --role director', 'Add a control-plane node'),
@@ -60,7 +60,7 @@ export function addNodeCommands(program: CliCommand): void {
     .argument('<zone>', 'zone name')
     .description("list a zone's machines with their EC2 and Kubernetes status")
     .example('node list zone03')
-    .action(verb(list));
+    .action(commandAction(list));
 
   addNodeLogs(node);
 
@@ -98,7 +98,7 @@ export function addNodeCommands(program: CliCommand): void {
       .option(
         '--pool <number>',
         "index of the worker pool in the zone file, from 0 (default: the old node's pool)",
-        wholeNumber,
+        parseWholeNumber,
       )
       .option('--force', FORCE)
       .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
@@ -111,17 +111,17 @@ export function addNodeCommands(program: CliCommand): void {
 
 async function list(output: Output, zone: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { lookAtMachines } = await import('../../overview/zone.ts');
-  const { Looking } = await import('../../overview/unseen.ts');
+  const { readMachines } = await import('../../overview/zone.ts');
+  const { PartialReader } = await import('../../overview/unseen.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
-  const { machinesTable, unseenLines } = await import('../../terminal/zone.ts');
+  const { machinesTable, unavailableLines } = await import('../../terminal/zone.ts');
   const context = loadContext();
   const manifest = await findZone(zone, context);
-  const reader = new Looking();
-  const { machines } = await lookAtMachines(context, manifest, reader);
+  const reader = new PartialReader();
+  const { machines } = await readMachines(context, manifest, reader);
   const { unseen } = reader;
   output.result(
     { format: 'machines/1', zone: manifest.zone, machines, unseen },
-    [machines.length > 0 ? machinesTable(machines) : 'No machines', ...unseenLines(unseen)].join('\n'),
+    [machines.length > 0 ? machinesTable(machines) : 'No machines', ...unavailableLines(unseen)].join('\n'),
   );
 }

@@ -1,8 +1,8 @@
 /** `zonewright op`: inspects and controls operations. This file holds the group, `op clean-up` and `op explain`. */
 import type { CliCommand } from '../shared/command.ts';
 import { withTemporal, type Session } from '../../../connections/session.ts';
-import type { Explained } from '../../operations/explain.ts';
-import { verb } from '../../terminal/output.ts';
+import type { ExplainResult } from '../../operations/explain.ts';
+import { commandAction } from '../../terminal/output.ts';
 import { addAbortCommand, addControlCommand, addDecideCommands } from './decide.ts';
 import { addListCommands } from './list.ts';
 import { addShowCommand } from './show.ts';
@@ -43,7 +43,7 @@ function addExplainCommand(op: CliCommand): void {
     .description('explain what an operation is waiting for, its deadline, and what you can do')
     .example('op explain roll-zone03-web')
     .action(
-      verb(async (output, id: string) => {
+      commandAction(async (output, id: string) => {
         const { explainText } = await import('../../terminal/explanation.ts');
         const explained = await withTemporal((session) => explain(session, id));
         output.result({ format: 'explanation/1', ...explained }, explainText(explained));
@@ -52,11 +52,11 @@ function addExplainCommand(op: CliCommand): void {
 }
 
 /** Falls back to the operation's record in the zone store once Temporal has deleted its history. */
-async function explain(session: Session, id: string): Promise<Explained> {
+async function explain(session: Session, id: string): Promise<ExplainResult> {
   const { explainOperation } = await import('../../operations/explain.ts');
-  const { orRecord } = await import('../../operations/history.ts');
+  const { withRecordFallback } = await import('../../operations/history.ts');
   const { explanationOfRecord } = await import('../../operations/records.ts');
-  const found = await orRecord(session, id, explainOperation(session.client, id));
+  const found = await withRecordFallback(session, id, explainOperation(session.client, id));
   if (!('workflowId' in found)) return found;
   return { explanation: explanationOfRecord(found), from: 'record', unpolled: [] };
 }

@@ -5,10 +5,10 @@ import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type { Explanation } from '../../../domain/explain.ts';
 import { hasEnded } from '../../../domain/operations/states.ts';
-import { personName } from '../../../domain/text/people.ts';
-import { moment } from '../../../domain/text/time.ts';
+import { formatActor } from '../../../domain/text/people.ts';
+import { formatTime } from '../../../domain/text/time.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { verb, type Output } from '../../terminal/output.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import { reasonOption } from '../shared/operation-options.ts';
 
 /** Choices that have their own command. */
@@ -29,7 +29,7 @@ export function addDecideCommands(op: CliCommand): void {
     .description("answer an operation's open question")
     .example('op decide roll-zone03-web roll-back --reason "bad image"')
     .action(
-      verb((output, id: string, choice: string, options: DecideOptions) =>
+      commandAction((output, id: string, choice: string, options: DecideOptions) =>
         decide(output, id, choice, options),
       ),
     );
@@ -41,7 +41,9 @@ export const addChoiceCommand = (op: CliCommand, choice: string, settings: Comma
   withQuestion(op.command(choice, settings).argument('<operation>', 'operation id'))
     .description(`answer an operation's open question with "${choice}"`)
     .example(`op ${choice} roll-zone03-web`)
-    .action(verb((output, id: string, options: DecideOptions) => decide(output, id, choice, options)));
+    .action(
+      commandAction((output, id: string, options: DecideOptions) => decide(output, id, choice, options)),
+    );
 
 const withQuestion = (command: CliCommand): CliCommand =>
   command
@@ -74,7 +76,7 @@ function openQuestion({ operation, state, question, decisions }: Explanation, ch
   const last = decisions.at(-1);
   const ended = hasEnded(state) ? `it has ended (${state})` : 'it has no open question';
   const by =
-    last === undefined ? '' : `; ${personName(last)} decided "${last.choice}" at ${moment(last.at)} UTC`;
+    last === undefined ? '' : `; ${formatActor(last)} decided "${last.choice}" at ${formatTime(last.at)} UTC`;
   throw new ClientError(EXIT.refused, `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
 }
 
@@ -86,7 +88,11 @@ export function addControlCommand(op: CliCommand, control: 'pause' | 'resume'): 
     )
     .example(`op ${control} roll-zone03-web`)
     .addOption(reasonOption())
-    .action(verb((output, id: string, { reason }: { reason: string }) => send(output, id, control, reason)));
+    .action(
+      commandAction((output, id: string, { reason }: { reason: string }) =>
+        send(output, id, control, reason),
+      ),
+    );
 }
 
 export function addAbortCommand(op: CliCommand): void {
@@ -97,7 +103,7 @@ export function addAbortCommand(op: CliCommand): void {
     .option('--yes', 'do not ask for confirmation')
     .addOption(reasonOption())
     .action(
-      verb(async (output, id: string, { reason, yes }: { reason: string; yes?: boolean }) => {
+      commandAction(async (output, id: string, { reason, yes }: { reason: string; yes?: boolean }) => {
         await confirm(output, { question: `Abort "${id}" and undo its changes?`, yes });
         await send(output, id, 'abort', reason);
       }),

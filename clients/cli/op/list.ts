@@ -9,9 +9,9 @@ import { printableJson } from '../../../domain/text/printable.ts';
 import { durationMs } from '../../duration.ts';
 import type { OperationFilter, OperationSummary } from '../../operations/operations.ts';
 import { cellText, cutToColumns } from '../../terminal/columns.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
-import { whole } from '../shared/numbers.ts';
-import { nameOf, took } from './show.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
+import { integerParser } from '../shared/numbers.ts';
+import { operationDisplayId, operationDurationText } from './show.ts';
 
 export function addListCommands(op: CliCommand): void {
   withFilter(op.command('list'))
@@ -27,18 +27,18 @@ export function addListCommands(op: CliCommand): void {
     .option(
       '--limit <count>',
       'maximum number of operations',
-      whole(1, undefined, 'a whole number above 0'),
+      integerParser(1, undefined, 'a whole number above 0'),
       50,
     )
     .action(
-      verb(async (output, filter: OperationFilter) => {
+      commandAction(async (output, filter: OperationFilter) => {
         await checkZoneName(filter.zone);
         const operations = await withTemporal((session) => list(session, output, filter));
         const documents = operations.map(({ said: _explanation, ...one }) => one);
         const rows = operations.map(rowOf);
         output.result(
           { format: 'operations/1', operations: documents },
-          rows.length > 0 ? table(HEAD, rows) : emptyListText(filter),
+          rows.length > 0 ? formatTable(HEAD, rows) : emptyListText(filter),
         );
       }),
     );
@@ -47,7 +47,7 @@ export function addListCommands(op: CliCommand): void {
     .description('export operations with their input, decisions, steps and outcome as JSON lines')
     .example('op export --zone zone03 --since 30d')
     .action(
-      verb(async (_output, filter: OperationFilter) => {
+      commandAction(async (_output, filter: OperationFilter) => {
         await checkZoneName(filter.zone);
         await checkOperationType(filter.type);
         const { exportOperations } = await import('../../operations/history.ts');
@@ -80,13 +80,13 @@ const emptyListText = ({ all, outcome, since, until }: OperationFilter): string 
 const HEAD = ['id', 'type', 'zone', 'state', 'actor', 'started (UTC)', 'took', 'status'];
 
 const rowOf = (one: OperationSummary): string[] => [
-  nameOf(one),
+  operationDisplayId(one),
   one.type,
   one.zone ?? '',
   one.state,
   one.actor ?? '',
   one.startedAt.slice(0, 19),
-  took(one),
+  operationDurationText(one),
   cutToColumns(cellText(one.headline ?? ''), 70),
 ];
 
@@ -98,8 +98,8 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
   const { all, state, outcome, since, until, limit } = filter;
   const isPast = all === true || outcome !== undefined || since !== undefined || until !== undefined;
   if (!isPast || state !== undefined) return known;
-  const { listForgotten } = await import('../../operations/history.ts');
-  const archived = await listForgotten(session, filter, known).catch((error: unknown) => {
+  const { listArchivedOperations } = await import('../../operations/history.ts');
+  const archived = await listArchivedOperations(session, filter, known).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
     output.progress(`Cannot read older operations from the zone store: ${error.message}`);
     return [];
@@ -108,9 +108,9 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
 }
 
 async function warnOfUnservedVersions({ client }: Session, output: Output): Promise<void> {
-  const { unservedAdvice, unservedVersions } = await import('../../../connections/pollers.ts');
-  for (const one of await unservedVersions(client, QUEUES.workflows))
-    output.progress(`warning: no worker runs version ${one.version}, so ${unservedAdvice(one)}`);
+  const { missingWorkerAdvice, versionsWithoutWorkers } = await import('../../../connections/pollers.ts');
+  for (const one of await versionsWithoutWorkers(client, QUEUES.workflows))
+    output.progress(`warning: no worker runs version ${one.version}, so ${missingWorkerAdvice(one)}`);
 }
 
 /** @throws {ClientError} if the zone name is invalid */

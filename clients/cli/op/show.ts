@@ -7,11 +7,11 @@ import type { StepView } from '../../../domain/explain.ts';
 import { printableMessage } from '../../../domain/text/printable.ts';
 import type { OperationSummary } from '../../operations/operations.ts';
 import type { OperationRecord } from '../../operations/records.ts';
-import { conclude } from '../../terminal/conclude.ts';
-import { duration, verb, type Output } from '../../terminal/output.ts';
-import { drawTree, PLAIN } from '../../terminal/progress-tree.ts';
+import { reportOutcome } from '../../terminal/conclude.ts';
+import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
+import { drawStepTree, NO_COLORS } from '../../terminal/progress-tree.ts';
 import { withFollowOptions } from '../shared/operation-options.ts';
-import type { TimelineForm } from './timeline.ts';
+import type { TimelineFormat } from './timeline.ts';
 
 export function addShowCommand(op: CliCommand): void {
   withFollowOptions(op.command('show').argument('<run>', 'operation id, optionally with a run suffix'))
@@ -25,10 +25,12 @@ export function addShowCommand(op: CliCommand): void {
     .description("show an operation's steps and their durations")
     .example('op show roll-zone03-web --follow')
     .action(
-      verb(async (output, id: string, options: ShowOptions) => {
+      commandAction(async (output, id: string, options: ShowOptions) => {
         const { timeline } = options;
         const shown =
-          timeline === undefined ? output : (await import('./timeline.ts')).asTimeline(output, timeline);
+          timeline === undefined
+            ? output
+            : (await import('./timeline.ts')).withTimelineOutput(output, timeline);
         return withTemporal((session) => show(session, shown, id, options));
       }),
     );
@@ -37,26 +39,26 @@ export function addShowCommand(op: CliCommand): void {
 interface ShowOptions {
   readonly follow?: boolean;
   readonly wait?: number;
-  readonly timeline?: TimelineForm;
+  readonly timeline?: TimelineFormat;
 }
 
 async function show(session: Session, output: Output, name: string, options: ShowOptions): Promise<ExitCode> {
   const { describeOperation } = await import('../../operations/operations.ts');
-  const { orRecord } = await import('../../operations/history.ts');
+  const { withRecordFallback } = await import('../../operations/history.ts');
   const { client } = session;
-  const operation = await orRecord(session, name, describeOperation(client, name));
+  const operation = await withRecordFallback(session, name, describeOperation(client, name));
   if ('workflowId' in operation) return showRecord(output, operation);
   if (options.follow === true || options.wait !== undefined) {
-    const { follow } = await import('../../terminal/follow.ts');
+    const { followOperation } = await import('../../terminal/follow.ts');
     const { resultText } = await import('../../terminal/explanation.ts');
     const { id, endedAt } = operation;
     // Do not pin the run id of an open operation: it may continue as new.
     const runId = endedAt === undefined ? undefined : operation.runId;
-    const outcome = await follow<unknown>(session, client.workflow.getHandle(id, runId), {
+    const outcome = await followOperation<unknown>(session, client.workflow.getHandle(id, runId), {
       ...options,
       runId,
     });
-    return conclude(output, outcome, options, resultText);
+    return reportOutcome(output, outcome, options, resultText);
   }
   return showKnown(session, output, operation);
 }
@@ -72,11 +74,11 @@ async function showKnown(
 }
 
 async function showOpen({ client }: Session, output: Output, operation: OperationSummary) {
-  const { lookAgain } = await import('../../operations/explain.ts');
+  const { pollOperation } = await import('../../operations/explain.ts');
   const { startedLine } = await import('../../terminal/explanation.ts');
   const { unpolledLine, waitLines } = await import('../../terminal/screen.ts');
   const { id, runId } = operation;
-  const { progress, explanation, unpolled } = await lookAgain(client, id, undefined, runId);
+  const { progress, explanation, unpolled } = await pollOperation(client, id, undefined, runId);
   const noWorker = 'No Temporal worker is responding; "zonewright op explain" shows the last reported status';
   const lines = progress === undefined ? [noWorker] : tree(progress.steps, output);
   if (explanation !== undefined) {
@@ -97,15 +99,15 @@ async function showOpen({ client }: Session, output: Output, operation: Operatio
 }
 
 async function showEnded(session: Session, output: Output, operation: OperationSummary) {
-  const { explainOperation, lastProgressOf } = await import('../../operations/explain.ts');
-  const { recordOf } = await import('../../operations/history.ts');
+  const { explainOperation, queryFinalProgress } = await import('../../operations/explain.ts');
+  const { tryReadRecord } = await import('../../operations/history.ts');
   const { decisionLines, resultText, startedLine } = await import('../../terminal/explanation.ts');
   const { id, runId } = operation;
   const [progress, { explanation, result }] = await Promise.all([
-    lastProgressOf(session.client, id, runId),
+    queryFinalProgress(session.client, id, runId),
     explainOperation(session.client, id, runId),
   ]);
-  const found = progress === undefined ? await recordOf(session, operation.operation) : undefined;
+  const found = progress === undefined ? await tryReadRecord(session, operation.operation) : undefined;
   const record = found instanceof Error ? undefined : found;
   const steps = progress?.steps ?? record?.steps;
   const noWorker = `No Temporal worker is responding, and ${found instanceof Error ? `the operation's record cannot be read: ${found.message}` : 'the operation has no record'}`;
@@ -132,12 +134,13 @@ async function showEnded(session: Session, output: Output, operation: OperationS
 }
 
 /** The workflow id of an open operation. Finished ones may share a workflow id, so they get their run suffix. */
-export const nameOf = ({ id, operation, endedAt }: OperationSummary): string =>
+export const operationDisplayId = ({ id, operation, endedAt }: OperationSummary): string =>
   endedAt === undefined ? id : operation;
 
-const headline = (one: OperationSummary): string => `${nameOf(one)}  ${one.type}  ${one.state}  ${took(one)}`;
+const headline = (one: OperationSummary): string =>
+  `${operationDisplayId(one)}  ${one.type}  ${one.state}  ${operationDurationText(one)}`;
 const tree = (steps: readonly StepView[], { width }: Output): string[] =>
-  drawTree(steps, { colors: PLAIN, now: Date.now(), maxLines: Infinity, width });
+  drawStepTree(steps, { colors: NO_COLORS, now: Date.now(), maxLines: Infinity, width });
 
 const HISTORY_EXPIRED = 'read from the zone store: Temporal no longer has this operation';
 const NO_WORKER = 'read from the zone store: no Temporal worker is responding';
@@ -160,5 +163,5 @@ async function showRecord(output: Output, record: OperationRecord): Promise<Exit
 }
 
 /** The operation's duration, or its elapsed time if it is still open. */
-export const took = ({ startedAt, endedAt }: OperationSummary): string =>
-  duration((endedAt === undefined ? Date.now() : Date.parse(endedAt)) - Date.parse(startedAt));
+export const operationDurationText = ({ startedAt, endedAt }: OperationSummary): string =>
+  formatDuration((endedAt === undefined ? Date.now() : Date.parse(endedAt)) - Date.parse(startedAt));

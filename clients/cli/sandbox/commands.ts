@@ -2,18 +2,18 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import type { ProfileName } from '../../../sandbox/aws/proxy/profiles.ts';
-import type { Wishes } from '../../../sandbox/prepare.ts';
+import type { SandboxOptions } from '../../../sandbox/prepare.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { duration, table, verb, type Output } from '../../terminal/output.ts';
-import { untilTold } from '../../until-told.ts';
-import { portNumber } from '../shared/numbers.ts';
+import { formatDuration, formatTable, commandAction, type Output } from '../../terminal/output.ts';
+import { waitForShutdownSignal } from '../../until-told.ts';
+import { parsePort } from '../shared/numbers.ts';
 
 export function addSandboxCommands(program: CliCommand): void {
   const sandbox = program.command('sandbox').description('run Temporal and an emulated AWS on this computer');
 
   sandbox
     .command('up')
-    .option('--base-port <port>', 'use consecutive ports from this one (default: any free ports)', portNumber)
+    .option('--base-port <port>', 'use consecutive ports from this one (default: any free ports)', parsePort)
     .addOption(
       new Option(
         '--aws <profile>',
@@ -31,11 +31,13 @@ export function addSandboxCommands(program: CliCommand): void {
     .description('start the sandbox and wait until it is ready')
     .example('sandbox up --speed 5')
     .action(
-      verb(async (output, { foreground, ...options }: Wishes & { readonly foreground?: boolean }) => {
-        await bringUp(output, options);
-        await printStatus(output);
-        if (foreground === true) await stopOnSignal();
-      }),
+      commandAction(
+        async (output, { foreground, ...options }: SandboxOptions & { readonly foreground?: boolean }) => {
+          await bringUp(output, options);
+          await printStatus(output);
+          if (foreground === true) await stopOnSignal();
+        },
+      ),
     );
 
   sandbox
@@ -43,9 +45,9 @@ export function addSandboxCommands(program: CliCommand): void {
     .description('stop the sandbox and delete its state, except the layers of baked images')
     .example('sandbox down')
     .action(
-      verb(async (output) => {
-        const { down } = await import('../../../sandbox/down.ts');
-        const stopped = await down();
+      commandAction(async (output) => {
+        const { stopSandbox } = await import('../../../sandbox/down.ts');
+        const stopped = await stopSandbox();
         output.result(
           { format: 'stopped-sandbox/1', stopped },
           stopped ? 'The sandbox is down' : 'There was no sandbox',
@@ -57,7 +59,7 @@ export function addSandboxCommands(program: CliCommand): void {
     .command('status')
     .description("show the sandbox's processes, addresses and disk usage")
     .example('sandbox status')
-    .action(verb(printStatus));
+    .action(commandAction(printStatus));
 
   sandbox
     .command('reset')
@@ -65,10 +67,10 @@ export function addSandboxCommands(program: CliCommand): void {
     .description('stop the sandbox and delete all its state, including baked images')
     .example('sandbox reset --yes')
     .action(
-      verb(async (output, { yes }: { yes?: boolean }) => {
+      commandAction(async (output, { yes }: { yes?: boolean }) => {
         await confirm(output, { question: 'Remove the sandbox with the images baked in it?', yes });
-        const { reset } = await import('../../../sandbox/reset.ts');
-        const removed = await reset();
+        const { resetSandbox } = await import('../../../sandbox/reset.ts');
+        const removed = await resetSandbox();
         output.result(
           { format: 'removed-sandbox/1', removed },
           removed ? 'The sandbox was deleted' : 'There was no sandbox',
@@ -78,14 +80,14 @@ export function addSandboxCommands(program: CliCommand): void {
 }
 
 /** Starts the sandbox and reports each step on stderr. Ctrl-C stops the processes that were started. */
-async function bringUp(output: Output, options: Wishes): Promise<void> {
+async function bringUp(output: Output, options: SandboxOptions): Promise<void> {
   const { up } = await import('../../../sandbox/up.ts');
-  await interruptible((signal) =>
+  await runInterruptible((signal) =>
     up({
       signal,
       ...options,
       onProgress: ({ step, state, message, elapsedMs }) => {
-        if (state === 'done') output.progress(`✓ ${step} (${duration(elapsedMs)})`);
+        if (state === 'done') output.progress(`✓ ${step} (${formatDuration(elapsedMs)})`);
         else if (message !== undefined) output.progress(`  ${step}: ${message}`);
       },
     }),
@@ -93,7 +95,7 @@ async function bringUp(output: Output, options: Wishes): Promise<void> {
 }
 
 /** While `body` runs, SIGINT and SIGTERM abort its signal instead of ending the process, so that it can clean up. */
-export async function interruptible<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
+export async function runInterruptible<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const interrupted = new AbortController();
   const stop = (): void => interrupted.abort();
   process.once('SIGINT', stop);
@@ -107,11 +109,11 @@ export async function interruptible<T>(body: (signal: AbortSignal) => Promise<T>
 }
 
 async function stopOnSignal(): Promise<void> {
-  const { down } = await import('../../../sandbox/down.ts');
+  const { stopSandbox } = await import('../../../sandbox/down.ts');
   const alive = setInterval(() => undefined, 60_000);
-  await untilTold();
+  await waitForShutdownSignal();
   clearInterval(alive);
-  await down();
+  await stopSandbox();
 }
 
 async function printStatus(output: Output): Promise<void> {
@@ -133,7 +135,7 @@ async function printStatus(output: Output): Promise<void> {
     residentBytes === undefined ? '' : mebibytes(residentBytes),
     log,
   ]);
-  if (rows.length > 0) lines.push(table(['process', 'pid', 'state', 'memory', 'log'], rows));
+  if (rows.length > 0) lines.push(formatTable(['process', 'pid', 'state', 'memory', 'log'], rows));
   output.result({ format: 'sandbox/1', ...found }, lines.join('\n'));
 }
 

@@ -5,14 +5,14 @@ import { CODE_ROOT } from '../../../bin/installation.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import { startLoad, type Load, type LoadReport } from '../../../sandbox/load/load.ts';
-import { together } from '../../../sandbox/load/together.ts';
-import { duration } from '../../terminal/output.ts';
-import { commandLine, commandList, shownPath } from '../shell/invocation.ts';
+import { mergeLoadReports } from '../../../sandbox/load/together.ts';
+import { formatDuration } from '../../terminal/output.ts';
+import { commandLine, commandList, displayPath } from '../shell/invocation.ts';
 import type { CommandResult, Narrator } from './narrator.ts';
 
 const SERVICES = join(CODE_ROOT, 'examples/services.yml');
 /** Name of the service in `examples/services.yml`. */
-export const SERVICE = 'web';
+export const DEMO_SERVICE = 'web';
 const REQUESTS_PER_SECOND = 200;
 
 export interface DemoZone {
@@ -24,7 +24,7 @@ export interface DemoZone {
   readonly allowsSsh: boolean;
 }
 
-export interface StoryEnd {
+export interface DemoResult {
   readonly code: ExitCode;
   /** The JSON document of each command that ran, by the command's name. */
   readonly results: Readonly<Record<string, unknown>>;
@@ -43,19 +43,19 @@ const CREATE_TITLE = '2/6 Create a zone: network, certificate authorities, DNS, 
 
 /** The first two chapters are one command: `zone create` bakes the image unless a verified one exists. */
 export function createZone(narrator: Narrator, file: string): Promise<CommandResult> {
-  const args = ['zone', 'create', shownPath(file), '--yes', '--reason', 'demo'];
-  narrator.say(`\n── ${BAKE_TITLE}\n$ ${commandLine(args)}`);
+  const args = ['zone', 'create', displayPath(file), '--yes', '--reason', 'demo'];
+  narrator.print(`\n── ${BAKE_TITLE}\n$ ${commandLine(args)}`);
   let baked = false;
   return narrator.run(args, ({ type }, plan) => {
     if (type === 'BakeAmi') baked = true;
     if (type !== 'CreateZone') return;
     if (!baked)
-      narrator.say(
+      narrator.print(
         `  The image was baked before and is reused; "${commandLine(['sandbox', 'reset'])}" deletes it.`,
       );
-    narrator.say(`\n── ${CREATE_TITLE}`);
+    narrator.print(`\n── ${CREATE_TITLE}`);
     if (narrator.verbose) return;
-    for (const line of plan.match(/^ {2}(versions|costs) .*$/gm) ?? []) narrator.say(line);
+    for (const line of plan.match(/^ {2}(versions|costs) .*$/gm) ?? []) narrator.print(line);
   });
 }
 
@@ -65,11 +65,21 @@ function chapters({ zone }: DemoZone, home: string): readonly Chapter[] {
   return [
     {
       title: 'Deploy a service with five instances',
-      args: ['service', 'apply', shownPath(SERVICES), '--zone', zone, '--soak', '1s', '--yes'],
+      args: ['service', 'apply', displayPath(SERVICES), '--zone', zone, '--soak', '1s', '--yes'],
     },
     {
       title: `3/6 Roll the service to a new version, under ${load}`,
-      args: ['service', 'roll', zone, SERVICE, '--file', writeSecondVersion(home), '--soak', '1s', '--yes'],
+      args: [
+        'service',
+        'roll',
+        zone,
+        DEMO_SERVICE,
+        '--file',
+        writeSecondVersion(home),
+        '--soak',
+        '1s',
+        '--yes',
+      ],
       underLoad: true,
     },
     { title: '4/6 Back up etcd, and verify the backup by restoring it', args: ['etcd', 'backup', zone] },
@@ -90,39 +100,39 @@ function writeSecondVersion(home: string): string {
 }
 
 /** Runs the chapters that follow the zone's creation. Stops at the first failed command or failed request. */
-export async function operateZone(narrator: Narrator, zone: DemoZone, home: string): Promise<StoryEnd> {
+export async function operateZone(narrator: Narrator, zone: DemoZone, home: string): Promise<DemoResult> {
   const results: Record<string, unknown> = {};
   const reports: LoadReport[] = [];
   let code: ExitCode = EXIT.done;
   for (const { title, args, underLoad } of chapters(zone, home)) {
-    narrator.say(`\n── ${title}\n$ ${commandLine(args)}`);
+    narrator.print(`\n── ${title}\n$ ${commandLine(args)}`);
     const name = args.slice(0, 2).join(' ');
     const load = underLoad === true ? sendRequests(zone) : undefined;
     const began = performance.now();
     const result = await narrator.run(args);
-    const took = duration(performance.now() - began);
+    const took = formatDuration(performance.now() - began);
     const report = await load?.stop();
     code = result.code;
     results[name] = result.document;
-    if (result.text !== '') narrator.say(indented(result.text));
+    if (result.text !== '') narrator.print(indentLines(result.text));
     if (report !== undefined) {
       reports.push(report);
-      narrator.say(`  ${loadText(report)}`);
+      narrator.print(`  ${loadText(report)}`);
       if (code === EXIT.done && report.failed > 0) code = EXIT.failed;
     }
-    narrator.say(`  ${name}: ${took}`);
+    narrator.print(`  ${name}: ${took}`);
     if (code !== EXIT.done) break;
   }
-  const load = together(reports);
+  const load = mergeLoadReports(reports);
   return { code, results, ...(load === undefined ? {} : { load }) };
 }
 
-export const indented = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');
+export const indentLines = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');
 
 function sendRequests({ border, domain }: DemoZone): Load {
   return startLoad({
     url: `http://${border}/`,
-    host: `${SERVICE}.${domain}`,
+    host: `${DEMO_SERVICE}.${domain}`,
     rate: REQUESTS_PER_SECOND,
     keepAlive: true,
   });
@@ -165,8 +175,8 @@ export function closingHints({ zone, domain, border, allowsSsh }: DemoZone, opti
       'export ZONEWRIGHT_CONTEXT=sandbox',
       `first: your context is "${userContext}"`,
     ],
-    [hasService, `curl http://${border}/${SERVICE}`, 'call the service'],
-    [hasService && allowsSsh, commandLine(['service', 'logs', zone, SERVICE]), 'read its logs'],
+    [hasService, `curl http://${border}/${DEMO_SERVICE}`, 'call the service'],
+    [hasService && allowsSsh, commandLine(['service', 'logs', zone, DEMO_SERVICE]), 'read its logs'],
     [allowsSsh, commandLine(['zone', 'tunnel', zone, '--', 'kubectl', 'get', 'nodes']), 'use kubectl'],
     [true, commandLine(['op', 'list', '--all']), 'list the operations'],
     [true, commandLine(['etcd', 'backups', zone]), 'list the backups'],

@@ -1,6 +1,6 @@
 /** Filters the demo's output: always prints the main steps, and details only with `--verbose` or after a failure. */
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { duration, type Output } from '../../terminal/output.ts';
+import { formatDuration, type Output } from '../../terminal/output.ts';
 import type { FollowedOperation } from '../../terminal/presenter.ts';
 import { SummaryScreen } from '../../terminal/summary-screen.ts';
 
@@ -38,11 +38,11 @@ export class Narrator {
 
   /** The time since the demo began. */
   elapsed(): string {
-    return duration(performance.now() - this.#began);
+    return formatDuration(performance.now() - this.#began);
   }
 
   /** Prints a line regardless of `--verbose`. */
-  say(line: string): void {
+  print(line: string): void {
     this.#output.progress(line);
     this.#watchSilence();
   }
@@ -71,14 +71,14 @@ export class Narrator {
       presenter: {
         plan: (text) => {
           lastPlan = text;
-          if (this.verbose) this.say(text);
+          if (this.verbose) this.print(text);
         },
         follow: (operation) => {
           onOperation(operation, lastPlan);
           if (this.verbose) return undefined;
-          this.say(`  workflow ${operation.type}, operation ${operation.id}`);
+          this.print(`  workflow ${operation.type}, operation ${operation.id}`);
           return new SummaryScreen({
-            say: (line) => this.say(line),
+            say: (line) => this.print(line),
             status: (text) => (this.#status = text),
           });
         },
@@ -86,7 +86,7 @@ export class Narrator {
     };
     this.#status = `running "${args.slice(0, 2).join(' ')}"`;
     const code = await this.#run(output, args);
-    if (code !== EXIT.done) for (const line of heldBack) this.say(line);
+    if (code !== EXIT.done) for (const line of heldBack) this.print(line);
     return { code, ...result };
   }
 

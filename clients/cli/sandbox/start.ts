@@ -8,11 +8,11 @@ import { CODE_ROOT } from '../../../bin/installation.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { Progress } from '../../../toolchain/index.ts';
-import { duration, verb, type Output } from '../../terminal/output.ts';
-import type { ReadZoneSpec } from '../../zones/read-spec.ts';
+import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
+import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
 import type { Narrator, RunCommand } from './narrator.ts';
 import { runCommand } from '../run.ts';
-import { interruptible } from './commands.ts';
+import { runInterruptible } from './commands.ts';
 
 interface StartCommandOptions {
   readonly once?: boolean;
@@ -26,7 +26,7 @@ interface Demo {
   readonly narrator: Narrator;
   readonly options: StartCommandOptions;
   readonly file: string;
-  readonly read: ReadZoneSpec;
+  readonly read: LoadedZoneSpec;
   /** The context that the user has selected for their own commands. */
   readonly userContext: string | undefined;
 }
@@ -51,7 +51,7 @@ export function addStartCommand(program: CliCommand, build: () => CliCommand): v
     .description('run the demo: create a zone in a local sandbox and run six workflows on it')
     .example('start', 'Run the demo and leave the zone running')
     .example('start --once --verbose', 'Print every step, and clean up afterwards')
-    .action(verb((output, options: StartCommandOptions) => start(output, options, run)));
+    .action(commandAction((output, options: StartCommandOptions) => start(output, options, run)));
 }
 
 async function start(output: Output, options: StartCommandOptions, run: RunCommand): Promise<ExitCode> {
@@ -81,8 +81,8 @@ async function runDemo(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
   const { readState, sandboxHome } = await import('../../../sandbox/state.ts');
   const { withOldStartFields } = await import('../../terminal/deprecated-fields.ts');
-  const { createZone, demoZoneOf, indented, operateZone } = await import('./demo.ts');
-  narrator.say(`Temporal UI: ${readState()?.temporalUi ?? ''}`);
+  const { createZone, demoZoneOf, indentLines, operateZone } = await import('./demo.ts');
+  narrator.print(`Temporal UI: ${readState()?.temporalUi ?? ''}`);
   const existing = await activeZone(read);
   if (existing !== undefined) {
     const { zone, domain, state, createdAt } = existing;
@@ -95,8 +95,8 @@ async function runDemo(demo: Demo): Promise<ExitCode> {
   }
   const created = await createZone(narrator, file);
   const manifest = created.code === EXIT.done ? await activeZone(read) : undefined;
-  if (manifest !== undefined && options.zoneOnly !== true) narrator.say(indented(created.text));
-  narrator.say(
+  if (manifest !== undefined && options.zoneOnly !== true) narrator.print(indentLines(created.text));
+  narrator.print(
     `  ${manifest === undefined ? 'the zone was not created' : 'the zone is ready'} after ${narrator.elapsed()}`,
   );
   if (manifest === undefined || options.zoneOnly === true) {
@@ -105,7 +105,9 @@ async function runDemo(demo: Demo): Promise<ExitCode> {
     return created.code;
   }
   const { code, results, load } = await operateZone(narrator, demoZoneOf(manifest), sandboxHome());
-  narrator.say(`\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`);
+  narrator.print(
+    `\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`,
+  );
   const requests = load === undefined ? '' : `; ${load.sent} requests, ${load.failed} failed`;
   output.result(
     withOldStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
@@ -119,12 +121,12 @@ async function printHints({ narrator, options, userContext }: Demo, manifest: Zo
   if (options.once === true) return;
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readZoneState } = await import('../../services/zone-state.ts');
-  const { closingHints, demoZoneOf, SERVICE } = await import('./demo.ts');
+  const { closingHints, demoZoneOf, DEMO_SERVICE } = await import('./demo.ts');
   const context = loadContext();
   const { recorded } = await readZoneState(context, manifest.zone);
   const temporalUi = context.temporal.ui ?? '';
-  narrator.say(
-    closingHints(demoZoneOf(manifest), { temporalUi, hasService: SERVICE in recorded, userContext }),
+  narrator.print(
+    closingHints(demoZoneOf(manifest), { temporalUi, hasService: DEMO_SERVICE in recorded, userContext }),
   );
 }
 
@@ -153,11 +155,11 @@ async function ensureUp(demo: Demo): Promise<void> {
   if (state === 'up') return;
   // Check first, to avoid useless downloads on a machine that cannot run the sandbox.
   checkComputer(await thisComputer(home), home);
-  narrator.say(
+  narrator.print(
     `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
   );
   try {
-    await interruptible((signal) => startSandbox(demo, signal));
+    await runInterruptible((signal) => startSandbox(demo, signal));
   } catch (error) {
     // The sandbox may have come up before one of the image's tools failed.
     if (!wasRunning && (await status()).state === 'up') await takeDown(narrator);
@@ -169,13 +171,13 @@ async function ensureUp(demo: Demo): Promise<void> {
 async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void> {
   const { narrator, options } = demo;
   const { up } = await import('../../../sandbox/up.ts');
-  const { outlook } = await import('../../../toolchain/index.ts');
+  const { createProgressEstimator } = await import('../../../toolchain/index.ts');
   const { installSsh } = await import('../../access/programs.ts');
   const failed = new AbortController();
   const signal = AbortSignal.any([interrupted, failed.signal]);
   let isFirst = true;
-  const onToolProgress = outlook((line) => {
-    if (isFirst) narrator.say('  Obtaining missing tools. They are cached, so this happens once.');
+  const onToolProgress = createProgressEstimator((line) => {
+    if (isFirst) narrator.print('  Obtaining missing tools. They are cached, so this happens once.');
     isFirst = false;
     narrator.detail(`  tools: ${line}`);
   });
@@ -185,7 +187,7 @@ async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void>
       speed: AWS_SPEED,
       onToolProgress,
       onProgress: ({ step, state, elapsedMs }) => {
-        if (state === 'done') narrator.say(`  ✓ ${step} (${duration(elapsedMs)})`);
+        if (state === 'done') narrator.print(`  ✓ ${step} (${formatDuration(elapsedMs)})`);
         else narrator.detail(`  starting ${step}`);
       },
     }).then(() => narrator.detail("  preparing the image's recipe")),
@@ -212,21 +214,21 @@ async function prepareRecipe(
   if (recipeFolder === undefined) return;
   const { prefetchRecipeTools, toolResolver } = await import('../shared/tools.ts');
   await prefetchRecipeTools(read, onToolProgress, signal);
-  const { EXTRAS } = await import('../../../domain/recipe.ts');
+  const { IMAGE_FEATURES } = await import('../../../domain/recipe.ts');
   const { packRecipe } = await import('../../recipes/pack.ts');
   signal.throwIfAborted();
   const began = performance.now();
   await packRecipe(recipeFolder, {
     resolveTool: toolResolver({ ...output, progress: (line) => narrator.detail(line) }),
-    extras: EXTRAS.filter((extra) => spec[extra]),
+    extras: IMAGE_FEATURES.filter((extra) => spec[extra]),
     kubernetes: spec.kubernetes.version,
   });
   signal.throwIfAborted();
-  narrator.say(`  ✓ image recipe packed (${duration(performance.now() - began)})`);
+  narrator.print(`  ✓ image recipe packed (${formatDuration(performance.now() - began)})`);
 }
 
 /** The manifest of the file's zone, if that zone is active. */
-async function activeZone({ spec }: ReadZoneSpec): Promise<ZoneManifest | undefined> {
+async function activeZone({ spec }: LoadedZoneSpec): Promise<ZoneManifest | undefined> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { readManifest } = await import('../../zones/manifests.ts');
@@ -239,9 +241,9 @@ async function activeZone({ spec }: ReadZoneSpec): Promise<ZoneManifest | undefi
 }
 
 async function takeDown(narrator: Narrator): Promise<void> {
-  const { down } = await import('../../../sandbox/down.ts');
+  const { stopSandbox } = await import('../../../sandbox/down.ts');
   const began = performance.now();
   narrator.detail('taking the sandbox down');
-  await down();
-  narrator.say(`✓ sandbox down (${duration(performance.now() - began)})`);
+  await stopSandbox();
+  narrator.print(`✓ sandbox down (${formatDuration(performance.now() - began)})`);
 }

@@ -1,26 +1,26 @@
 /** `zonewright dashboard`: serves the output of read-only commands as local web pages. */
 import type { CliCommand } from '../shared/command.ts';
-import type { Ask } from '../../dashboard/pages.ts';
+import type { RunCommand } from '../../dashboard/pages.ts';
 import type { Document } from '../../terminal/documents.ts';
-import { verb } from '../../terminal/output.ts';
-import { untilTold } from '../../until-told.ts';
-import { portNumber } from '../shared/numbers.ts';
+import { commandAction } from '../../terminal/output.ts';
+import { waitForShutdownSignal } from '../../until-told.ts';
+import { parsePort } from '../shared/numbers.ts';
 import { runCommand } from '../run.ts';
 
 export function addDashboardCommand(program: CliCommand, buildProgram: () => CliCommand): void {
   program
     .command('dashboard')
-    .option('--port <port>', 'local port; 0 picks a free one', portNumber, 0)
+    .option('--port <port>', 'local port; 0 picks a free one', parsePort, 0)
     .description('serve a read-only web dashboard of zones and operations')
     .example('dashboard --port 8080')
     .action(
-      verb(async (output, { port }: { readonly port: number }) => {
+      commandAction(async (output, { port }: { readonly port: number }) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { serveDashboard } = await import('../../dashboard/serve.ts');
         loadContext(); // Without a context, fail now instead of on every page.
-        const { server, url } = await serveDashboard(asker(buildProgram), port);
+        const { server, url } = await serveDashboard(inProcessRunner(buildProgram), port);
         output.result({ format: 'dashboard/1', url }, url);
-        await untilTold();
+        await waitForShutdownSignal();
         server.close();
         server.closeAllConnections();
       }),
@@ -28,8 +28,8 @@ export function addDashboardCommand(program: CliCommand, buildProgram: () => Cli
 }
 
 /** Returns a function that runs a command in this process and captures its output. */
-export const asker =
-  (buildProgram: () => CliCommand): Ask =>
+export const inProcessRunner =
+  (buildProgram: () => CliCommand): RunCommand =>
   async (...args) => {
     let document: Document | undefined;
     const captured = { text: '', said: '' };

@@ -1,7 +1,7 @@
 /** `zonewright notify`: sends notifications about events that need attention. */
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { verb, type Output } from '../../terminal/output.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 
 interface Options {
   readonly file: string;
@@ -19,7 +19,7 @@ export function addNotifyCommands(program: CliCommand): void {
       .description(description)
       .option('--file <file>', 'notification config file', 'notify.yaml')
       .example(`notify ${name} --file examples/notify.yaml`)
-      .action(verb(run));
+      .action(commandAction(run));
   add('serve', 'send notifications about questions, failures and task queues without a worker', serve);
   add('test', 'send a test notification to each receiver, ignoring quiet hours', test);
 }
@@ -30,7 +30,7 @@ async function serve(output: Output, { file }: Options): Promise<void> {
   const { Notifier } = await import('../../notify/notifier.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
-  const { untilTold } = await import('../../until-told.ts');
+  const { waitForShutdownSignal } = await import('../../until-told.ts');
   const log = (line: string) => output.progress(line);
   await withTemporal((session) =>
     withAws(session.context, async (aws) => {
@@ -39,7 +39,7 @@ async function serve(output: Output, { file }: Options): Promise<void> {
       log(
         `sending notifications for "${session.context.name}" to ${receivers.map(({ name }) => `"${name}"`).join(', ')}`,
       );
-      await untilTold();
+      await waitForShutdownSignal();
       stop.abort();
       await running;
     }),
@@ -50,8 +50,8 @@ async function test(output: Output, { file }: Options): Promise<ExitCode> {
   const { readReceivers } = await import('../../notify/settings.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const receivers = await readReceivers(file);
-  const { sendTest } = await import('../../notify/send-test.ts');
-  const results = await sendTest(receivers, loadContext().environment.name);
+  const { sendTestNotifications } = await import('../../notify/send-test.ts');
+  const results = await sendTestNotifications(receivers, loadContext().environment.name);
   const lines = results.map(({ name, error }) =>
     error === undefined ? `${name}: delivered` : `${name}: ${error}`,
   );

@@ -2,7 +2,7 @@
 import { pathToFileURL } from 'node:url';
 import type { CliCommand } from '../shared/command.ts';
 import { modulePath } from '../../../bin/installation.ts';
-import { verb } from '../../terminal/output.ts';
+import { commandAction } from '../../terminal/output.ts';
 
 /** These are not traced as commands: a worker sets up its own tracing, and the proxy has none. */
 export const SERVER_COMMANDS: readonly string[] = ['worker', 'zone-proxy'];
@@ -31,12 +31,14 @@ export function addServerCommands(program: CliCommand): void {
       'serve Prometheus metrics at this address (default: $ZONEWRIGHT_METRICS)',
     )
     .option('--record <file>', 'log each AWS call to this file, without content, secrets or account numbers')
-    .action(verb((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))));
+    .action(
+      commandAction((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))),
+    );
   program
     .command('zone-proxy')
     .description("run the proxy that connects the zones' Temporal workers to Temporal")
     .example('zone-proxy')
-    .action(verb(() => serve('workers/run-zone-proxy.ts', [])));
+    .action(commandAction(() => serve('workers/run-zone-proxy.ts', [])));
 }
 
 function argumentsOf({ host, takeOver, metrics, record }: WorkerFlags): string[] {

@@ -1,6 +1,6 @@
 /** `zonewright slack`: runs the bot that shows operations in Slack and accepts decisions there. */
 import type { CliCommand } from '../shared/command.ts';
-import { verb } from '../../terminal/output.ts';
+import { commandAction } from '../../terminal/output.ts';
 
 export function addSlackCommands(program: CliCommand): void {
   program
@@ -10,7 +10,7 @@ export function addSlackCommands(program: CliCommand): void {
     .description('run the Slack bot until interrupted')
     .example('slack serve')
     .action(
-      verb(async (output) => {
+      commandAction(async (output) => {
         // oxlint-disable-next-line no-restricted-imports -- this is the bot's entry point
         const { serveSlack } = await import('../../slack/serve.ts');
         const { toolResolver } = await import('../shared/tools.ts');

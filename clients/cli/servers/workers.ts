@@ -2,7 +2,7 @@
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 
 export function addWorkersCommands(program: CliCommand): void {
   const workers = program.command('workers').description('list and promote Temporal worker versions');
@@ -10,13 +10,13 @@ export function addWorkersCommands(program: CliCommand): void {
     .command('versions')
     .description('list worker versions, and show which is current and which can be stopped')
     .example('workers versions')
-    .action(verb(versions));
+    .action(commandAction(versions));
   workers
     .command('promote')
     .argument('<version>', 'a version from "workers versions"')
     .description('start new operations on this version; also use it to roll back to an earlier one')
     .example('workers promote 3f9a1c2b7d4e')
-    .action(verb(promote));
+    .action(commandAction(promote));
 }
 
 const MEANING = {
@@ -37,7 +37,7 @@ async function versions(output: Output): Promise<ExitCode> {
       MEANING[state],
     ]);
     const none = 'No workflow worker has connected yet';
-    const text = rows.length > 0 ? table(['version', 'state', 'first seen', 'meaning'], rows) : none;
+    const text = rows.length > 0 ? formatTable(['version', 'state', 'first seen', 'meaning'], rows) : none;
     output.result({ format: 'versions/1', versions: found }, text);
     return EXIT.done;
   });

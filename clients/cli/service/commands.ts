@@ -7,7 +7,7 @@ import { parseDuration, parseDurationOrZero } from '../shared/operation-options.
 import type { Prepare } from '../shared/perform.ts';
 import { addServiceQueries } from './inspect.ts';
 import { plansOperation, startsOperation } from '../shared/operation-command.ts';
-import { count, countOrPart } from '../shared/numbers.ts';
+import { parseCount, parseCountOrPercent } from '../shared/numbers.ts';
 
 const apply: Prepare<[file: string, options: ApplyOptions]> = async (sources, file, options) =>
   (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, options);
@@ -17,7 +17,7 @@ const withRollOptions = (command: CliCommand): CliCommand =>
     .option(
       '--batch <count>',
       "instances to start at a time, e.g. 5 or 25% (default: the strategy's batch, or 25% but at least 10)",
-      countOrPart,
+      parseCountOrPercent,
     )
     .option(
       '--soak <duration>',
@@ -99,7 +99,7 @@ export function addServiceCommands(program: CliCommand): void {
       .option(
         '--to <revision>',
         'revision number from "service history" (default: the previous revision)',
-        count,
+        parseCount,
       )
       .description('roll a service back to an earlier revision')
       .example('service rollback zone03 web')

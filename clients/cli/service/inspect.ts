@@ -7,7 +7,7 @@ import { instancesText } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/people.ts';
 import { printable } from '../../../domain/text/printable.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';
 import { addServiceLogs } from '../logs/commands.ts';
 
@@ -17,7 +17,7 @@ export function addServiceQueries(service: CliCommand): void {
     .argument('[zone]', 'zone name (default: all active zones)')
     .description('list services')
     .example('service list zone03')
-    .action(verb(list));
+    .action(commandAction(list));
 
   service
     .command('show')
@@ -26,7 +26,7 @@ export function addServiceQueries(service: CliCommand): void {
     .description("show a service's URLs and the health of its instances")
     .example('service show zone03 web')
     .action(
-      verb(async (output, zone: string, name: string) =>
+      commandAction(async (output, zone: string, name: string) =>
         (await import('./show.ts')).printService(output, zone, name),
       ),
     );
@@ -37,7 +37,9 @@ export function addServiceQueries(service: CliCommand): void {
     .description("print a zone's built-in services in the format of services.yml")
     .example('service core zone03')
     .action(
-      verb(async (output, zone: string) => (await import('./core.ts')).printCoreServices(output, zone)),
+      commandAction(async (output, zone: string) =>
+        (await import('./core.ts')).printCoreServices(output, zone),
+      ),
     );
 
   addServiceLogs(service);
@@ -48,14 +50,14 @@ export function addServiceQueries(service: CliCommand): void {
     .argument('<service>', 'service name')
     .description("list a service's revisions, with their author and changes")
     .example('service history zone03 web')
-    .action(verb(history));
+    .action(commandAction(history));
 
   service
     .command('routes')
     .argument('[zone]', 'zone name (default: the only active zone)')
     .description("show a zone's registered instances and the live state of its routers")
     .example('service routes zone03')
-    .action(verb(routes));
+    .action(commandAction(routes));
 }
 
 async function routes(output: Output, zone?: string): Promise<ExitCode | void> {
@@ -103,7 +105,7 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
   const head = ['zone', 'service', 'instances', 'version', 'images', 'changed (UTC)'];
   output.result(
     { format: 'services/1', services },
-    rows.length > 0 ? table(head, rows) : 'No services; deploy some with "zonewright service apply"',
+    rows.length > 0 ? formatTable(head, rows) : 'No services; deploy some with "zonewright service apply"',
   );
 }
 

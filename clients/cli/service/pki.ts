@@ -1,6 +1,6 @@
 /** `zonewright pki`: converts certificate definitions from Promenade's PKICatalog format. */
 import type { CliCommand } from '../shared/command.ts';
-import { verb } from '../../terminal/output.ts';
+import { commandAction } from '../../terminal/output.ts';
 
 export function addPkiCommands(program: CliCommand): void {
   program
@@ -11,7 +11,7 @@ export function addPkiCommands(program: CliCommand): void {
     .description('show how each certificate maps to a zone, and print the matching service_credentials')
     .example('pki convert examples/pki-catalog.yaml')
     .action(
-      verb(async (output, file: string) => {
+      commandAction(async (output, file: string) => {
         const { convertedText, readCatalogs } = await import('../../services/read-catalogs.ts');
         const converted = await readCatalogs(file);
         output.result({ format: 'converted-catalog/1', converted }, convertedText(converted));

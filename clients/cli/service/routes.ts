@@ -8,13 +8,13 @@ import type {
   ServiceView,
 } from '../../../domain/discovery/values.ts';
 import { readZoneState } from '../../services/zone-state.ts';
-import { table, type Output } from '../../terminal/output.ts';
-import { lookAtDiscovery } from '../../zones/inspect.ts';
+import { formatTable, type Output } from '../../terminal/output.ts';
+import { queryDiscovery } from '../../zones/inspect.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>
   withTemporal(async ({ client, context }) => {
     const { zone, domain } = await readZoneState(context, name);
-    const found = await lookAtDiscovery(client, zone);
+    const found = await queryDiscovery(client, zone);
     if (found === undefined) {
       throw new ClientError(
         EXIT.failed,
@@ -42,7 +42,7 @@ export function routesText(domain: string, state: DiscoveryState): string {
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
     `${domain}:`,
-    rows.length === 0 ? 'No services are routed' : table(['service', 'reached by', 'instances'], rows),
+    rows.length === 0 ? 'No services are routed' : formatTable(['service', 'reached by', 'instances'], rows),
     ...list('routers:', [
       ...Object.entries({ ...routers, ...nodeRouters?.late }).map(
         ([id, report]) => `${id}  ${routerText(report)}`,

@@ -1,6 +1,6 @@
 /** `zonewright secret`: manages encrypted values that services receive as files. */
 import type { CliCommand } from '../shared/command.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';
 
 const NAME = 'secret name, as listed under "secrets" in a service';
@@ -17,13 +17,13 @@ export function addSecretCommands(program: CliCommand): void {
     )
     .description('encrypt and store a secret; the next "service apply" delivers it to services')
     .example('secret set database-password --file password.txt')
-    .action(verb(set));
+    .action(commandAction(set));
 
   secret
     .command('list')
     .description('list secrets, their versions and the services that use them (never values)')
     .example('secret list')
-    .action(verb(list));
+    .action(commandAction(list));
 
   secret
     .command('rm')
@@ -31,16 +31,21 @@ export function addSecretCommands(program: CliCommand): void {
     .option('--yes', 'do not ask for confirmation')
     .description('delete an unused secret and all its versions')
     .example('secret rm database-password')
-    .action(verb(remove));
+    .action(commandAction(remove));
 }
 
 async function set(output: Output, name: string, { file }: { readonly file?: string }): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readValue } = await import('../../secrets/read-value.ts');
+  const { readSecretValue } = await import('../../secrets/read-value.ts');
   const { setSecret } = await import('../../secrets/store.ts');
-  const { actor } = await import('../../operations/actor.ts');
+  const { currentActor } = await import('../../operations/actor.ts');
   const context = loadContext();
-  const { version, setAt, setBy } = await setSecret(context, name, await readValue(name, file), actor());
+  const { version, setAt, setBy } = await setSecret(
+    context,
+    name,
+    await readSecretValue(name, file),
+    currentActor(),
+  );
   output.result(
     { format: 'set-secret/1', name, version, setAt, setBy },
     `Stored ${name} as version ${version}; run "zonewright service apply" to deliver it to running services`,
@@ -68,18 +73,18 @@ async function list(output: Output): Promise<void> {
   output.result(
     { format: 'secrets/1', secrets },
     rows.length > 0
-      ? table(['secret', 'version', 'set (UTC)', 'by', 'used by'], rows)
+      ? formatTable(['secret', 'version', 'set (UTC)', 'by', 'used by'], rows)
       : 'No secrets; store one with "zonewright secret set"',
   );
 }
 
 async function remove(output: Output, name: string, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { mustBeUnused } = await import('../../secrets/users.ts');
+  const { assertSecretUnused } = await import('../../secrets/users.ts');
   const { removeSecret } = await import('../../secrets/store.ts');
   const { confirm } = await import('../../terminal/confirm.ts');
   const context = loadContext();
-  await mustBeUnused(context, name);
+  await assertSecretUnused(context, name);
   await confirm(output, { question: `Remove secret "${name}" and all its versions?`, yes });
   await removeSecret(context, name);
   output.result({ format: 'removed-secret/1', name }, `${name} is removed`);

@@ -3,18 +3,18 @@ import { ClientError } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { instancesText, type InstanceState } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
-import { seenAt } from '../../../domain/services/spec/secrets.ts';
-import { urlsOf } from '../../../domain/services/state/urls.ts';
-import { mustKnow, readZoneState } from '../../services/zone-state.ts';
-import { table, type Output } from '../../terminal/output.ts';
-import { lookAtService } from '../../zones/inspect.ts';
+import { secretMountPath } from '../../../domain/services/spec/secrets.ts';
+import { serviceUrls } from '../../../domain/services/state/urls.ts';
+import { requireService, readZoneState } from '../../services/zone-state.ts';
+import { formatTable, type Output } from '../../terminal/output.ts';
+import { queryServiceInstances } from '../../zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
   const { recorded: all, zone, domain } = state;
-  const recorded = mustKnow(all, service, zone);
-  const urls = urlsOf(service, recorded.definition, state);
+  const recorded = requireService(all, service, zone);
+  const urls = serviceUrls(service, recorded.definition, state);
   const instances = await instancesOf(output, zone, service);
   output.result(
     { format: 'service/1', zone, service, ...recorded, urls, instances: instances ?? null },
@@ -25,7 +25,7 @@ export async function printService(output: Output, name: string, service: string
 /** Returns undefined if the zone cannot be reached, so that the stored definition is still shown. */
 async function instancesOf(output: Output, zone: string, service: string) {
   try {
-    return await withTemporal(({ client }) => lookAtService(client, zone, service));
+    return await withTemporal(({ client }) => queryServiceInstances(client, zone, service));
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     output.progress(error.message);
@@ -51,7 +51,7 @@ function serviceText({ service, domain, recorded, urls, instances }: ServiceDeta
     '',
     instances === undefined
       ? "Instance status is unknown: the zone's Temporal worker is not responding"
-      : table(
+      : formatTable(
           ['instance', 'node', 'address', 'status', 'restarts'],
           instances.map((one) => [
             `@${one.instance}`,
@@ -65,15 +65,15 @@ function serviceText({ service, domain, recorded, urls, instances }: ServiceDeta
     ...(spec.secrets === undefined
       ? []
       : [
-          table(
+          formatTable(
             ['secret', 'version', 'mounted at'],
-            spec.secrets.map((one) => [one.name, one.version ?? '', seenAt(one)]),
+            spec.secrets.map((one) => [one.name, one.version ?? '', secretMountPath(one)]),
           ),
           '',
         ]),
     spec.containers.length === 0
       ? `systemd unit ${service}@.service in the machine image, port ${definition.port}`
-      : table(
+      : formatTable(
           ['container', 'image', 'port'],
           spec.containers.map(({ name, image, port }) => [name, image, String(port ?? '')]),
         ),

@@ -8,9 +8,9 @@ import { WORKER_ROLES } from '../../../domain/aws/worker-roles.ts';
 import { zoneFileLines } from '../../../domain/resources/dns-records.ts';
 import { delegationRecord } from '../../../domain/zone/dns/delegation.ts';
 import type { ChangeSet } from '../../setup/change-set.ts';
-import type { Setup } from '../../setup/account.ts';
+import type { AccountSetup } from '../../setup/account.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { table, type Output } from '../../terminal/output.ts';
+import { formatTable, type Output } from '../../terminal/output.ts';
 
 export interface SetupOptions {
   readonly trust?: readonly string[];
@@ -19,14 +19,14 @@ export interface SetupOptions {
   readonly yes?: true;
 }
 
-export async function setUp(output: Output, options: SetupOptions): Promise<void> {
+export async function setUpAccount(output: Output, options: SetupOptions): Promise<void> {
   const { CloudFormationClient } = await import('@aws-sdk/client-cloudformation');
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { connectionOf } = await import('../../../connections/roles.ts');
+  const { awsConnectionOf } = await import('../../../connections/roles.ts');
   const context = loadContext();
   await withAws(context, async (aws) => {
-    const cloudFormation = new CloudFormationClient(connectionOf(context));
+    const cloudFormation = new CloudFormationClient(awsConnectionOf(context));
     try {
       await propose(output, { context, aws, cloudFormation }, options);
     } finally {
@@ -43,9 +43,9 @@ interface SetupClients {
 
 async function propose(output: Output, clients: SetupClients, options: SetupOptions): Promise<void> {
   const { context, aws, cloudFormation } = clients;
-  const { carryOutChanges, forget } = await import('../../setup/change-set.ts');
-  const { proposeSetup, setupOf } = await import('../../setup/account.ts');
-  const setup = await setupOf(cloudFormation, aws, context);
+  const { executeChangeSet, discardChangeSet } = await import('../../setup/change-set.ts');
+  const { proposeSetup, planAccountSetup } = await import('../../setup/account.ts');
+  const setup = await planAccountSetup(cloudFormation, aws, context);
   const { accountId, template } = setup;
   if (options.template) {
     output.result({ format: 'template/1', template }, JSON.stringify(template, null, 2));
@@ -53,7 +53,7 @@ async function propose(output: Output, clients: SetupClients, options: SetupOpti
   }
   const proposed = await proposeSetup(cloudFormation, setup, options.trust);
   const result = documentOf(setup, proposed);
-  const plan = table(
+  const plan = formatTable(
     ['change', 'type', 'name'],
     result.changes.map(({ change, type, name }) => [change, type, name]),
   );
@@ -62,7 +62,7 @@ async function propose(output: Output, clients: SetupClients, options: SetupOpti
     return;
   }
   if (options.plan) {
-    await forget(cloudFormation, proposed);
+    await discardChangeSet(cloudFormation, proposed);
     output.result(result, plan);
     return;
   }
@@ -70,10 +70,10 @@ async function propose(output: Output, clients: SetupClients, options: SetupOpti
   try {
     await confirm(output, { question: `Apply these changes to account ${accountId}?`, yes: options.yes });
   } catch (error) {
-    await forget(cloudFormation, proposed);
+    await discardChangeSet(cloudFormation, proposed);
     throw error;
   }
-  const { NameServers } = await carryOutChanges(cloudFormation, proposed, (event) =>
+  const { NameServers } = await executeChangeSet(cloudFormation, proposed, (event) =>
     output.progress(lineOf(event)),
   );
   const nameServers = NameServers?.split(',') ?? [];
@@ -84,14 +84,17 @@ async function propose(output: Output, clients: SetupClients, options: SetupOpti
 
 /** The principals that an earlier `--trust` stored in the stack. */
 async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {
-  const { settledStack } = await import('../../setup/change-set.ts');
-  const { STACK, TRUSTED } = await import('../../../domain/iam/account-stack.ts');
-  const { Parameters = [] } = (await settledStack(cloudFormation, STACK)) ?? {};
-  return Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED)?.ParameterValue?.split(',') ?? [];
+  const { waitForStableStack } = await import('../../setup/change-set.ts');
+  const { STACK_NAME, TRUSTED_PARAMETER } = await import('../../../domain/iam/account-stack.ts');
+  const { Parameters = [] } = (await waitForStableStack(cloudFormation, STACK_NAME)) ?? {};
+  return (
+    Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED_PARAMETER)?.ParameterValue?.split(',') ??
+    []
+  );
 }
 
 /** Builds the JSON result. `Add`, `AWS::IAM::Role`, `AwsRole` become `add`, `IAM role`, `zonewright-worker-aws`. */
-const documentOf = ({ accountId, template, present }: Setup, { changes }: ChangeSet) => ({
+const documentOf = ({ accountId, template, present }: AccountSetup, { changes }: ChangeSet) => ({
   format: 'setup/1' as const,
   accountId,
   present,

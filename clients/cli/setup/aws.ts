@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { POLICY_HOSTS, type PolicyHost } from '../../../domain/aws/worker-roles.ts';
-import { verb, type Output } from '../../terminal/output.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
 import type { SetupOptions } from './aws-setup.ts';
 
 export function addAwsCommands(program: CliCommand): void {
@@ -17,7 +17,7 @@ export function addAwsCommands(program: CliCommand): void {
     )
     .description('print the IAM policies that the Temporal workers need, as JSON')
     .example('aws policy --host aws')
-    .action(verb(policy));
+    .action(commandAction(policy));
   aws
     .command('setup')
     .option(
@@ -34,7 +34,9 @@ export function addAwsCommands(program: CliCommand): void {
       'Set up the account for workers that run outside EC2',
     )
     .action(
-      verb(async (output, options: SetupOptions) => (await import('./aws-setup.ts')).setUp(output, options)),
+      commandAction(async (output, options: SetupOptions) =>
+        (await import('./aws-setup.ts')).setUpAccount(output, options),
+      ),
     );
 }
 

@@ -1,6 +1,6 @@
 /** `zonewright context`: selects the Temporal server, AWS account and zone store that other commands use. */
 import type { CliCommand } from '../shared/command.ts';
-import { table, verb } from '../../terminal/output.ts';
+import { formatTable, commandAction } from '../../terminal/output.ts';
 
 export function addContextCommands(program: CliCommand): void {
   const context = program.command('context').description('select the Temporal server and AWS account to use');
@@ -10,14 +10,17 @@ export function addContextCommands(program: CliCommand): void {
     .description('list contexts')
     .example('context list')
     .action(
-      verb(async (output) => {
+      commandAction(async (output) => {
         const { configHome, contextNames, currentContextName } =
           await import('../../../connections/contexts.ts');
         const current = currentContextName();
         const contexts = contextNames().map((name) => ({ name, current: name === current }));
         const rows = contexts.map(({ name, current: is }) => [is ? '*' : '', name]);
         const none = `No contexts yet: run "zonewright init" or "zonewright sandbox up", or add a file to "${configHome()}/contexts"`;
-        output.result({ format: 'contexts/1', contexts }, rows.length > 0 ? table(['', 'name'], rows) : none);
+        output.result(
+          { format: 'contexts/1', contexts },
+          rows.length > 0 ? formatTable(['', 'name'], rows) : none,
+        );
       }),
     );
 
@@ -27,7 +30,7 @@ export function addContextCommands(program: CliCommand): void {
     .description('set the current context')
     .example('context use prod')
     .action(
-      verb(async (output, name: string) => {
+      commandAction(async (output, name: string) => {
         const { useContext } = await import('../../../connections/contexts.ts');
         useContext(name);
         output.result({ format: 'used-context/1', name }, `Using context "${name}"`);
@@ -40,7 +43,7 @@ export function addContextCommands(program: CliCommand): void {
     .description("print a context's settings, without credentials")
     .example('context show')
     .action(
-      verb(async (output, name: string | undefined) => {
+      commandAction(async (output, name: string | undefined) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { stringify } = await import('yaml');
         const { aws, ...rest } = loadContext(name);

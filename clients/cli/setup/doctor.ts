@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { WORKER_ROLES, type WorkerRole } from '../../../domain/aws/worker-roles.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 
 export function addDoctorCommand(program: CliCommand): void {
   program
@@ -14,7 +14,7 @@ export function addDoctorCommand(program: CliCommand): void {
     )
     .description('check the AWS account, DNS and Temporal, and list what is missing')
     .example('doctor zone.yaml')
-    .action(verb(runChecks));
+    .action(commandAction(runChecks));
 }
 
 async function runChecks(
@@ -23,9 +23,9 @@ async function runChecks(
   { host }: { readonly host?: WorkerRole },
 ): Promise<ExitCode> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { examine } = await import('../../doctor/doctor.ts');
+  const { runDoctorChecks } = await import('../../doctor/doctor.ts');
   const roles = host === undefined ? WORKER_ROLES : [host];
-  const diagnosis = await examine(loadContext(), { roles, file, onWorker: host !== undefined });
+  const diagnosis = await runDoctorChecks(loadContext(), { roles, file, onWorker: host !== undefined });
   const { caller, checks, shortfalls, skipped } = diagnosis;
   const good = (name: string): string =>
     skipped.some(({ check }) => check === name) ? 'not fully checked' : 'good';
@@ -37,7 +37,7 @@ async function runChecks(
   );
   const lines = [
     caller === undefined ? '' : `account ${caller.accountId}, as ${caller.arn}`,
-    table(['check', ''], rows),
+    formatTable(['check', ''], rows),
     '',
     ...(skipped.length === 0 ? [] : [`Skipped (${skipped.length}):`, ...notChecked, '']),
     ...(missing.length === 0 ? [nothing] : [`Missing (${missing.length}):`, ...missing]),

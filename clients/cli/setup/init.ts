@@ -5,8 +5,8 @@ import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import type { Project } from '../../project/create-project.ts';
 import type { ProjectOptions } from '../../project/settings.ts';
-import { verb, type Output } from '../../terminal/output.ts';
-import { commandLine, commandList, commandName, shownPath } from '../shell/invocation.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
+import { commandLine, commandList, commandName, displayPath } from '../shell/invocation.ts';
 
 type InitOptions = Partial<ProjectOptions> & { readonly sandbox?: true };
 
@@ -50,7 +50,7 @@ export function addInitCommand(program: CliCommand): void {
     .description('create a project: a context, a zone file and a services file')
     .example('init --region eu-central-1 --domain prod.example.com')
     .example('init demo --sandbox', 'Create a project for the local sandbox in ./demo')
-    .action(verb(initProject));
+    .action(commandAction(initProject));
 }
 
 async function initProject(output: Output, directory: string, options: InitOptions): Promise<void> {
@@ -58,8 +58,8 @@ async function initProject(output: Output, directory: string, options: InitOptio
   const steps = options.sandbox ? sandboxSteps(project) : awsSteps(project);
   const reused = project.contextFile !== null && !project.written.includes(project.contextFile);
   const lines = [
-    ...(reused ? [`Kept the existing context ${shownPath(project.contextFile)}`] : []),
-    ...project.written.map((path) => `Wrote ${shownPath(path)}`),
+    ...(reused ? [`Kept the existing context ${displayPath(project.contextFile)}`] : []),
+    ...project.written.map((path) => `Wrote ${displayPath(path)}`),
     '',
     ...steps,
   ];
@@ -134,9 +134,9 @@ async function askForMissing(output: Output, options: InitOptions): Promise<Reco
 }
 
 const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): [string, string][] => [
-  [commandLine(['zone', 'plan', shownPath(zoneFile)]), 'show the resources and their cost'],
-  [commandLine(['zone', 'create', shownPath(zoneFile)]), `bake the image and create ${zone}`],
-  [commandLine(['service', 'apply', shownPath(servicesFile), '--zone', zone]), 'start the example service'],
+  [commandLine(['zone', 'plan', displayPath(zoneFile)]), 'show the resources and their cost'],
+  [commandLine(['zone', 'create', displayPath(zoneFile)]), `bake the image and create ${zone}`],
+  [commandLine(['service', 'apply', displayPath(servicesFile), '--zone', zone]), 'start the example service'],
 ];
 
 const sandboxSteps = (project: Project): string[] => [
@@ -156,7 +156,7 @@ const awsSteps = (project: Project): string[] => [
     [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
     [commandLine(['worker']), 'keep running: executes the workflows'],
     [commandLine(['zone-proxy']), 'keep running: connects zones to Temporal'],
-    [commandLine(['doctor', shownPath(project.zoneFile)]), 'list what is still missing'],
+    [commandLine(['doctor', displayPath(project.zoneFile)]), 'list what is still missing'],
     ...zoneSteps(project),
   ]),
 ];

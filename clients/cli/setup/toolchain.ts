@@ -1,7 +1,7 @@
 /** `zonewright toolchain`: installs the pinned programs that the sandbox and the tests use. */
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
-import { table, verb } from '../../terminal/output.ts';
+import { formatTable, commandAction } from '../../terminal/output.ts';
 
 export function addToolchainCommands(program: CliCommand): void {
   const toolchain = program
@@ -16,14 +16,14 @@ export function addToolchainCommands(program: CliCommand): void {
     )
     .example('toolchain install temporal etcd')
     .action(
-      verb(async (output, tools: string[]) => {
-        const { obtainAll, outlook } = await import('../../../toolchain/index.ts');
-        const onProgress = outlook((line) => output.progress(`tools: ${line}`));
+      commandAction(async (output, tools: string[]) => {
+        const { obtainAll, createProgressEstimator } = await import('../../../toolchain/index.ts');
+        const onProgress = createProgressEstimator((line) => output.progress(`tools: ${line}`));
         const paths = await obtainAll(await toolNames(tools), { onProgress });
         const rows = Object.entries(paths);
         output.result(
           { format: 'installed-tools/1', tools: rows.map(([name, path]) => ({ name, path })) },
-          table(['tool', 'path'], rows),
+          formatTable(['tool', 'path'], rows),
         );
       }),
     );
@@ -33,7 +33,7 @@ export function addToolchainCommands(program: CliCommand): void {
     .description("show each tool's version and location")
     .example('toolchain status')
     .action(
-      verb(async (output) => {
+      commandAction(async (output) => {
         const { status } = await import('../../../toolchain/index.ts');
         const tools = await status();
         const rows = tools.map(({ name, version, located, problem }) => [
@@ -42,7 +42,7 @@ export function addToolchainCommands(program: CliCommand): void {
           located?.origin ?? (problem === undefined ? 'missing' : 'problem'),
           located?.path ?? problem ?? '',
         ]);
-        output.result({ format: 'tools/1', tools }, table(['tool', 'version', 'from', 'path'], rows));
+        output.result({ format: 'tools/1', tools }, formatTable(['tool', 'version', 'from', 'path'], rows));
       }),
     );
 }

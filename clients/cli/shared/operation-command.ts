@@ -1,6 +1,6 @@
 /** Shared setup for the commands that start or plan an operation. */
 import type { CliCommand } from './command.ts';
-import { verb } from '../../terminal/output.ts';
+import { commandAction } from '../../terminal/output.ts';
 import { withStartOptions, type StartOptions } from './operation-options.ts';
 import type { Prepare } from './perform.ts';
 
@@ -23,8 +23,8 @@ const setAction = <A extends readonly unknown[]>(
   optionsOf: (args: A) => StartOptions,
 ): CliCommand =>
   command.action(
-    verb(async (output, ...args: A) => {
-      const { perform } = await import('./perform.ts');
-      return perform(output, optionsOf(args), (sources) => prepare(sources, ...args));
+    commandAction(async (output, ...args: A) => {
+      const { performOperation } = await import('./perform.ts');
+      return performOperation(output, optionsOf(args), (sources) => prepare(sources, ...args));
     }),
   );

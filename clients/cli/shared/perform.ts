@@ -2,31 +2,34 @@
 import type { Client } from '@temporalio/client';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { actor } from '../../operations/actor.ts';
+import { currentActor } from '../../operations/actor.ts';
 import type { OperationRequest } from '../../requests/request.ts';
-import type { Sources } from '../../requests/sources.ts';
-import { startFields } from '../../requests/start-options.ts';
-import { conclude } from '../../terminal/conclude.ts';
+import type { RequestDependencies } from '../../requests/sources.ts';
+import { parseStartOptions } from '../../requests/start-options.ts';
+import { reportOutcome } from '../../terminal/conclude.ts';
 import { deprecatedOutcomesFields, deprecatedScheduleFields } from '../../terminal/deprecated-fields.ts';
-import { duration, type Output } from '../../terminal/output.ts';
-import { approve, carryOut, type Wish } from './run-operation.ts';
+import { formatDuration, type Output } from '../../terminal/output.ts';
+import { approvePlans, startAndFollow, type Invocation } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';
 import { toolResolver } from './tools.ts';
 
 /** One operation, or several that run in sequence. */
-export type Asked = OperationRequest | readonly OperationRequest[];
+export type OperationRequests = OperationRequest | readonly OperationRequest[];
 
 /** Builds the request from a command's arguments and options. Must not change anything. */
-export type Prepare<A extends readonly unknown[]> = (sources: Sources, ...args: A) => Promise<Asked>;
+export type Prepare<A extends readonly unknown[]> = (
+  sources: RequestDependencies,
+  ...args: A
+) => Promise<OperationRequests>;
 
-export async function perform(
+export async function performOperation(
   output: Output,
   options: StartOptions,
-  prepare: (sources: Sources) => Promise<Asked>,
+  prepare: (sources: RequestDependencies) => Promise<OperationRequests>,
 ): Promise<ExitCode> {
-  const asker = { actor: actor(), ...startFields((name) => optionValue(options, name)) };
+  const asker = { actor: currentActor(), ...parseStartOptions((name) => optionValue(options, name)) };
   return withSources(output, async (sources) => {
-    const invocation: Wish = { output, sources, asker, options };
+    const invocation: Invocation = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();
     const [only, ...others] = requests;
     if (options.svg && only?.picture) {
@@ -40,8 +43,10 @@ export async function perform(
       output.result({ format: 'outcome/1', operation: null, state: 'done', result: only.already }, only.plan);
       return EXIT.done;
     }
-    await approve(invocation, requests);
-    return conclude(output, await carryOut(invocation, only), options, (result) => only.done(result));
+    await approvePlans(invocation, requests);
+    return reportOutcome(output, await startAndFollow(invocation, only), options, (result) =>
+      only.done(result),
+    );
   });
 }
 
@@ -66,9 +71,9 @@ function showPlans(output: Output, requests: readonly OperationRequest[]): ExitC
 }
 
 /** Runs the operations in order until one fails. With `--detach` all start at once and queue for the zone lock. */
-async function performAll(invocation: Wish, requests: readonly OperationRequest[]): Promise<ExitCode> {
+async function performAll(invocation: Invocation, requests: readonly OperationRequest[]): Promise<ExitCode> {
   const { output, options } = invocation;
-  await approve(invocation, requests);
+  await approvePlans(invocation, requests);
   const documents: unknown[] = [];
   const texts: string[] = [];
   const collector: Output = {
@@ -80,8 +85,8 @@ async function performAll(invocation: Wish, requests: readonly OperationRequest[
   };
   let code: ExitCode = EXIT.done;
   for (const request of requests) {
-    const outcome = await carryOut(invocation, request);
-    const ended = conclude(collector, outcome, options, (result) => request.done(result));
+    const outcome = await startAndFollow(invocation, request);
+    const ended = reportOutcome(collector, outcome, options, (result) => request.done(result));
     if (code === EXIT.done) code = ended;
     if (outcome.state === 'failed') break;
   }
@@ -92,7 +97,7 @@ async function performAll(invocation: Wish, requests: readonly OperationRequest[
 }
 
 async function schedule(
-  { output, sources, asker }: Wish,
+  { output, sources, asker }: Invocation,
   request: OperationRequest,
   everyMs: number,
 ): Promise<ExitCode> {
@@ -100,20 +105,23 @@ async function schedule(
   const { id, takesAway } = request;
   if (takesAway !== undefined) output.progress(takesAway);
   const { putSchedule } = await import('../../schedules/put-schedule.ts');
-  const { keepSchedule } = await import('../../schedules/kept-schedules.ts');
+  const { saveScheduleCopy } = await import('../../schedules/kept-schedules.ts');
   const { created, kept } = await putSchedule(await sources.temporal(), request, everyMs, fields);
-  await keepSchedule(sources.context, kept);
-  const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} every ${duration(everyMs)}`;
+  await saveScheduleCopy(sources.context, kept);
+  const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} every ${formatDuration(everyMs)}`;
   const deprecated = deprecatedScheduleFields(request.document);
   output.result({ format: 'scheduled/1', schedule: id, created, everyMs, ...deprecated }, text);
   return EXIT.done;
 }
 
 /** Runs `body` with a lazily loaded context and Temporal client, and closes the client afterwards. */
-async function withSources<T>(output: Output, body: (sources: Sources) => Promise<T>): Promise<T> {
+async function withSources<T>(
+  output: Output,
+  body: (sources: RequestDependencies) => Promise<T>,
+): Promise<T> {
   let context: ZonewrightContext | undefined;
   let client: Promise<Client> | undefined;
-  const sources: Sources = {
+  const sources: RequestDependencies = {
     get context() {
       return (context ??= loadContext());
     },

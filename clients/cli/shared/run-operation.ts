@@ -1,23 +1,23 @@
 import { operations, type OperationType } from '../../../domain/operations.ts';
-import type { OperationRequest, ResultOf } from '../../requests/request.ts';
-import type { Sources } from '../../requests/sources.ts';
-import type { Asker } from '../../requests/start-options.ts';
+import type { OperationRequest, OperationResult } from '../../requests/request.ts';
+import type { RequestDependencies } from '../../requests/sources.ts';
+import type { Requester } from '../../requests/start-options.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import type { Outcome } from '../../terminal/conclude.ts';
 import type { Output } from '../../terminal/output.ts';
 import type { StartOptions } from './operation-options.ts';
 
 /** Everything that one CLI invocation needs to start an operation. */
-export interface Wish {
+export interface Invocation {
   readonly output: Output;
-  readonly sources: Sources;
-  readonly asker: Asker;
+  readonly sources: RequestDependencies;
+  readonly asker: Requester;
   readonly options: StartOptions;
 }
 
 /** Prints the plans and prompts for approval. With `--ask` there is no prompt, because the operation asks instead. */
-export async function approve(
-  { output, options, asker }: Wish,
+export async function approvePlans(
+  { output, options, asker }: Invocation,
   requests: readonly OperationRequest[],
 ): Promise<void> {
   for (const { takesAway } of requests) if (takesAway !== undefined) output.progress(takesAway);
@@ -34,32 +34,32 @@ export async function approve(
 }
 
 /** Starts an approved operation and follows it. Bakes its image first if necessary. */
-export async function carryOut<T extends OperationType>(
-  invocation: Wish,
+export async function startAndFollow<T extends OperationType>(
+  invocation: Invocation,
   request: OperationRequest<T>,
-): Promise<Outcome<ResultOf<T>>> {
+): Promise<Outcome<OperationResult<T>>> {
   const { output, sources, asker, options } = invocation;
   if (request.needs !== undefined) {
     const { bake, then } = request.needs;
     // The next operation needs the image, so `--detach` applies only after the bake.
-    const baked = await carryOut({ ...invocation, options: { ...options, detach: false } }, bake);
+    const baked = await startAndFollow({ ...invocation, options: { ...options, detach: false } }, bake);
     if (baked.state !== 'done') return baked;
     const next = then(baked.result);
-    await approve(invocation, [next]);
-    return carryOut(invocation, next);
+    await approvePlans(invocation, [next]);
+    return startAndFollow(invocation, next);
   }
   const client = await sources.temporal();
-  const { follow } = await import('../../terminal/follow.ts');
+  const { followOperation } = await import('../../terminal/follow.ts');
   const session = { client, context: sources.context };
   const handle = await request.start(client, asker);
   if (options.log !== true || request.log === undefined)
-    return follow(session, handle, options, output.presenter);
+    return followOperation(session, handle, options, output.presenter);
   const ended = new AbortController();
   const logging = request.log(ended.signal).catch((error: unknown) => {
     sources.progress(`Cannot follow the log: ${String(error)}`);
   });
   try {
-    return await follow(session, handle, { ...options, plain: true });
+    return await followOperation(session, handle, { ...options, plain: true });
   } finally {
     ended.abort();
     await logging;

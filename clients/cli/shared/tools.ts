@@ -3,7 +3,7 @@ import type { Progress, ToolName } from '../../../toolchain/index.ts';
 import { imagePlatform } from '../../../toolchain/platform.ts';
 import type { ToolResolver } from '../../recipes/sources.ts';
 import type { Output } from '../../terminal/output.ts';
-import type { ReadZoneSpec } from '../../zones/read-spec.ts';
+import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
 
 const AGENTS = 'zonewright-agents';
 
@@ -22,8 +22,8 @@ export const toolResolver = (output: Output): ToolResolver => {
       const { bundleAgents } = await import('../../recipes/bundle-agents.ts');
       return bundleAgents(image && { architecture: image.architecture });
     }
-    const { obtain, outlook } = await loadToolchain();
-    onProgress ??= outlook((line) => output.progress(`tools: ${line}`));
+    const { obtain, createProgressEstimator } = await loadToolchain();
+    onProgress ??= createProgressEstimator((line) => output.progress(`tools: ${line}`));
     const target = image && { platform: imagePlatform(image.architecture), kubernetes: image.kubernetes };
     return obtain(name as ToolName, { onProgress, pinned: true, ...target });
   };
@@ -32,7 +32,7 @@ export const toolResolver = (output: Output): ToolResolver => {
 
 /** Obtains the tools of a zone's image concurrently, so that its bake finds them in the cache. */
 export async function prefetchRecipeTools(
-  { spec, recipeFolder }: ReadZoneSpec,
+  { spec, recipeFolder }: LoadedZoneSpec,
   onProgress?: (progress: Progress) => void,
   signal?: AbortSignal,
 ): Promise<void> {

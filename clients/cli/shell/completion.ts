@@ -4,13 +4,13 @@ import type { CliCommand } from '../shared/command.ts';
 import { shellWord } from './invocation.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { withTemporal } from '../../../connections/session.ts';
-import { verb } from '../../terminal/output.ts';
-import { nameOf } from '../op/show.ts';
+import { commandAction } from '../../terminal/output.ts';
+import { operationDisplayId } from '../op/show.ts';
 
 const SHELLS = { bash, zsh, fish } as const;
 
 /** Formats a candidate for each shell. Bash cannot show descriptions. */
-const LINES: Readonly<Record<keyof typeof SHELLS, (offer: Offer) => string>> = {
+const LINES: Readonly<Record<keyof typeof SHELLS, (offer: Completion) => string>> = {
   bash: ({ word }) => word,
   zsh: ({ word, about }) =>
     [word, about]
@@ -31,7 +31,7 @@ export function addCompletionCommand(program: CliCommand): void {
     .description('print a shell completion script')
     .example('completion bash', 'Print the script; load it with: source <(zonewright completion bash)')
     .action(
-      verb(async (output, shell: keyof typeof SHELLS, words: readonly string[]) => {
+      commandAction(async (output, shell: keyof typeof SHELLS, words: readonly string[]) => {
         if (words.length === 0) {
           const script = SHELLS[shell]();
           output.result({ format: 'completion/1', shell, script }, script);
@@ -39,7 +39,7 @@ export function addCompletionCommand(program: CliCommand): void {
         }
         // Exiting also cancels requests that are still in flight.
         setTimeout(() => process.exit(), TIMEOUT_MS).unref();
-        const offers = await offersFor(program, words);
+        const offers = await listCompletions(program, words);
         const text = offers === 'files' ? ':files' : offers.map(LINES[shell]).join('\n');
         output.result({ format: 'text/1', text }, text);
       }),
@@ -93,7 +93,7 @@ end
 complete -c zonewright -f -a '(__zonewright_offers)'`;
 }
 
-export interface Offer {
+export interface Completion {
   readonly word: string;
   readonly about: string;
 }
@@ -112,10 +112,10 @@ interface PartialCommandLine {
  *
  * @returns `files` if the shell should complete file names
  */
-export async function offersFor(
+export async function listCompletions(
   program: CliCommand,
   words: readonly string[],
-): Promise<readonly Offer[] | 'files'> {
+): Promise<readonly Completion[] | 'files'> {
   // Bash splits "--flag=value" into three words.
   const typed = words.filter((word) => word !== '=');
   const prefix = typed.at(-1) ?? '';
@@ -156,7 +156,7 @@ function argumentAt({ registeredArguments: all }: CliCommand, position: number):
 const placeholderName = (one: Option | Argument): string =>
   'flags' in one ? (/<([\w-]+)/.exec(one.flags)?.[1] ?? '') : one.name();
 
-const optionsOf = ({ options }: CliCommand): Offer[] => [
+const optionsOf = ({ options }: CliCommand): Completion[] => [
   ...options.flatMap(({ long, description, hidden }) =>
     long && !hidden ? [{ word: long, about: description }] : [],
   ),
@@ -167,14 +167,14 @@ async function wordsFor(
   command: CliCommand,
   next: Option | Argument | undefined,
   given: PartialCommandLine['given'],
-): Promise<readonly Offer[] | 'files'> {
+): Promise<readonly Completion[] | 'files'> {
   if (command.commands.length > 0)
     return command
       .createHelp()
       .visibleCommands(command)
       .map((subcommand) => ({ word: subcommand.name(), about: subcommand.description() }));
   if (next === undefined) return optionsOf(command);
-  const words = next.argChoices ?? (await valuesOf(placeholderName(next), given));
+  const words = next.argChoices ?? (await completePlaceholder(placeholderName(next), given));
   return words === 'files' ? words : words.map((word) => ({ word, about: '' }));
 }
 
@@ -214,14 +214,14 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   },
   backup: async ({ zone = '' }) => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { backupsOf } = await import('../../etcd/backups.ts');
-    return (await backupsOf(loadContext(), zone)).map(({ backup }) => backup);
+    const { listZoneBackups } = await import('../../etcd/backups.ts');
+    return (await listZoneBackups(loadContext(), zone)).map(({ backup }) => backup);
   },
-  operation: async () => (await openOperations()).map(nameOf),
+  operation: async () => (await openOperations()).map(operationDisplayId),
   choice: async ({ operation }) =>
     (await openOperations()).find(({ id }) => id === operation)?.said?.question?.choices ?? [],
   /** Like `operation`, but includes finished operations. */
-  run: async () => (await operations({ all: true })).map(nameOf),
+  run: async () => (await operations({ all: true })).map(operationDisplayId),
   schedule: async () => {
     const { listSchedules } = await import('../../operations/read-schedules.ts');
     return (await withTemporal(({ client }) => listSchedules(client))).map(({ id }) => id);
@@ -238,7 +238,10 @@ const openOperations = () => operations({});
  * @param name placeholder name, e.g. `zone` or `operation`
  * @param given values typed earlier on the line, by placeholder name
  */
-export async function valuesOf(name: string, given: TypedValues): Promise<readonly string[] | 'files'> {
+export async function completePlaceholder(
+  name: string,
+  given: TypedValues,
+): Promise<readonly string[] | 'files'> {
   try {
     return (await VALUES[name]?.(given)) ?? [];
   } catch {

@@ -1,7 +1,7 @@
 /** `zonewright help [command...]`: the same as `<command> --help`. */
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
-import { verb } from '../../terminal/output.ts';
+import { commandAction } from '../../terminal/output.ts';
 
 export function addHelpCommand(program: CliCommand): void {
   program
@@ -9,7 +9,7 @@ export function addHelpCommand(program: CliCommand): void {
     .argument('[command...]', 'command and subcommand')
     .description('show the help of a command')
     .example('help zone create')
-    .action(verb(async (_output, words: readonly string[]) => find(program, words).outputHelp()));
+    .action(commandAction(async (_output, words: readonly string[]) => find(program, words).outputHelp()));
 }
 
 function find(command: CliCommand, [word, ...rest]: readonly string[]): CliCommand {

@@ -41,7 +41,7 @@ export function commandName(shell: Shell = currentShell(), root: string = PACKAG
 }
 
 /** Relative to the working directory if the file is below it, absolute otherwise. */
-export function shownPath(path: string, cwd: string = process.cwd()): string {
+export function displayPath(path: string, cwd: string = process.cwd()): string {
   const absolute = resolve(cwd, path);
   if (!isInside(cwd, absolute)) return absolute;
   const relativePath = relative(cwd, absolute) || '.';

@@ -2,8 +2,8 @@
 import { InvalidArgumentError } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { verb, type Output } from '../../terminal/output.ts';
-import { portNumber } from '../shared/numbers.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
+import { parsePort } from '../shared/numbers.ts';
 
 const ZONE = 'zone name';
 
@@ -14,7 +14,7 @@ export function addAccessCommands(zone: CliCommand): void {
     .option('--merge', "merge into kubectl's kubeconfig instead of writing a separate file")
     .description('write a kubeconfig that is valid for an hour; use it with "zone tunnel"')
     .example('zone kubeconfig zone03 --merge')
-    .action(verb(kubeconfig));
+    .action(commandAction(kubeconfig));
 
   zone
     .command('tunnel')
@@ -24,14 +24,14 @@ export function addAccessCommands(zone: CliCommand): void {
       'after "--": a command to run with the zone\'s kubeconfig; the tunnel closes when it exits',
     )
     .option('--to <node:port>', 'forward to this node and port (default: the API server)', nodePort)
-    .option('--port <port>', 'local port (default: a fixed port for each zone)', portNumber)
+    .option('--port <port>', 'local port (default: a fixed port for each zone)', parsePort)
     .description("open an SSH tunnel through a zone's border to its API server or to a node")
     .example('zone tunnel zone03 -- kubectl get nodes', 'Run one kubectl command')
     .example(
       'zone tunnel zone03 --to worker-0:10250 --port 10250',
       "Forward a local port to a node's kubelet",
     )
-    .action(verb(tunnel));
+    .action(commandAction(tunnel));
 
   zone
     .command('ssh')
@@ -41,28 +41,28 @@ export function addAccessCommands(zone: CliCommand): void {
     .description('open a shell or run a command on a machine in a zone')
     .example('zone ssh zone03 worker-2')
     .example('zone ssh zone03 worker-2 -- systemctl status kubelet')
-    .action(verb(ssh));
+    .action(commandAction(ssh));
 }
 
 function nodePort(text: string) {
   const [, node, port = ''] = /^([\w.-]+):(\d+)$/.exec(text) ?? [];
   if (node === undefined) throw new InvalidArgumentError('Expected a node and a port, e.g. worker-0:10250.');
-  return { node, port: portNumber(port) };
+  return { node, port: parsePort(port) };
 }
 
 async function kubeconfig(output: Output, zone: string, { merge }: { merge?: true }): Promise<void> {
   const { findZone } = await import('../../zones/find-zone.ts');
   const config = await import('../../access/kubeconfig.ts');
-  const { enter } = await import('../../access/credentials.ts');
+  const { requestZoneCredentials } = await import('../../access/credentials.ts');
   const manifest = await findZone(zone);
   const { domain } = manifest;
-  const file = merge ? config.kubectlFile() : config.ownFile(domain);
+  const file = merge ? config.defaultKubeconfigPath() : config.zoneKubeconfigPath(domain);
   const existing = merge ? config.readKubeconfig(file) : {};
-  const entry = await enter(manifest.zone);
+  const entry = await requestZoneCredentials(manifest.zone);
   const port = config.apiPort(manifest);
   const { api } = manifest.spec;
   const server = api === undefined ? `https://127.0.0.1:${port}` : `https://director.${domain}:6443`;
-  config.writeKubeconfig(file, config.withZone(existing, domain, server, entry));
+  config.writeKubeconfig(file, config.addZoneToKubeconfig(existing, domain, server, entry));
   const { person, may, expiresAt } = entry;
   output.result(
     {
@@ -98,14 +98,14 @@ async function tunnel(
 ): Promise<ExitCode> {
   const { openTunnel } = await import('../../access/tunnel.ts');
   const { withSsh } = await import('../../access/ssh.ts');
-  const { attend } = await import('../../access/foreground.ts');
+  const { runInForeground } = await import('../../access/foreground.ts');
   const { programFor } = await import('../../access/programs.ts');
   return withSsh(zone, to?.node, async (connection) => {
     const { version } = connection.manifest.spec.kubernetes;
     const command = program && (await programFor(program, version, (line) => output.progress(line)));
     const { address, ended, close, env } = await openTunnel(connection, to?.port, port);
     try {
-      if (command !== undefined) return await attend(output, command, args, env);
+      if (command !== undefined) return await runInForeground(output, command, args, env);
       const node = to === undefined ? 'API server' : connection.machine.machine;
       output.result(
         { format: 'tunnel/1', zone: connection.manifest.zone, node, address },
@@ -126,10 +126,10 @@ async function ssh(
   command: readonly string[],
 ): Promise<ExitCode> {
   const { shellLine, withSsh } = await import('../../access/ssh.ts');
-  const { attend } = await import('../../access/foreground.ts');
+  const { runInForeground } = await import('../../access/foreground.ts');
   return withSsh(zone, node, ({ machine, sshArgs }) => {
     // Several words are quoted and arrive unchanged. A single word is interpreted by the remote shell.
     const words = command.length > 1 ? [shellLine(command)] : command;
-    return attend(output, 'ssh', [...sshArgs, machine.machine, '--', ...words]);
+    return runInForeground(output, 'ssh', [...sshArgs, machine.machine, '--', ...words]);
   });
 }

@@ -1,9 +1,9 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
 import type { CliCommand } from '../shared/command.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { addZoneLogs } from '../logs/commands.ts';
-import { percent } from '../shared/numbers.ts';
+import { parsePercent } from '../shared/numbers.ts';
 import { parseDurationOrZero } from '../shared/operation-options.ts';
 import type { Prepare } from '../shared/perform.ts';
 import { plansOperation, startsOperation } from '../shared/operation-command.ts';
@@ -49,7 +49,7 @@ export function addZoneCommands(program: CliCommand): void {
     .description("list the environment's zones")
     .example('zone list')
     .action(
-      verb(async (output, options: { all?: boolean }) =>
+      commandAction(async (output, options: { all?: boolean }) =>
         (await import('./show.ts')).listZones(output, options),
       ),
     );
@@ -62,7 +62,7 @@ export function addZoneCommands(program: CliCommand): void {
     .description("show a zone's health, versions, addresses, machines, services, backups and open operations")
     .example('zone show zone03')
     .action(
-      verb(async (output, name: string, options: ShowOptions) =>
+      commandAction(async (output, name: string, options: ShowOptions) =>
         (await import('./show.ts')).printZone(output, name, options),
       ),
     );
@@ -100,7 +100,7 @@ export function addZoneCommands(program: CliCommand): void {
       .option(
         '--share <percent>',
         'percentage of DNS traffic to send to this zone; the rest stays with the promoted zone',
-        percent,
+        parsePercent,
       )
       .option('--withdraw', 'delete the DNS records instead, e.g. before destroying the promoted zone')
       .description("point the environment's DNS records at a zone")
@@ -174,15 +174,15 @@ const addDelegationCommand = (zone: CliCommand): void =>
     .command('delegation')
     .description('print the NS records to add to the parent domain, even before the zones exist')
     .example('zone delegation')
-    .action(verb(printDelegations));
+    .action(commandAction(printDelegations));
 
 async function printDelegations(output: Output): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
-  const { delegations } = await import('../../zones/naming.ts');
+  const { listDelegations } = await import('../../zones/naming.ts');
   const { zoneFileLines } = await import('../../../domain/resources/dns-records.ts');
   const context = loadContext();
-  const document = await withAws(context, (aws) => delegations(context, aws));
+  const document = await withAws(context, (aws) => listDelegations(context, aws));
   const rows = document.zones.map(({ domain, parent, actual, record }) => [
     domain,
     parent?.name ?? 'unknown',
@@ -192,7 +192,7 @@ async function printDelegations(output: Output): Promise<void> {
   output.result(
     { format: 'delegations/1', ...document },
     [
-      table(['zone', 'parent domain', 'records'], rows),
+      formatTable(['zone', 'parent domain', 'records'], rows),
       ...missing.map(({ record }) => zoneFileLines(record).join('\n')),
     ].join('\n\n'),
   );

@@ -3,7 +3,7 @@ import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { expiryProblems } from '../../../domain/pki/expiry.ts';
 import type { MachineRelease } from '../../../domain/zone/state/releases.ts';
-import { table, verb, type Output } from '../../terminal/output.ts';
+import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
@@ -13,7 +13,7 @@ export function addHealthCommands(zone: CliCommand): void {
     .argument('<zone>', 'zone name')
     .description('check each layer of a zone, from etcd to the routers; exits with 1 if one is unhealthy')
     .example('zone health zone03')
-    .action(verb(health));
+    .action(commandAction(health));
 
   startsOperation(
     zone
@@ -33,20 +33,20 @@ export function addHealthCommands(zone: CliCommand): void {
 }
 
 async function health(output: Output, name: string): Promise<ExitCode> {
-  const { activeZone } = await import('../../zones/find-zone.ts');
-  const { lookAtHealth } = await import('../../zones/inspect.ts');
-  const { lookAtReleases } = await import('../../overview/zone.ts');
-  const { Looking } = await import('../../overview/unseen.ts');
+  const { findActiveZone } = await import('../../zones/find-zone.ts');
+  const { queryZoneHealth } = await import('../../zones/inspect.ts');
+  const { readReleases } = await import('../../overview/zone.ts');
+  const { PartialReader } = await import('../../overview/unseen.ts');
   const { releaseLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
-    const manifest = await activeZone(name, context);
+    const manifest = await findActiveZone(name, context);
     const { zone, domain } = manifest;
     const [found, releases, certificates] = await Promise.all([
-      lookAtHealth(client, manifest),
-      lookAtReleases(context, manifest, new Looking()),
+      queryZoneHealth(client, manifest),
+      readReleases(context, manifest, new PartialReader()),
       readZoneCertificates(context, manifest),
     ]);
     const expired = expiryProblems(certificates, 'expired');
@@ -58,7 +58,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...others.map((problem) => ['', '', problem]),
     ]);
     const text = [
-      table(['layer', 'status', ''], rows),
+      formatTable(['layer', 'status', ''], rows),
       ...releaseLines(zone, releases ?? []),
       ...certificateLines(certificates),
       ...expired,
@@ -78,14 +78,14 @@ async function unreachableError(
   releases: readonly MachineRelease[],
   expired: readonly string[],
 ): Promise<ClientError> {
-  const { borderFix } = await import('../../../domain/zone/state/border-needs.ts');
+  const { migrateCommand } = await import('../../../domain/zone/state/border-needs.ts');
   const borders = releases.filter(({ role }) => role === 'border');
   const old = borders.find(({ activities }) => activities?.includes('cluster.watch') !== true);
   const running = borders.map(({ machine, release }) => `; ${machine} runs zonewright ${release}`).join('');
   const reason = old
     ? 'its border is too old to report health'
     : "the zone's Temporal worker is not responding";
-  const expected = old ? `a newer border: run "${borderFix(zone)}"` : 'a border that is running';
+  const expected = old ? `a newer border: run "${migrateCommand(zone)}"` : 'a border that is running';
   const message = [`Cannot inspect ${domain}: ${reason}${running}`, ...expired].join('; ');
   return new ClientError(EXIT.failed, message, {
     expectation: `${expected}; "zonewright zone show ${zone}" shows what is known without the border`,

@@ -2,8 +2,8 @@
 import { withAws } from '../../../connections/aws.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import { lookOver } from '../../overview/zone.ts';
-import { table, type Output } from '../../terminal/output.ts';
+import { readZoneOverview } from '../../overview/zone.ts';
+import { formatTable, type Output } from '../../terminal/output.ts';
 import { zoneText } from '../../terminal/zone.ts';
 import { warnUnreadable } from '../../unreadable.ts';
 import { readEnvironment } from '../../zones/environment.ts';
@@ -18,14 +18,14 @@ export interface ShowOptions {
 export async function printZone(output: Output, name: string, { parts, svg }: ShowOptions): Promise<void> {
   const context = loadContext();
   const manifest = await findZone(name, context);
-  const overview = await lookOver(context, manifest);
+  const overview = await readZoneOverview(context, manifest);
   const document = { ...manifest, ...overview, format: 'zone/1' } as const;
   if (svg === true) {
     const { drawZone } = await import('../../pictures/zone.ts');
     return output.result(document, drawZone(manifest, overview));
   }
   const rows = manifest.made.map(({ step, kind, ref }) => [step, kind, ref?.id ?? 'pending']);
-  const resources = parts === true ? ['', table(['step', 'kind', 'id'], rows)] : [];
+  const resources = parts === true ? ['', formatTable(['step', 'kind', 'id'], rows)] : [];
   output.result(document, [zoneText(manifest, overview), ...resources].join('\n'));
 }
 
@@ -49,7 +49,7 @@ export async function listZones(output: Output, { all }: { all?: boolean }): Pro
   const head = ['zone', 'domain', 'state', 'image', 'resources', 'changed (UTC)'];
   output.result(
     { format: 'zones/1', zones },
-    rows.length > 0 ? table(head, rows) : 'No zones; create one with "zonewright zone create"',
+    rows.length > 0 ? formatTable(head, rows) : 'No zones; create one with "zonewright zone create"',
   );
 }
 

@@ -2,8 +2,8 @@
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { MINUTE } from '../../../domain/durations.ts';
-import { verb, type Output } from '../../terminal/output.ts';
-import { count } from '../shared/numbers.ts';
+import { commandAction, type Output } from '../../terminal/output.ts';
+import { parseCount } from '../shared/numbers.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 
 interface Options {
@@ -24,22 +24,22 @@ export function addWatchCommand(zone: CliCommand): void {
     .option(
       '--most <number>',
       'maximum automatic replacements per day; further ones need an operator',
-      count,
+      parseCount,
       3,
     )
     .option('--end', 'turn automatic replacement off')
     .description('automatically replace machines that are stopped or terminated')
     .example('zone watch zone03 --after 10m')
     .example('zone watch zone03 --end', 'Turn it off')
-    .action(verb(watch));
+    .action(commandAction(watch));
 }
 
 async function watch(output: Output, name: string, { after, most, end }: Options): Promise<void> {
   const { parse } = await import('../../../domain/input/parse.ts');
   const { watchRulesSchema } = await import('../../../domain/zone/operations/watch.ts');
-  const { activeZone, findZone } = await import('../../zones/find-zone.ts');
-  const { beginWatch, endWatch, rulesText } = await import('../../zones/watch.ts');
-  const { actor } = await import('../../operations/actor.ts');
+  const { findActiveZone, findZone } = await import('../../zones/find-zone.ts');
+  const { startWatch, stopWatch, watchRulesText } = await import('../../zones/watch.ts');
+  const { currentActor } = await import('../../operations/actor.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   await withTemporal(async ({ client, context }) => {
@@ -48,22 +48,22 @@ async function watch(output: Output, name: string, { after, most, end }: Options
       // A zone can still be watched after its manifest is lost.
       const { zone } = await findZone(name, context).catch(() => ({ zone: name }));
       const ended = await withAws(context, (aws) =>
-        endWatch(client, aws, { bucket, zone }, `ended by ${actor()}`),
+        stopWatch(client, aws, { bucket, zone }, `ended by ${currentActor()}`),
       );
       const text = ended ? `${zone} is no longer watched` : `${zone} is not being watched`;
       return output.result({ format: 'watch/1', zone, watched: false }, text);
     }
-    const { zone, environment, createdAt } = await activeZone(name, context);
+    const { zone, environment, createdAt } = await findActiveZone(name, context);
     const rules = {
       ...parse(watchRulesSchema, { afterMs: after, most }, 'the options'),
-      approvedBy: actor(),
+      approvedBy: currentActor(),
     };
     await withAws(context, (aws) =>
-      beginWatch(client, aws, { zone, environment, bucket, createdAt, ...rules }),
+      startWatch(client, aws, { zone, environment, bucket, createdAt, ...rules }),
     );
     output.result(
       { format: 'watch/1', zone, watched: true, ...rules },
-      `${zone} is watched: ${rulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
+      `${zone} is watched: ${watchRulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
     );
   });
 }

@@ -9,7 +9,7 @@ import {
   credentialsFolder,
   userFolder,
   type Credential,
-  type WantedCredentials,
+  type CredentialsAnnotation,
 } from '../spec/credentials.ts';
 import { allSecrets } from '../spec/oauth2.ts';
 import {
@@ -17,7 +17,7 @@ import {
   SECRETS_TARGET,
   secretsFolder,
   type Secret,
-  type WantedSecrets,
+  type SecretsAnnotation,
 } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import type { ServiceShape } from './shape.ts';
@@ -29,13 +29,13 @@ interface NodeFolder {
   /** The mount point in containers. */
   readonly target: string;
   /** The pod annotation that tells the node's agent what to put there. */
-  readonly annotation: readonly [name: string, wanted: WantedCredentials | WantedSecrets];
+  readonly annotation: readonly [name: string, wanted: CredentialsAnnotation | SecretsAnnotation];
   /** Files that are also mounted at a path of their own. */
   readonly files?: readonly { readonly subPath: string; readonly mountPath: string }[];
 }
 
 /** The pod's annotations, volumes and mounts for credentials and secrets. They are empty if the service has none. */
-export function givenByNode(
+export function nodeMounts(
   service: string,
   {
     credentials = [],
@@ -92,12 +92,16 @@ function secretsMount(service: string, secrets: readonly Secret[], users: number
 }
 
 /** True if a service's pods wait for credentials or secrets from their node. */
-export const needsItsNode = (
+export const needsNodeMounts = (
   spec: Pick<ServiceSpec, 'service_credentials' | 'secrets' | 'oauth2_clients'>,
 ): boolean => spec.service_credentials.length + allSecrets(spec).length > 0;
 
 /** For a zone without a services CA. @throws {InvalidInput} if the service has credentials */
-export function mustNeedNone(zone: string, service: string, { service_credentials: all }: ServiceSpec): void {
+export function assertNoCredentials(
+  zone: string,
+  service: string,
+  { service_credentials: all }: ServiceSpec,
+): void {
   if (all.length === 0) return;
   const path = `${service}.service_credentials`;
   const expected = `none in zone "${zone}": an earlier release created it without the CA that signs them. Create a new zone for "${service}", or leave them out`;

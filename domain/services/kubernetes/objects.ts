@@ -1,8 +1,8 @@
 import { NUMBER_LABEL, SERVE_PORT, SERVICE_LABEL, SERVING_GATE } from '../../discovery/values.ts';
-import { placedLabel } from '../../zone/spec/node-labels.ts';
-import { mountOf, NOBODY, OWN_VARIABLES } from '../spec/attributes.ts';
+import { placementLabel } from '../../zone/spec/node-labels.ts';
+import { parseMountTarget, NOBODY_UID, RESERVED_VARIABLE_PREFIX } from '../spec/attributes.ts';
 import { escapeDollars } from '../spec/expansion.ts';
-import { givenByNode } from './node-mounts.ts';
+import { nodeMounts } from './node-mounts.ts';
 import type { Generation } from '../state/record.ts';
 import type { HealthCheck, ServiceShape } from './shape.ts';
 import { UNIT_LABEL, UNIT_USER } from './unit.ts';
@@ -12,10 +12,10 @@ export const GENERATION_LABEL = 'zonewright.dev/generation';
 export const VERSION_LABEL = 'zonewright.dev/version';
 export const OPERATION_ANNOTATION = 'zonewright.dev/operation';
 export const NAMESPACE = 'default';
-export const MANAGED = { 'app.kubernetes.io/managed-by': 'zonewright' };
+export const MANAGED_BY_LABEL = { 'app.kubernetes.io/managed-by': 'zonewright' };
 
 /** Name of a generation's StatefulSet; its pods are `web-g2-7`. */
-export const setName = (service: string, generation: number): string => `${service}-g${generation}`;
+export const statefulSetName = (service: string, generation: number): string => `${service}-g${generation}`;
 
 export const generationLabels = (service: string, { generation }: Pick<Generation, 'generation'>) => ({
   [SERVICE_LABEL]: service,
@@ -39,13 +39,13 @@ const GRACE_SECONDS = 30;
  */
 export function statefulSet({ service, generation, version, first, shape }: GenerationObject) {
   const selected = generationLabels(service, { generation });
-  const fromNode = givenByNode(service, shape);
+  const fromNode = nodeMounts(service, shape);
   const unit = shape.unit ? { [UNIT_LABEL]: 'true' } : {};
-  const labels = { ...selected, [VERSION_LABEL]: version, ...MANAGED, ...unit };
+  const labels = { ...selected, [VERSION_LABEL]: version, ...MANAGED_BY_LABEL, ...unit };
   return {
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
-    metadata: { name: setName(service, generation), labels },
+    metadata: { name: statefulSetName(service, generation), labels },
     spec: {
       serviceName: service,
       replicas: 0,
@@ -62,7 +62,7 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
 }
 
 type Labels = Readonly<Record<string, string>>;
-type NodeMounts = ReturnType<typeof givenByNode>;
+type NodeMounts = ReturnType<typeof nodeMounts>;
 
 function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNode: NodeMounts) {
   const { containers, serving, health } = shape;
@@ -128,11 +128,11 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNod
 /** The variables that tell an instance its identity. Its host name also ends with its number: `web-g2-7`. */
 const identityVariables = (service: string) => {
   const field = (name: string, fieldPath: string) => ({
-    name: `${OWN_VARIABLES}${name}`,
+    name: `${RESERVED_VARIABLE_PREFIX}${name}`,
     valueFrom: { fieldRef: { fieldPath } },
   });
   return [
-    { name: `${OWN_VARIABLES}SERVICE`, value: service },
+    { name: `${RESERVED_VARIABLE_PREFIX}SERVICE`, value: service },
     field('INSTANCE', `metadata.labels['${NUMBER_LABEL}']`),
     field('NODE', 'spec.nodeName'),
     field('ADDRESS', 'status.podIP'),
@@ -142,7 +142,7 @@ const identityVariables = (service: string) => {
 type ShapedContainer = ServiceShape['containers'][number];
 
 /** A unit's placeholder container reads none of the unit's files, so it can run as any user. */
-const uidOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY : user);
+const uidOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY_UID : user);
 
 const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: string) => string) =>
   Object.entries(environment)
@@ -177,7 +177,7 @@ export const disruptionBudget = (service: string, minAvailable: number) =>
   ({
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
-    metadata: { name: service, labels: { [SERVICE_LABEL]: service, ...MANAGED } },
+    metadata: { name: service, labels: { [SERVICE_LABEL]: service, ...MANAGED_BY_LABEL } },
     spec: {
       minAvailable,
       selector: { matchLabels: { [SERVICE_LABEL]: service } },
@@ -200,7 +200,7 @@ const affinityOf = (
 ) => ({
   nodeAffinity: {
     requiredDuringSchedulingIgnoredDuringExecution: {
-      nodeSelectorTerms: [{ matchExpressions: [{ key: placedLabel(service), operator: 'Exists' }] }],
+      nodeSelectorTerms: [{ matchExpressions: [{ key: placementLabel(service), operator: 'Exists' }] }],
     },
   },
   ...(onePerNode
@@ -229,7 +229,9 @@ function volumesOf(containers: readonly Mounting[]) {
   const paths = [...new Set(containers.flatMap(({ volumes }) => Object.keys(volumes)))].toSorted();
   const nameOf = (path: string) => `path-${paths.indexOf(path)}`;
   const writers = paths.flatMap((path) => {
-    const first = containers.find(({ volumes: { [path]: to } }) => to !== undefined && !mountOf(to).readOnly);
+    const first = containers.find(
+      ({ volumes: { [path]: to } }) => to !== undefined && !parseMountTarget(to).readOnly,
+    );
     return first === undefined ? [] : [{ name: nameOf(path), user: first.user }];
   });
   return {
@@ -237,7 +239,7 @@ function volumesOf(containers: readonly Mounting[]) {
     mountsOf: ({ volumes }: Mounting) =>
       paths.flatMap((path) => {
         const target = volumes[path];
-        return target === undefined ? [] : [{ name: nameOf(path), ...mountOf(target) }];
+        return target === undefined ? [] : [{ name: nameOf(path), ...parseMountTarget(target) }];
       }),
     initContainers: writers.length === 0 ? [] : [chownContainer(writers)],
   };

@@ -7,7 +7,7 @@ import { allSecrets } from '../spec/oauth2.ts';
 import { quantityValue } from '../spec/quantities.ts';
 import type { Secret } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
-import { placeOf, unitPort } from './unit.ts';
+import { placeholderContainer, unitPort } from './unit.ts';
 import { argumentsOf, referenceNotes } from '../spec/values.ts';
 
 /** `/definitions/<service>` in the discovery etcd: how a service is routed, apart from its instances. */
@@ -68,9 +68,9 @@ export interface ServiceShape {
 }
 
 /** @throws {InvalidInput} if the service has no port, which file validation also refuses */
-export function shapeOf(spec: ServiceSpec): ServiceShape {
+export function serviceShapeOf(spec: ServiceSpec): ServiceShape {
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
-  const containers = port === undefined ? spec.containers : [placeOf(port)];
+  const containers = port === undefined ? spec.containers : [placeholderContainer(port)];
   const secrets = allSecrets(spec);
   const published = spec.public_endpoints.find(({ scheme }) => scheme !== undefined);
   const serving = containers.find(({ port }) =>
@@ -124,13 +124,13 @@ const healthOf = (given: Health | undefined, port: number, secure: boolean): Hea
 });
 
 /** Twelve hexadecimal digits: changes exactly when instances must be replaced. */
-export const versionOf = (shape: ServiceShape): string => sha256Hex(canonicalJson(shape)).slice(0, 12);
+export const serviceVersionOf = (shape: ServiceShape): string => sha256Hex(canonicalJson(shape)).slice(0, 12);
 
 /** The service's `host_port`, which is opened on every worker node. */
 export const workerPortIn = ({ containers }: ServiceSpec): number | undefined =>
   containers.find(({ host_port: port }) => port !== undefined)?.host_port;
 
-export function definitionOf(
+export function serviceDefinitionOf(
   spec: ServiceSpec,
   { port, ports: containers, unit, credentials = [] }: ServiceShape,
 ): ServiceDefinition {
@@ -155,7 +155,7 @@ export function definitionOf(
 /**
  * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: do not reword them.
  */
-export function withoutHandler(name: string, spec: ServiceSpec): string[] {
+export function specificationNotes(name: string, spec: ServiceSpec): string[] {
   const notes: string[] = [];
   const noteIf = (is: boolean, what: string) => is && notes.push(`${name}: ${what}`);
   noteIf(

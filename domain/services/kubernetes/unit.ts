@@ -30,7 +30,7 @@ export const unitPort = ({
   (all.find(({ scheme }) => scheme !== undefined) ?? all[0])?.port ?? health?.port ?? monitored[0]?.port;
 
 /** The placeholder container. Every zone image includes its image. After SIGTERM it runs until the port is closed. */
-export function placeOf(port: number): Container {
+export function placeholderContainer(port: number): Container {
   const listens = `:${port.toString(16).toUpperCase().padStart(4, '0')} 0*:0000 0A`;
   const last = `while grep -qs '${listens}' /proc/net/tcp /proc/net/tcp6; do sleep 0.2; done; exit 0`;
   return {

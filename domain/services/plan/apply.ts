@@ -8,15 +8,15 @@ import {
   type ServiceChange,
 } from './change.ts';
 import { changesText } from './difference.ts';
-import { definitionsOf, mustBeFree } from './free-names.ts';
-import { endpointsIn } from '../spec/endpoints.ts';
+import { definitionsOf, assertClaimsAreFree } from './free-names.ts';
+import { resolveEndpoints } from '../spec/endpoints.ts';
 import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';
 import { nodesText } from './placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import type { Generation, Running } from '../state/record.ts';
+import type { Generation, RunningService } from '../state/record.ts';
 import type { RollOptions, RollPlan } from './roll.ts';
-import { withoutHandler } from '../kubernetes/shape.ts';
+import { specificationNotes } from '../kubernetes/shape.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 export interface Removal {
@@ -51,13 +51,13 @@ export interface ApplyOutline {
   readonly hash: string;
 }
 
-export const outlineOf = ({ rolls, adjustments, unchanged, gone, hash }: ApplyPlan): ApplyOutline => {
+export const applyOutlineOf = ({ rolls, adjustments, unchanged, gone, hash }: ApplyPlan): ApplyOutline => {
   const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
   return { rolls: names(rolls), adjustments: names(adjustments), unchanged, gone: names(gone), hash };
 };
 
 /** Services that a plan changes. */
-export const changedBy = ({ rolls, adjustments, gone }: ApplyOutline, prune: boolean): string[] => [
+export const changedServices = ({ rolls, adjustments, gone }: ApplyOutline, prune: boolean): string[] => [
   ...rolls,
   ...adjustments,
   ...(prune ? gone : []),
@@ -66,7 +66,7 @@ export const changedBy = ({ rolls, adjustments, gone }: ApplyOutline, prune: boo
 export interface ApplyRequest {
   readonly ground: ZoneState;
   readonly services: ServicesSpec;
-  readonly running: Readonly<Record<string, Running>>;
+  readonly running: Readonly<Record<string, RunningService>>;
   readonly options: RollOptions;
   readonly prune: boolean;
   /** The services to plan. Default: all. */
@@ -76,7 +76,7 @@ export interface ApplyRequest {
 /** @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use */
 export function planApply(request: ApplyRequest): ApplyPlan {
   const { ground: zoneState, running, options, prune, only } = request;
-  const services = endpointsIn(zoneState, request.services);
+  const services = resolveEndpoints(zoneState, request.services);
   const isSelected = (service: string) => only === undefined || only.includes(service);
   const rolls: RollPlan[] = [];
   const adjustments: Adjustment[] = [];
@@ -88,7 +88,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
   }
-  mustBeFree(
+  assertClaimsAreFree(
     zoneState.zone,
     Object.fromEntries([...rolls, ...adjustments].map(({ service, definition }) => [service, definition])),
     definitionsOf({ ...zoneState.recorded, ...running }),
@@ -134,7 +134,7 @@ function notesOf(
     const closedPortNote = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
     return [
       service,
-      [...withoutHandler(service, spec), ...(port === undefined ? [] : [closedPortNote])],
+      [...specificationNotes(service, spec), ...(port === undefined ? [] : [closedPortNote])],
     ] as const;
   });
   return Object.fromEntries(all.filter(([, notes]) => notes.length > 0));
@@ -149,7 +149,7 @@ const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): App
   );
 
 /** Formats a plan for approval. */
-export function applyText(plan: ApplyPlan, zoneState: ZoneState): string {
+export function applyPlanText(plan: ApplyPlan, zoneState: ZoneState): string {
   const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
   const whereIs = (service: string) =>
     `${service}${placements[service] ? ` (on ${nodesText(placements[service])})` : ''}`;

@@ -1,5 +1,5 @@
 import { InvalidInput } from '../../errors.ts';
-import { countOfSome, type SomeInstances } from '../spec/strategy.ts';
+import { resolveInstanceCount, type CountOrPercentage } from '../spec/strategy.ts';
 
 /** Each batch adds a wait to the workflow history, which has no room for hundreds. */
 const MAX_BATCHES = 50;
@@ -11,13 +11,13 @@ const MAX_BATCHES = 50;
  * @param first the size of the first batch, if it differs
  * @throws {InvalidInput} if there would be too many batches
  */
-export function batchesOf(
+export function rollBatches(
   service: string,
   count: number,
-  wanted: SomeInstances = Math.max(10, Math.ceil(count / 4)),
+  wanted: CountOrPercentage = Math.max(10, Math.ceil(count / 4)),
   first = 0,
 ): number[] {
-  const size = countOfSome(wanted, count);
+  const size = resolveInstanceCount(wanted, count);
   const batches = Math.ceil((count - first) / size);
   if (batches > MAX_BATCHES) {
     const least = Math.ceil(count / MAX_BATCHES);

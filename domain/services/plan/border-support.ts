@@ -44,7 +44,7 @@ function pathsIn({ properties = {}, items, anyOf = [] }: Schema, at: readonly st
 /**
  * This release's attributes that older borders may lack. Borders report this list, and plans check files against it.
  */
-export function laterAttributes(): readonly string[] {
+export function newerAttributes(): readonly string[] {
   const schemaOf = () => z.toJSONSchema(serviceSchema, { io: 'input', unrepresentable: 'any' }) as Schema;
   return (later ??= [...new Set(pathsIn(schemaOf()))].filter((path) => !BASE_ATTRIBUTES.has(path)));
 }
@@ -68,7 +68,7 @@ function givenAt(
  * @param known the newer attributes that the border reports; `undefined` if it has not been queried yet
  * @throws {InvalidInput} naming each attribute that the border does not support
  */
-export function mustBeKnown(
+export function assertBorderSupports(
   zone: string,
   service: string,
   spec: ServiceSpec,
@@ -76,7 +76,7 @@ export function mustBeKnown(
 ): void {
   if (known === undefined) return;
   const expected = `no value: the border of ${zone} has an older image, which does not support this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
-  const issues = laterAttributes()
+  const issues = newerAttributes()
     .filter((path) => !known.includes(path))
     .flatMap((path) => givenAt(spec, path.split('.'), service))
     .map((one) => ({ ...one, expected }));

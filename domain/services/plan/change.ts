@@ -2,21 +2,21 @@
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import { isSame } from '../../same.ts';
-import { batchesOf } from './batches.ts';
-import { mustNotPassForMachines } from '../spec/deprecated.ts';
+import { isEqualJson } from '../../same.ts';
+import { rollBatches } from './batches.ts';
+import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
 import { changesText } from './difference.ts';
 import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';
-import { mustBeKnown } from './border-support.ts';
-import { EVERYBODY, nodesText, placeMore } from './placement.ts';
-import { generationsOf, type Generation, type Running } from '../state/record.ts';
+import { assertBorderSupports } from './border-support.ts';
+import { ALL_WORKERS_GROUP, nodesText, placeAfterScaling } from './placement.ts';
+import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
 import {
-  budgetOf,
-  countOf,
-  definitionIn,
-  mustRunSomewhere,
-  placementOf,
+  minAvailableOf,
+  desiredInstanceCount,
+  definitionForDomain,
+  assertServiceCanRun,
+  desiredPlacement,
   planRoll,
   rollText,
   type RollOptions,
@@ -24,8 +24,13 @@ import {
   type RollRequest,
 } from './roll.ts';
 import type { ServiceSpec } from '../spec/service.ts';
-import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from '../kubernetes/shape.ts';
-import { countOfSome } from '../spec/strategy.ts';
+import {
+  serviceShapeOf,
+  serviceVersionOf,
+  type HealthCheck,
+  type ServiceDefinition,
+} from '../kubernetes/shape.ts';
+import { resolveInstanceCount } from '../spec/strategy.ts';
 import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from '../spec/values.ts';
 
 /** The desired state of one service. */
@@ -55,7 +60,7 @@ export interface ChangeRequest extends RollRequest {
 export const changeRequest = (
   zoneState: ZoneState,
   desired: DesiredService,
-  running: Running | undefined,
+  running: RunningService | undefined,
 ): ChangeRequest => ({
   ...desired,
   zone: zoneState.zone,
@@ -105,12 +110,13 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
  */
 export function planChange(request: ChangeRequest): ServiceChange | undefined {
   const { zone, service, spec, running, known, restart = false } = request;
-  mustBeKnown(zone, service, spec, known);
-  mustNotPassForMachines(service, spec, known);
+  assertBorderSupports(zone, service, spec, known);
+  assertNoMachineImpersonation(service, spec, known);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
   if (only === undefined || others.length > 0 || restart) return planRoll(request);
   const isCurrent =
-    only.version === versionOf(shapeOf(spec)) || isUnchangedLegacy(only, spec, request.specified);
+    only.version === serviceVersionOf(serviceShapeOf(spec)) ||
+    isUnchangedLegacy(only, spec, request.specified);
   const stays = isCurrent && (!request.placedAt || placementFor(request, only));
   return stays ? adjustment(request, only) : planRoll(request);
 }
@@ -120,15 +126,20 @@ const placementFor = (
   { service, spec, workers, placedAt }: ChangeRequest,
   runs: Generation,
 ): Placement | undefined =>
-  placedAt && placeMore(placedAt, placementOf(service, spec, workers), countOf(spec, workers) - runs.count);
+  placedAt &&
+  placeAfterScaling(
+    placedAt,
+    desiredPlacement(service, spec, workers),
+    desiredInstanceCount(spec, workers) - runs.count,
+  );
 
 /** @throws {ZonewrightError} `Conflict` if there is nothing to change */
-export function mustChange(request: ChangeRequest): ServiceChange {
+export function planRequiredChange(request: ChangeRequest): ServiceChange {
   const change = planChange(request);
   if (change) return change;
   const { zone, service, spec, running } = request;
   const [only] = running.filter(({ count }) => count > 0);
-  const version = only?.version ?? versionOf(shapeOf(spec));
+  const version = only?.version ?? serviceVersionOf(serviceShapeOf(spec));
   const count = only?.count ?? 0;
   throw new ZonewrightError(
     'Conflict',
@@ -139,16 +150,16 @@ export function mustChange(request: ChangeRequest): ServiceChange {
 
 function adjustment(request: ChangeRequest, runs: Generation): Adjustment | undefined {
   const { zone, service, spec, specified, definedAs, placedAt, options } = request;
-  const count = countOf(spec, request.workers);
+  const count = desiredInstanceCount(spec, request.workers);
   const placement = placementFor(request, runs);
   const batch = options.batch ?? spec.strategy?.batch;
   // Scaling down is allowed even if the zone could no longer start this service.
-  if (count > runs.count || count === 0) mustRunSomewhere(request);
-  const definition = definitionIn(service, spec, request.domain);
+  if (count > runs.count || count === 0) assertServiceCanRun(request);
+  const definition = definitionForDomain(service, spec, request.domain);
   const isDefined =
-    isSame(definition, definedAs) ||
+    isEqualJson(definition, definedAs) ||
     (isLegacyVersion(runs, spec) && isLegacyDefinition(definedAs, definition));
-  if (count === runs.count && isDefined && isSame(spec, specified)) return undefined;
+  if (count === runs.count && isDefined && isEqualJson(spec, specified)) return undefined;
   const plan = {
     zone,
     service,
@@ -158,25 +169,27 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
     definition,
     options,
     batches:
-      count > runs.count ? batchesOf(service, count - runs.count, batch && countOfSome(batch, count)) : [],
-    health: shapeOf(spec).health,
+      count > runs.count
+        ? rollBatches(service, count - runs.count, batch && resolveInstanceCount(batch, count))
+        : [],
+    health: serviceShapeOf(spec).health,
     ...(definedAs === undefined ? {} : { definedAs }),
     ...(placement === undefined ? {} : { placement }),
     ...(placedAt === undefined ? {} : { placedAt }),
-    minAvailable: budgetOf(spec, count),
+    minAvailable: minAvailableOf(spec, count),
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
 /** Instances that an adjustment starts; with a count of 0 where it starts none. */
-export const added = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
+export const addedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + runs.count,
   count: Math.max(0, count - runs.count),
 });
 
 /** Instances that an adjustment stops. */
-export const ended = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
+export const removedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + count,
   count: Math.max(0, runs.count - count),
@@ -185,7 +198,7 @@ export const ended = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Gene
 /** True if an earlier release started these instances, and did not give them the values that `specified` has. */
 function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
   if (old.length === 0 || !hasCorrectedValues(specified)) return false;
-  const version = versionOf(shapeOf(specified));
+  const version = serviceVersionOf(serviceShapeOf(specified));
   return !old.some((one) => one.version === version || isUnchangedLegacy(one, specified, specified));
 }
 
@@ -205,7 +218,7 @@ export function changeText(change: ServiceChange, specified: ServiceSpec | undef
     ].join('\n');
   }
   const { service, runs, minAvailable, spec, placement } = change;
-  const [more, fewer] = [added(change), ended(change)];
+  const [more, fewer] = [addedInstances(change), removedInstances(change)];
   const stay = { ...runs, count: runs.count - fewer.count };
   return [
     `${service}: ${instancesText(service, stay)} ${stay.count === 1 ? 'stays' : 'stay'} (${runs.version})`,
@@ -226,7 +239,7 @@ export function changeText(change: ServiceChange, specified: ServiceSpec | undef
 
 /** True if 0.1.0 would have given this version to instances of this specification. */
 function isLegacyVersion({ version }: Pick<Generation, 'version'>, spec: ServiceSpec): boolean {
-  const { containers, args, ports, serving, port, health } = shapeOf(spec);
+  const { containers, args, ports, serving, port, health } = serviceShapeOf(spec);
   const shape = {
     containers: containers.map(({ name, image, volumes }) => ({ name, image, volumes })),
     args,
@@ -237,7 +250,8 @@ function isLegacyVersion({ version }: Pick<Generation, 'version'>, spec: Service
   };
   const { scheduling_group: group } = spec;
   // Parsing turns the group "all" into no group; 0.1.0 hashed it like any other.
-  const shapes = group === undefined ? [shape, { ...shape, group: EVERYBODY }] : [{ ...shape, group }];
+  const shapes =
+    group === undefined ? [shape, { ...shape, group: ALL_WORKERS_GROUP }] : [{ ...shape, group }];
   return shapes.some((one) => sha256Hex(canonicalJson(one)).slice(0, 12) === version);
 }
 
@@ -252,13 +266,15 @@ const isUnchangedLegacy = (
   applied: ServiceSpec | undefined,
 ): boolean =>
   applied !== undefined &&
-  shapeOf(spec).escaped === undefined &&
+  serviceShapeOf(spec).escaped === undefined &&
   isLegacyVersion(running, spec) &&
-  isSame(shapeOf(spec), shapeOf(applied));
+  isEqualJson(serviceShapeOf(spec), serviceShapeOf(applied));
 
 /** True if `stored` is what 0.1.0 wrote for `wanted`. Later releases list the ports of containers. */
 const isLegacyDefinition = (stored: ServiceDefinition | undefined, wanted: ServiceDefinition): boolean =>
-  stored !== undefined && stored.containers === undefined && isSame(routingOf(stored), routingOf(wanted));
+  stored !== undefined &&
+  stored.containers === undefined &&
+  isEqualJson(routingOf(stored), routingOf(wanted));
 
 const routingOf = ({ scheme, hostPort, publicNames, port }: ServiceDefinition): readonly unknown[] => [
   scheme,

@@ -1,5 +1,5 @@
 /** Compares two specifications of a service. The resulting lines are part of the plan's hash: do not reword them. */
-import { isSame } from '../../same.ts';
+import { isEqualJson } from '../../same.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
@@ -13,11 +13,11 @@ export interface Difference {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export const differencesOf = (before: ServiceSpec, after: ServiceSpec): Difference[] =>
+export const specDifferences = (before: ServiceSpec, after: ServiceSpec): Difference[] =>
   between('', before, after);
 
 function between(path: string, before: unknown, after: unknown): Difference[] {
-  if (isSame(before, after)) return [];
+  if (isEqualJson(before, after)) return [];
   const [one, other] = [fieldsOf(before), fieldsOf(after)];
   if (one === undefined || other === undefined)
     return [{ path, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) }];
@@ -39,7 +39,7 @@ function fieldsOf(value: unknown): Fields | undefined {
 export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
   before === undefined
     ? []
-    : differencesOf(before, after).map(
+    : specDifferences(before, after).map(
         ({ path, ...values }) => `${path}: ${valueText(values.before)} → ${valueText(values.after)}`,
       );
 

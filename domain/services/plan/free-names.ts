@@ -1,4 +1,4 @@
-import { clashes, type Reach } from '../../discovery/claims.ts';
+import { findClaimConflicts, type RoutingClaims } from '../../discovery/claims.ts';
 import { InvalidInput } from '../../errors.ts';
 
 /**
@@ -9,14 +9,14 @@ import { InvalidInput } from '../../errors.ts';
  * @param held the current claims of all services in the zone, whichever file they came from
  * @throws {InvalidInput} naming each conflict
  */
-export function mustBeFree(
+export function assertClaimsAreFree(
   zone: string,
-  wanted: Readonly<Record<string, Reach>>,
-  held: Readonly<Record<string, Reach>>,
+  wanted: Readonly<Record<string, RoutingClaims>>,
+  held: Readonly<Record<string, RoutingClaims>>,
 ): void {
   const all = new Map(Object.entries(held));
   const issues = Object.entries(wanted).flatMap(([service, reach]) =>
-    clashes(service, reach, all).map(({ of, value, holder }) => ({
+    findClaimConflicts(service, reach, all).map(({ of, value, holder }) => ({
       path:
         of === 'service' ? service : `${service}.${of === 'host_port' ? 'containers' : 'public_endpoints'}`,
       value,
@@ -28,8 +28,8 @@ export function mustBeFree(
 
 /** The definitions of observed or recorded services. Services without one are left out. */
 export const definitionsOf = (
-  services: Readonly<Record<string, { readonly definition?: Reach | undefined }>>,
-): Record<string, Reach> =>
+  services: Readonly<Record<string, { readonly definition?: RoutingClaims | undefined }>>,
+): Record<string, RoutingClaims> =>
   Object.fromEntries(
     Object.entries(services).flatMap(([name, { definition }]) => (definition ? [[name, definition]] : [])),
   );

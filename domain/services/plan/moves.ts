@@ -6,7 +6,7 @@ import type { Generation } from '../state/record.ts';
  */
 export type Move = { readonly start: number } | { readonly stop: readonly Generation[] };
 
-export interface Room {
+export interface SurgeLimits {
   /** How many instances may run beyond the desired number. */
   readonly surge: number;
   /** How many of the desired instances may be unavailable. */
@@ -17,18 +17,18 @@ export interface Room {
 const MAX_MOVES = 40;
 
 /** Orders a roll's starts and stops. @throws {InvalidInput} if the limits allow no progress, or need too many moves */
-export function movesOf(
+export function planRollMoves(
   service: string,
   count: number,
   old: readonly Generation[],
-  { surge, missing }: Room,
+  { surge, missing }: SurgeLimits,
 ): readonly Move[] {
   const refuse = (expected: string) =>
     new InvalidInput(`the roll of "${service}"`, [{ path: 'strategy.surge', value: surge, expected }]);
   if (surge + missing === 0) throw refuse('at least 1 if max_unavailable is 0');
   const moves: Move[] = [];
   let [staying, started] = [old, 0];
-  for (let left = sumOf(old); started < count || left > 0;) {
+  for (let left = totalInstances(old); started < count || left > 0;) {
     const coming = Math.min(count - started, count + surge - left - started);
     if (coming > 0) moves.push({ start: (started += coming) });
     const going = Math.min(left, Math.max(0, left + started - (count - missing)));
@@ -41,7 +41,7 @@ export function movesOf(
   throw refuse(`at least ${least}: a roll can have at most ${MAX_MOVES} start and stop steps`);
 }
 
-export const sumOf = (some: readonly Pick<Generation, 'count'>[]): number =>
+export const totalInstances = (some: readonly Pick<Generation, 'count'>[]): number =>
   some.reduce((sum, { count }) => sum + count, 0);
 
 /**

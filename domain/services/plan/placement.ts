@@ -4,7 +4,7 @@
  */
 import type { Placement } from '../../resources/service-placement.ts';
 import { sha256Hex } from '../../hash.ts';
-import { isSame } from '../../same.ts';
+import { isEqualJson } from '../../same.ts';
 
 /** The properties of a worker node that placement uses. */
 export interface WorkerNode {
@@ -17,14 +17,14 @@ export interface WorkerNode {
 }
 
 /** The group that contains every worker node, as in Ansible. */
-export const EVERYBODY = 'all';
+export const ALL_WORKERS_GROUP = 'all';
 
 /** Workers that a service may run on. */
 export const eligibleWorkers = (
   workers: readonly WorkerNode[],
-  group: string = EVERYBODY,
+  group: string = ALL_WORKERS_GROUP,
 ): readonly WorkerNode[] =>
-  group === EVERYBODY ? workers : workers.filter(({ groups }) => groups.includes(group));
+  group === ALL_WORKERS_GROUP ? workers : workers.filter(({ groups }) => groups.includes(group));
 
 /**
  * Ranks the worker nodes for a service: the first of each availability zone, then the second of each, and so on. The
@@ -49,14 +49,14 @@ function rankWorkers(service: string, workers: readonly WorkerNode[]): readonly 
 export const placeService = (
   service: string,
   workers: readonly WorkerNode[],
-  { group = EVERYBODY, count }: { readonly group?: string | undefined; readonly count: number },
+  { group = ALL_WORKERS_GROUP, count }: { readonly group?: string | undefined; readonly count: number },
 ): Placement => ({
   group,
   nodes: nodesOf(rankWorkers(service, eligibleWorkers(workers, group)).slice(0, count)),
 });
 
 /** The placement after some worker nodes are removed. Others replace them, and nothing else moves. */
-export function placeWithout(
+export function placeOnRemainingWorkers(
   service: string,
   { group, nodes }: Placement,
   remaining: readonly WorkerNode[],
@@ -77,7 +77,7 @@ const STANDBY_NODES = 3;
  * True if a node runs a service or is one of its standby nodes. Standby nodes can get its credentials and secrets too,
  * so that an evicted instance can start there.
  */
-export function isForWorker(
+export function isPlacedOrStandby(
   service: string,
   { group, nodes }: Placement,
   workers: readonly WorkerNode[],
@@ -98,7 +98,11 @@ export function isForWorker(
  * @param added the number of new instances
  * @returns `undefined` if a running instance would have to move
  */
-export function placeMore(placed: Placement, wanted: Placement, added: number): Placement | undefined {
+export function placeAfterScaling(
+  placed: Placement,
+  wanted: Placement,
+  added: number,
+): Placement | undefined {
   const gained = Object.keys(wanted.nodes).filter(
     (machine) => placed.nodes[machine] !== wanted.nodes[machine],
   );
@@ -116,5 +120,5 @@ export const nodesText = ({ nodes }: Placement): string =>
     .join(', ');
 
 /** A suffix that names the current nodes, if the planned placement differs. */
-export const wasAt = (placement: Placement, before: Placement | undefined): string =>
-  before === undefined || isSame(placement, before) ? '' : ` (now on ${nodesText(before)})`;
+export const currentNodesSuffix = (placement: Placement, before: Placement | undefined): string =>
+  before === undefined || isEqualJson(placement, before) ? '' : ` (now on ${nodesText(before)})`;

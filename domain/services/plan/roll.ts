@@ -4,35 +4,41 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import { isWithin } from '../../zone/spec/host-paths.ts';
 import type { ImageRules } from '../../zone/spec/image-rules.ts';
-import { mountOf } from '../spec/attributes.ts';
+import { parseMountTarget } from '../spec/attributes.ts';
 import {
   rolloutSettingsOf,
   rolloutSettingsText,
-  mustBeMeasured,
+  assertGateHasServer,
   type RolloutSettings,
 } from './rollout-settings.ts';
 import { credentialText } from '../spec/credentials.ts';
-import { mustNeedNone } from '../kubernetes/node-mounts.ts';
+import { assertNoCredentials } from '../kubernetes/node-mounts.ts';
 import { instancesText } from '../state/instances.ts';
 import { secretLines } from '../spec/oauth2.ts';
 import { statefulSet } from '../kubernetes/objects.ts';
-import { eligibleWorkers, nodesText, placeService, wasAt, type WorkerNode } from './placement.ts';
+import {
+  eligibleWorkers,
+  nodesText,
+  placeService,
+  currentNodesSuffix,
+  type WorkerNode,
+} from './placement.ts';
 import { generationsOf, type Generation } from '../state/record.ts';
-import { mustHaveVersions } from '../state/secret-versions.ts';
+import { assertSecretVersions } from '../state/secret-versions.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import {
-  definitionOf,
-  shapeOf,
-  versionOf,
+  serviceDefinitionOf,
+  serviceShapeOf,
+  serviceVersionOf,
   type ServiceDefinition,
   type ServiceShape,
 } from '../kubernetes/shape.ts';
-import { countOfSome, DAY_SECONDS, someInstances } from '../spec/strategy.ts';
+import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../spec/strategy.ts';
 
 /** The options given when a roll is started. They override the service's `strategy`. */
 export const rollOptionsSchema = z.strictObject({
   /** Instances started at the same time. */
-  batch: someInstances.optional(),
+  batch: instanceCountSchema.optional(),
   /** How long the new instances must keep serving after the old ones have stopped, before the commit point. */
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
   /** Users are notified if a wait takes longer than this. */
@@ -90,14 +96,21 @@ export interface RollPlan extends RolloutSettings {
 }
 
 /** The desired number of instances. */
-export const countOf = (
+export const desiredInstanceCount = (
   { num_instances: wanted, scheduling_group: group }: ServiceSpec,
   workers: readonly WorkerNode[],
 ): number => (wanted === 'all' ? eligibleWorkers(workers, group).length : wanted);
 
 /** The desired placement. */
-export const placementOf = (service: string, spec: ServiceSpec, workers: readonly WorkerNode[]): Placement =>
-  placeService(service, workers, { group: spec.scheduling_group, count: countOf(spec, workers) });
+export const desiredPlacement = (
+  service: string,
+  spec: ServiceSpec,
+  workers: readonly WorkerNode[],
+): Placement =>
+  placeService(service, workers, {
+    group: spec.scheduling_group,
+    count: desiredInstanceCount(spec, workers),
+  });
 
 /**
  * Plans to replace all instances of a service. The new ones are numbered from the highest number in use.
@@ -106,21 +119,21 @@ export const placementOf = (service: string, spec: ServiceSpec, workers: readonl
  */
 export function planRoll(request: RollRequest): RollPlan {
   const { zone, service, spec, running, workers, options, definedAs, placedAt } = request;
-  mustRunSomewhere(request);
-  const shape = shapeOf(spec);
-  const count = countOf(spec, workers);
-  const placement = placementOf(service, spec, workers);
-  const version = versionOf(shape);
+  assertServiceCanRun(request);
+  const shape = serviceShapeOf(spec);
+  const count = desiredInstanceCount(spec, workers);
+  const placement = desiredPlacement(service, spec, workers);
+  const version = serviceVersionOf(shape);
   const old = generationsOf(running)
     .filter((one) => one.count > 0)
     .toSorted((a, b) => a.first - b.first);
   const next: Generation = {
     generation: Math.max(0, ...running.map(({ generation }) => generation)) + 1,
     version,
-    first: highest(running) + 1,
+    first: highestInstanceNumber(running) + 1,
     count,
   };
-  const after = budgetOf(spec, count);
+  const after = minAvailableOf(spec, count);
   const oldCount = old.reduce((sum, one) => sum + one.count, 0);
   const plan = {
     zone,
@@ -133,7 +146,7 @@ export function planRoll(request: RollRequest): RollPlan {
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape }),
     budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
-    definition: definitionIn(service, spec, request.domain),
+    definition: definitionForDomain(service, spec, request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
     ...rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old }),
@@ -143,30 +156,30 @@ export function planRoll(request: RollRequest): RollPlan {
 }
 
 /** The highest instance number in use, or 0. */
-export const highest = (running: readonly Pick<Generation, 'first' | 'count'>[]): number =>
+export const highestInstanceNumber = (running: readonly Pick<Generation, 'first' | 'count'>[]): number =>
   Math.max(0, ...running.map(({ first, count }) => first + count - 1));
 
 /** The disruption budget: how many instances must keep serving during evictions. */
-export const budgetOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
-  countOfSome(wanted ?? count, count);
+export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
+  resolveInstanceCount(wanted ?? count, count);
 
 /** The definition with full host names. The service's own name is left out, because it is always routed. */
-export function definitionIn(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {
-  const definition = definitionOf(spec, shapeOf(spec));
+export function definitionForDomain(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {
+  const definition = serviceDefinitionOf(spec, serviceShapeOf(spec));
   const others = definition.publicNames.filter((name) => name !== service);
   return { ...definition, publicNames: others.map((name) => `${name}.${domain}`) };
 }
 
 /** @throws {InvalidInput} if the service has no node to run on, or uses something that the zone does not allow */
-export function mustRunSomewhere(request: RollRequest): void {
+export function assertServiceCanRun(request: RollRequest): void {
   const { zone, service, spec, workers, images } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
   assertAllowedImages(service, spec, images);
   assertAllowedMounts(service, spec, request.hostVolumes);
-  if (!hasServicesAuthority) mustNeedNone(zone, service, spec);
-  mustHaveVersions(service, spec);
-  if (!isMonitored) mustBeMeasured(service, spec.strategy);
-  assertEnoughWorkers(service, spec, workers, countOf(spec, workers));
+  if (!hasServicesAuthority) assertNoCredentials(zone, service, spec);
+  assertSecretVersions(service, spec);
+  if (!isMonitored) assertGateHasServer(service, spec.strategy);
+  assertEnoughWorkers(service, spec, workers, desiredInstanceCount(spec, workers));
 }
 
 /** Formats a roll's plan for approval. */
@@ -186,7 +199,7 @@ export function rollText(plan: RollPlan): string {
     shape.unit
       ? `  unit       ${service}@.service of the machines' image`
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
-    `  nodes      ${nodesText(placement)}${wasAt(placement, placedAt)}`,
+    `  nodes      ${nodesText(placement)}${currentNodesSuffix(placement, placedAt)}`,
     `  reached    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
     ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, generated on each node`),
     ...secretLines(spec).map((line) => `  ${line}`),
@@ -233,7 +246,7 @@ function assertAllowedMounts(
 ): void {
   const issues = containers.flatMap(({ volumes }, index) =>
     Object.entries(volumes).flatMap(([source, target]) => {
-      const { readOnly } = mountOf(target);
+      const { readOnly } = parseMountTarget(target);
       const allowed = [...(readOnly ? READABLE : WRITABLE), ...hostVolumes];
       if (isWithin(source, allowed)) return [];
       const expected = `a path in ${allowed.join(', ')}${readOnly ? '' : ' for ":rw"'}; "hostVolumes" in the zone's file allows others`;

@@ -5,15 +5,15 @@
 import { InvalidInput } from '../../errors.ts';
 import {
   boundText,
-  countOfSome,
+  resolveInstanceCount,
   gateAddressProblem,
   type Gate,
   type ServiceStrategy,
-  type SomeInstances,
+  type CountOrPercentage,
 } from '../spec/strategy.ts';
 import type { Generation } from '../state/record.ts';
-import { batchesOf } from './batches.ts';
-import { movesOf, sumOf, type Move, type Room } from './moves.ts';
+import { rollBatches } from './batches.ts';
+import { planRollMoves, totalInstances, type Move, type SurgeLimits } from './moves.ts';
 
 /** Settings that were not requested are absent. */
 export interface RolloutSettings {
@@ -43,7 +43,7 @@ export interface RolloutOverrides {
   readonly strategy: ServiceStrategy | undefined;
   /** The options given when the roll was started. */
   readonly options: {
-    readonly batch?: SomeInstances | undefined;
+    readonly batch?: CountOrPercentage | undefined;
     readonly soakSeconds?: number | undefined;
   };
   /** The desired number of instances. */
@@ -65,10 +65,10 @@ export function rolloutSettingsOf({
   const room = surgeLimitsOf(strategy, count);
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
-    batches: batchesOf(service, count, options.batch ?? strategy.batch, canary?.count),
+    batches: rollBatches(service, count, options.batch ?? strategy.batch, canary?.count),
     ...(canary ? { canary } : {}),
     ...(strategy.gate ? { gate: strategy.gate } : {}),
-    ...(isTight ? { moves: movesOf(service, count, old, room) } : {}),
+    ...(isTight ? { moves: planRollMoves(service, count, old, room) } : {}),
     least: count - room.missing,
     soakSeconds: options.soakSeconds ?? defaultSoakSeconds(strategy),
     ...(strategy.on_failure === 'roll-back' ? { onFailure: strategy.on_failure } : {}),
@@ -82,14 +82,17 @@ export function rolloutSettingsOf({
 function surgeLimitsOf(
   { surge = '100%', max_unavailable: wanted = 0 }: ServiceStrategy,
   count: number,
-): Room {
-  const room = { surge: countOfSome(surge, count), missing: countOfSome(wanted, count, Math.floor) };
-  const isRoundedAway = room.surge + room.missing === 0 && countOfSome(wanted, count) > 0;
+): SurgeLimits {
+  const room = {
+    surge: resolveInstanceCount(surge, count),
+    missing: resolveInstanceCount(wanted, count, Math.floor),
+  };
+  const isRoundedAway = room.surge + room.missing === 0 && resolveInstanceCount(wanted, count) > 0;
   return isRoundedAway ? { surge: 0, missing: 1 } : room;
 }
 
 /** For a zone without its own Prometheus. @throws {InvalidInput} if the metric gate names no other server */
-export function mustBeMeasured(service: string, { gate }: ServiceStrategy = {}): void {
+export function assertGateHasServer(service: string, { gate }: ServiceStrategy = {}): void {
   if (gate === undefined || gate.prometheus !== undefined) return;
   const expected =
     'the URL of a Prometheus server that sees all requests; a zone has its own only with "monitoring" and a single border';
@@ -109,7 +112,7 @@ function assertUsableGateAddress(service: string, gate: Gate | undefined): void 
 
 const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSettings['canary'] =>
   canary && {
-    count: countOfSome(canary.instances, count),
+    count: resolveInstanceCount(canary.instances, count),
     ...(canary.pause_seconds === undefined ? {} : { pauseSeconds: canary.pause_seconds }),
   };
 
@@ -123,7 +126,7 @@ export function rolloutSettingsText({
 }: RolloutSettings): string[] {
   const pause = canary?.pauseSeconds === undefined ? 'until a user approves' : `for ${canary.pauseSeconds} s`;
   const room = moves.map((move) =>
-    'start' in move ? `scale new to ${move.start}` : `stop ${sumOf(move.stop)} old`,
+    'start' in move ? `scale new to ${move.start}` : `stop ${totalInstances(move.stop)} old`,
   );
   return [
     `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)}`,

@@ -3,10 +3,10 @@ import type { PlanOf } from '../../resources/index.ts';
 import { authorityStep } from '../../zone/steps/access-steps.ts';
 import type { ManifestEntry, ZoneManifest } from '../../zone/state/manifest.ts';
 import type { ImageRules } from '../../zone/spec/image-rules.ts';
-import { carriesPods, groupsIn } from '../../zone/spec/node-labels.ts';
-import { placeWithout, type WorkerNode } from './placement.ts';
+import { runsPods, groupsIn } from '../../zone/spec/node-labels.ts';
+import { placeOnRemainingWorkers, type WorkerNode } from './placement.ts';
 import { emptyRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
-import { isSame } from '../../same.ts';
+import { isEqualJson } from '../../same.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 /** The state of a zone that service plans are computed from. */
@@ -65,8 +65,8 @@ export const specsOf = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec
 export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
   Object.fromEntries(
     Object.entries(recorded).flatMap(([service, { placement, ...one }]) => {
-      const next = placement && placeWithout(service, placement, workers);
-      return next && !isSame(next, placement) ? [[service, { ...one, placement: next }]] : [];
+      const next = placement && placeOnRemainingWorkers(service, placement, workers);
+      return next && !isEqualJson(next, placement) ? [[service, { ...one, placement: next }]] : [];
     }),
   );
 
@@ -74,7 +74,7 @@ export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['reco
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   if (kind !== 'node-admission' || ref === undefined) return [];
   const { instanceId, labels } = plan as PlanOf<'node-admission'>;
-  if (!carriesPods(labels)) return [];
+  if (!runsPods(labels)) return [];
   const availabilityZone = labels['topology.kubernetes.io/zone'] ?? '';
   return [{ machine: step.split('/')[1] ?? '', instanceId, availabilityZone, groups: groupsIn(labels) }];
 }

@@ -21,23 +21,23 @@ export const imageName = text(
 );
 
 /** Parses a mount target: `/data`, `/data:ro` or `/data:rw`. */
-export function mountOf(target: string): { readonly mountPath: string; readonly readOnly: boolean } {
+export function parseMountTarget(target: string): { readonly mountPath: string; readonly readOnly: boolean } {
   return { mountPath: target.replace(/:r[ow]$/, ''), readOnly: !target.endsWith(':rw') };
 }
 
-const targetPath = z.string().refine((target) => isPath(mountOf(target).mountPath), {
+const targetPath = z.string().refine((target) => isPath(parseMountTarget(target).mountPath), {
   error: 'an absolute path in the container, e.g. "/data", or "/data:rw" to make it writable',
 });
 const volumes = z.record(hostPath, targetPath);
 
 /** The prefix of the variables that zonewright sets in every container; see `objects.ts`. */
-export const OWN_VARIABLES = 'ZONEWRIGHT_';
+export const RESERVED_VARIABLE_PREFIX = 'ZONEWRIGHT_';
 
 const variable = z
   .string()
   .regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'the name of a variable: letters, digits and "_"')
-  .refine((name) => !name.startsWith(OWN_VARIABLES), {
-    error: `another name: the prefix ${OWN_VARIABLES} is reserved`,
+  .refine((name) => !name.startsWith(RESERVED_VARIABLE_PREFIX), {
+    error: `another name: the prefix ${RESERVED_VARIABLE_PREFIX} is reserved`,
   });
 /** Fractions and booleans are refused, because converting them back to text may not give what the user wrote. */
 const variableValue = z.union([z.string(), z.int().transform(String)], {
@@ -56,7 +56,7 @@ const resources = z.strictObject({
 });
 
 /** The uid of the Unix user `nobody`, which owns no files. */
-export const NOBODY = 65_534;
+export const NOBODY_UID = 65_534;
 
 export const container = z.strictObject({
   name: text(
@@ -93,7 +93,7 @@ export const container = z.strictObject({
   resources: resources
     .optional()
     .meta({ description: 'CPU and memory to reserve for the container. Default: none.' }),
-  user: wholeNumber(1, 2_147_483_647).default(NOBODY).meta({
+  user: wholeNumber(1, 2_147_483_647).default(NOBODY_UID).meta({
     description:
       'The uid and gid that the container runs as. Root is not allowed. Default: 65534 (the user "nobody").',
   }),

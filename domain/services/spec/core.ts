@@ -3,7 +3,7 @@
  * role.
  */
 import { AGENTS } from '../../agents.ts';
-import { agentsOf, unitName, type Agent } from '../../machines/agent.ts';
+import { enabledAgents, unitName, type Agent } from '../../machines/agent.ts';
 import { LOCAL_METRICS, MONITORED_PORTS } from '../../machines/monitoring.ts';
 import { ROLES, type MachineRole } from '../../pki/facts.ts';
 import { machineConfig } from '../../zone/layout/machine-config.ts';
@@ -54,7 +54,7 @@ export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
     ...Object.entries(SERVERS)
       .filter(([, [on]]) => on === role)
       .map(([name, [, description]]) => ({ role, unit: `${name}.service`, description, credentials: [] })),
-    ...agentsOf(machineConfig(layout, placeMachine(spec, role, 0)), AGENTS).map((agent) =>
+    ...enabledAgents(machineConfig(layout, placeMachine(spec, role, 0)), AGENTS).map((agent) =>
       unitOf(role, agent),
     ),
   ]);

@@ -12,7 +12,7 @@ import { UNIT_USER } from '../kubernetes/unit.ts';
 const keyUsage = z.enum(['client', 'server', 'both']);
 
 /** A valid `extra_san`, such as `api` or `*.api`. Earlier releases stored any text there and ignored it. */
-export const EXTRA_NAME =
+export const EXTRA_SAN_PATTERN =
   /^(?=.{1,200}$)(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 export const credential = z.strictObject({
@@ -38,7 +38,7 @@ export const credential = z.strictObject({
     .default('server')
     .meta({ description: 'The extended key usage of the certificate in <name>/server. Default: server.' }),
   extra_san: z
-    .array(z.string().min(1).meta({ pattern: EXTRA_NAME.source }))
+    .array(z.string().min(1).meta({ pattern: EXTRA_SAN_PATTERN.source }))
     .default([])
     .meta({
       description:
@@ -70,13 +70,13 @@ export const userFolder = (folder: string, user: number): string => `${folder}/u
 
 /** The pod annotation that tells the node's agent which certificates to request. */
 export const CREDENTIALS_ANNOTATION = 'zonewright.dev/credentials';
-export const wantedSchema = z.object({
+export const credentialsAnnotationSchema = z.object({
   service: z.string().regex(SERVICE_NAME),
   credentials: z.array(credential).min(1),
   /** The uids that the containers run as, or `UNIT_USER` for a systemd unit. */
   users: z.array(z.number().int().min(UNIT_USER)),
 });
-export type WantedCredentials = z.output<typeof wantedSchema>;
+export type CredentialsAnnotation = z.output<typeof credentialsAnnotationSchema>;
 
 export interface ServiceProfile extends CertificateProfile {
   /** The key pair's folder below the mount point: `x509/web/server`. */
@@ -94,7 +94,7 @@ export const serviceProfiles = (
   credentials: readonly Credential[],
 ): readonly ServiceProfile[] =>
   credentials.flatMap((one) =>
-    sidesOf(one).map((side): ServiceProfile => {
+    credentialSides(one).map((side): ServiceProfile => {
       const mode = one.coordination ? 'client' : one[`${side}_cert_mode`];
       const usages = mode === 'both' ? (['client', 'server'] as const) : [mode];
       const isServer = usages.includes('server');
@@ -116,13 +116,13 @@ export const serviceProfiles = (
   );
 
 /** The key pairs that a credential consists of. */
-export const sidesOf = (one: Credential): readonly ('client' | 'server')[] =>
+export const credentialSides = (one: Credential): readonly ('client' | 'server')[] =>
   one.coordination ? ['client'] : (['client', 'server'] as const).filter((side) => one[`enable_${side}`]);
 
 const serverNames = (host: Host, service: string, { extra_san: more }: Credential): string[] => [
   ...new Set([
     // The wildcard covers single instances such as `7.web.zone.local`, which Prometheus scrapes.
-    ...[service, `*.${service}`, ...more.filter((name) => EXTRA_NAME.test(name))].map(
+    ...[service, `*.${service}`, ...more.filter((name) => EXTRA_SAN_PATTERN.test(name))].map(
       (name) => `${name}.zone.local`,
     ),
     host.instanceId,
@@ -133,4 +133,4 @@ const serverNames = (host: Host, service: string, { extra_san: more }: Credentia
 
 /** `web (client, server)` */
 export const credentialText = (one: Credential): string =>
-  `${one.name} (${one.coordination ? 'coordination' : sidesOf(one).join(', ')})`;
+  `${one.name} (${one.coordination ? 'coordination' : credentialSides(one).join(', ')})`;

@@ -5,7 +5,7 @@ import { defaultSoakSeconds } from '../plan/rollout-settings.ts';
 import type { RollOptions } from '../plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from './service.ts';
 import { unitPort } from '../kubernetes/unit.ts';
-import { words } from './shell-words.ts';
+import { splitStoredWords } from './shell-words.ts';
 
 /** The attribute that replaces each option of https://docs.docker.com/reference/cli/docker/container/run/ */
 const ATTRIBUTES: Readonly<Record<string, string>> = {
@@ -43,7 +43,7 @@ export function withoutIdleServices(services: unknown): unknown {
 }
 
 /** One note for each deprecated spelling in unparsed services. */
-export function servicesNotes(services: unknown): string[] {
+export function servicesDeprecationNotes(services: unknown): string[] {
   return entriesOf(services).flatMap(([name, service]) => {
     if (isIdle(service))
       return [`service "${name}" has neither containers nor a port, and is ignored: remove it`];
@@ -61,7 +61,7 @@ function dockerOptionsNotes(
   service: string,
   { name, docker_options: given }: ServiceSpec['containers'][number],
 ): string[] {
-  const options = typeof given === 'string' ? words(given) : (given ?? []);
+  const options = typeof given === 'string' ? splitStoredWords(given) : (given ?? []);
   if (options.length === 0) return [];
   const replacements = options.flatMap((option) => {
     const [flag, key = ''] = /^--?([a-z-]+)/.exec(option) ?? [];
@@ -81,7 +81,7 @@ export const MACHINE_NAMES_RESERVED = 'machine-names-reserved';
  * @param known the features that the border reports; `undefined` if it has not been queried yet
  * @throws {InvalidInput} if the service could impersonate them
  */
-export function mustNotPassForMachines(
+export function assertNoMachineImpersonation(
   service: string,
   spec: ServiceSpec,
   known: readonly string[] | undefined,

@@ -13,7 +13,7 @@ type Endpoint = ServiceSpec['public_endpoints'][number];
  * @throws {InvalidInput} if an https endpoint is invalid, for example without a server certificate, or if a service
  *   needs an OpenID provider and the zone has none
  */
-export function endpointsIn(
+export function resolveEndpoints(
   { zone, publicDomain, hasSignIn = false }: Pick<ZoneState, 'zone' | 'publicDomain' | 'hasSignIn'>,
   services: ServicesSpec,
 ): ServicesSpec {

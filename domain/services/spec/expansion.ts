@@ -5,11 +5,11 @@
  * Only services that need it are escaped. All others keep the version and the plan hash that earlier releases gave
  * them.
  */
-import { OWN_VARIABLES, type Container } from './attributes.ts';
+import { RESERVED_VARIABLE_PREFIX, type Container } from './attributes.ts';
 
 /** Kubernetes itself sets these in every container, even with `enableServiceLinks: false`. */
 const CLUSTER_VARIABLE = /^KUBERNETES_(SERVICE_(HOST|PORT|PORT_HTTPS)|PORT(_443_TCP(_PROTO|_PORT|_ADDR)?)?)$/;
-const OWN = ['SERVICE', 'INSTANCE', 'NODE', 'ADDRESS'].map((name) => `${OWN_VARIABLES}${name}`);
+const OWN = ['SERVICE', 'INSTANCE', 'NODE', 'ADDRESS'].map((name) => `${RESERVED_VARIABLE_PREFIX}${name}`);
 
 /** Matches as the kubelet scans: nothing between `$(` and the next `)` is special. */
 const SPECIAL = /\$(?:[$\P{ASCII}]|\(([^)]*)(\))?)/gu;

@@ -50,7 +50,7 @@ export const allSecrets = ({ secrets = [], oauth2_clients: clients = [] }: Secre
 ];
 
 /** The client metadata for dynamic registration: https://www.rfc-editor.org/rfc/rfc7591#section-2 */
-export function metadataOf(zone: string, service: string, client: OAuth2Client) {
+export function oauth2ClientMetadata(zone: string, service: string, client: OAuth2Client) {
   const { name, redirect_uris, scope } = client;
   const own = redirect_uris.length > 0 ? 'authorization_code' : 'client_credentials';
   const { grant_types = [own] } = client;

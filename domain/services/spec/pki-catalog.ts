@@ -3,9 +3,9 @@
  * `service_credentials`. https://docs.airshipit.org/promenade/configuration/pki-catalog.html
  */
 import { z } from 'zod';
-import { credential, EXTRA_NAME } from './credentials.ts';
+import { credential, EXTRA_SAN_PATTERN } from './credentials.ts';
 
-export const CATALOG = 'promenade/PKICatalog/v1';
+export const PKI_CATALOG_SCHEMA = 'promenade/PKICatalog/v1';
 
 const names = z.array(z.string()).default([]);
 const description = z.string().optional();
@@ -28,7 +28,7 @@ export const catalogSchema = z.object({
   }),
 });
 
-export interface Converted {
+export interface ConvertedCertificate {
   /** `<authority>/<document_name>`, or the name of a key pair. */
   readonly document: string;
   /** What replaces it. */
@@ -60,7 +60,7 @@ const BUILT_IN: readonly (readonly [authority: RegExp, commonName: RegExp, becom
   [/^calico-etcd(-peer)?$/, /./, 'nothing: the VPC routes pods'],
 ];
 
-export const convertCatalog = ({ data }: z.output<typeof catalogSchema>): Converted[] => [
+export const convertCatalog = ({ data }: z.output<typeof catalogSchema>): ConvertedCertificate[] => [
   ...Object.entries(data.certificate_authorities).flatMap(([authority, { certificates }]) =>
     certificates.map((one) => converted(authority, one)),
   ),
@@ -74,14 +74,14 @@ export const convertCatalog = ({ data }: z.output<typeof catalogSchema>): Conver
   })),
 ];
 
-function converted(authority: string, one: Certificate): Converted {
+function converted(authority: string, one: Certificate): ConvertedCertificate {
   const { document_name: name, common_name: commonName, groups, kubernetes_service_names: services } = one;
   const document = `${authority}/${name}`;
   const hosts = one.hosts.filter((host) => !['localhost', '127.0.0.1'].includes(host));
   const [, , own] = BUILT_IN.find(([by, called]) => by.test(authority) && called.test(commonName)) ?? [];
   if (own !== undefined) return { document, becomes: own, without: hosts };
   // A zone signs certificates only for names under zone.local.
-  const isShort = (host: string) => EXTRA_NAME.test(host) && !host.includes('.');
+  const isShort = (host: string) => EXTRA_SAN_PATTERN.test(host) && !host.includes('.');
   const short = [...hosts, ...services.map((service) => service.replace(/\..*/, ''))].filter(isShort);
   const serves = one.hosts.length + services.length > 0;
   return {

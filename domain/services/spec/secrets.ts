@@ -48,20 +48,20 @@ export const SECRETS = '/run/zonewright/secrets';
 
 /** The pod annotation that tells the node's agent which secrets to request. */
 export const SECRETS_ANNOTATION = 'zonewright.dev/secrets';
-export const wantedSecretsSchema = z.object({
+export const secretsAnnotationSchema = z.object({
   service: z.string().regex(SERVICE_NAME),
   secrets: z.array(z.object({ name: secretName, version: secretVersion, mode })).min(1),
   /** The uids that the containers run as, or `UNIT_USER` for a systemd unit. */
   users: z.array(z.number().int().min(UNIT_USER)),
 });
-export type WantedSecrets = z.output<typeof wantedSecretsSchema>;
+export type SecretsAnnotation = z.output<typeof secretsAnnotationSchema>;
 
 /** A service's directory on a node. Other versions or permissions get another directory. */
-export const secretsFolder = (service: string, secrets: WantedSecrets['secrets']): string =>
+export const secretsFolder = (service: string, secrets: SecretsAnnotation['secrets']): string =>
   `${SECRETS}/${service}/${sha256Hex(canonicalJson(secrets)).slice(0, 12)}`;
 
 /** The id of the signing request with which a node asks for a service's secrets. The encrypted reply is bound to it. */
-export const secretsRequest = (service: string): string => `${service}.secrets`;
+export const secretsRequestId = (service: string): string => `${service}.secrets`;
 
 /** The decrypted reply: the secret values that a service currently uses. */
 export const secretValuesSchema = z.array(
@@ -70,7 +70,8 @@ export const secretValuesSchema = z.array(
 export type SecretValues = z.output<typeof secretValuesSchema>;
 
 /** The path of a secret in containers. */
-export const seenAt = ({ name, path = `${SECRETS_TARGET}/${name}` }: Secret): string => path;
+export const secretMountPath = ({ name, path = `${SECRETS_TARGET}/${name}` }: Secret): string => path;
 
 /** `database-password, version 3f9a1c0b77de, in /run/secrets/database-password` */
-export const secretText = (one: Secret): string => `${one.name}, version ${one.version}, in ${seenAt(one)}`;
+export const secretText = (one: Secret): string =>
+  `${one.name}, version ${one.version}, in ${secretMountPath(one)}`;

@@ -5,12 +5,12 @@
 import { z } from 'zod';
 import { DRAIN_SECONDS } from '../../discovery/values.ts';
 import { groupName, wholeNumber } from '../../zone/spec/fields.ts';
-import { EVERYBODY } from '../plan/placement.ts';
+import { ALL_WORKERS_GROUP } from '../plan/placement.ts';
 import { container, health, monitoringEndpoint, publicEndpoint } from './attributes.ts';
 import { credential } from './credentials.ts';
 import { oauth2Client } from './oauth2.ts';
 import { secret } from './secrets.ts';
-import { MAX_INSTANCES, someOrNoInstances, strategySchema } from './strategy.ts';
+import { MAX_INSTANCES, instanceCountOrZeroSchema, strategySchema } from './strategy.ts';
 
 const isCount = (value: unknown): boolean =>
   value === 'all' || (Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_INSTANCES);
@@ -42,7 +42,7 @@ export const serviceSchema = z.strictObject({
   scheduling_group: groupName
     .optional()
     // "all" means no restriction, as in Ansible.
-    .transform((group) => (group === EVERYBODY ? undefined : group))
+    .transform((group) => (group === ALL_WORKERS_GROUP ? undefined : group))
     .meta({
       description:
         'Run only on the worker nodes of this group ("workers[].groups" in the zone file). Default: all.',
@@ -85,7 +85,7 @@ export const serviceSchema = z.strictObject({
     .meta({
       description: `The maximum number of seconds to wait for connections to a deregistered instance to close before stopping it. Default: ${DRAIN_SECONDS}.`,
     }),
-  min_available: someOrNoInstances.optional().meta({
+  min_available: instanceCountOrZeroSchema.optional().meta({
     description:
       'The disruption budget: how many instances must keep serving during evictions. A number, or a percentage that is rounded up. Default: num_instances.',
   }),

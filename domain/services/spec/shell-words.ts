@@ -31,7 +31,7 @@ export function splitWords(line: string): string[] | undefined {
 }
 
 /** `splitWords` for a stored service. Earlier releases accepted an open quote, and closed it at the end of the line. */
-export function words(line: string): string[] {
+export function splitStoredWords(line: string): string[] {
   return (
     splitWords(line) ?? splitWords(`${line}'`) ?? splitWords(`${line}"`) ?? splitWords(`${line}\\"`) ?? []
   );

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { crossFieldErrors } from './validation.ts';
-import { EVEN_IF_WRONG, wrongKeys } from '../../input/parse.ts';
+import { EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
 import { serviceName } from './attributes.ts';
 import { serviceSchema } from './service.ts';
 
@@ -11,11 +11,11 @@ import { serviceSchema } from './service.ts';
  */
 export const servicesSchema = z.record(serviceName, serviceSchema).superRefine((services, context) => {
   // Cross-field rules apply only to the services whose fields are valid.
-  const invalid = wrongKeys(context.issues);
+  const invalid = invalidKeys(context.issues);
   const valid = Object.entries(services).filter(([name]) => !invalid.has(name));
   for (const { path, message } of crossFieldErrors(Object.fromEntries(valid)))
     context.addIssue({ code: 'custom', path: [...path], message });
-}, EVEN_IF_WRONG);
+}, EVEN_IF_INVALID);
 
 export type ServicesSpec = z.output<typeof servicesSchema>;
 

@@ -14,14 +14,14 @@ const countOrPercentage = (least: 0 | 1, percentage: RegExp) =>
   z.union([wholeNumber(least, MAX_INSTANCES), text(percentage, EXPECTED_COUNT)], { error: EXPECTED_COUNT });
 
 /** A positive number of instances, or a percentage of `num_instances`. */
-export const someInstances = countOrPercentage(1, /^([1-9]\d?|100)%$/);
-export type SomeInstances = z.output<typeof someInstances>;
+export const instanceCountSchema = countOrPercentage(1, /^([1-9]\d?|100)%$/);
+export type CountOrPercentage = z.output<typeof instanceCountSchema>;
 
 /** A number or percentage of instances that may be zero. */
-export const someOrNoInstances = countOrPercentage(0, /^([1-9]?\d|100)%$/);
+export const instanceCountOrZeroSchema = countOrPercentage(0, /^([1-9]?\d|100)%$/);
 
 /** Resolves a number or percentage against a total. Kubernetes rounds every percentage up, except `maxUnavailable`. */
-export const countOfSome = (some: SomeInstances, all: number, round = Math.ceil): number =>
+export const resolveInstanceCount = (some: CountOrPercentage, all: number, round = Math.ceil): number =>
   Math.min(all, typeof some === 'number' ? some : round((all * Number.parseInt(some, 10)) / 100));
 
 const gateAuth = z.strictObject({
@@ -84,7 +84,7 @@ export const boundText = ({ below, above }: Pick<Gate, 'below' | 'above'>): stri
   below === undefined ? `above ${above}` : `below ${below}`;
 
 export const strategySchema = z.strictObject({
-  batch: someInstances.optional().meta({
+  batch: instanceCountSchema.optional().meta({
     description:
       'How many new instances start at a time: a number, or a percentage that is rounded up. Default: 25%, but at least 10.',
   }),
@@ -94,13 +94,13 @@ export const strategySchema = z.strictObject({
       description:
         'How many instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%.',
     }),
-  max_unavailable: someOrNoInstances.optional().meta({
+  max_unavailable: instanceCountOrZeroSchema.optional().meta({
     description:
       'How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0.',
   }),
   canary: z
     .strictObject({
-      instances: someInstances.default(1).meta({
+      instances: instanceCountSchema.default(1).meta({
         description: 'The number of canary instances, or a percentage that is rounded up. Default: 1.',
       }),
       pause_seconds: wholeNumber(1, DAY_SECONDS).optional().meta({

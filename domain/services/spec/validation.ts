@@ -1,6 +1,6 @@
-import { clashes, without, type Reach } from '../../discovery/claims.ts';
-import { mountOf } from './attributes.ts';
-import { CREDENTIALS_TARGET, EXTRA_NAME, sidesOf } from './credentials.ts';
+import { findClaimConflicts, withoutConflicts, type RoutingClaims } from '../../discovery/claims.ts';
+import { parseMountTarget } from './attributes.ts';
+import { CREDENTIALS_TARGET, EXTRA_SAN_PATTERN, credentialSides } from './credentials.ts';
 import { allSecrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
 import { SECRETS_TARGET, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
@@ -23,7 +23,7 @@ export function crossFieldErrors(services: Services): CrossFieldError[] {
     ...Object.entries(services).flatMap(([name, spec]) =>
       withinService(spec).map(({ path, message }) => ({ path: [name, ...path], message })),
     ),
-    ...taken(services),
+    ...claimConflictErrors(services),
   ];
 }
 
@@ -74,7 +74,7 @@ function duplicateErrors(
 
 const mountPointErrors = ({ containers }: ServiceSpec): CrossFieldError[] =>
   containers.flatMap(({ volumes }, at) => {
-    const all = Object.values(volumes).map((target) => mountOf(target).mountPath);
+    const all = Object.values(volumes).map((target) => parseMountTarget(target).mountPath);
     const twice = Object.keys(volumes).find(
       (_, place) => all.indexOf(all[place]!) !== all.lastIndexOf(all[place]!),
     );
@@ -145,7 +145,7 @@ function unitPortErrors(spec: ServiceSpec): CrossFieldError[] {
 
 /** Routers verify an https service, so it needs a server certificate. */
 const httpsErrors = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): CrossFieldError[] =>
-  own.some((one) => sidesOf(one).includes('server'))
+  own.some((one) => credentialSides(one).includes('server'))
     ? []
     : all.flatMap(({ scheme }, at) =>
         scheme === 'https' ? [{ path: ['public_endpoints', at, 'scheme'], message: ENCRYPTED }] : [],
@@ -164,17 +164,17 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Cro
       ...(isTaken
         ? [{ path: [...path, 'name'], message: 'a name that no other credential of the service has' }]
         : []),
-      ...(sidesOf(credential).length > 0
+      ...(credentialSides(credential).length > 0
         ? []
         : [{ path: [...path, 'enable_server'], message: 'true if enable_client is false' }]),
       ...extra_san.flatMap((extra, place) =>
-        EXTRA_NAME.test(extra) ? [] : [{ path: [...path, 'extra_san', place], message: HOST_NAME }],
+        EXTRA_SAN_PATTERN.test(extra) ? [] : [{ path: [...path, 'extra_san', place], message: HOST_NAME }],
       ),
     ];
   }),
   ...containers.flatMap(({ volumes }, at) =>
     Object.entries(volumes)
-      .filter(([, target]) => all.length > 0 && hidesCredentials(mountOf(target).mountPath))
+      .filter(([, target]) => all.length > 0 && hidesCredentials(parseMountTarget(target).mountPath))
       .map(([source]) => ({
         path: ['containers', at, 'volumes', source],
         message: `another path: the service's credentials are mounted at ${CREDENTIALS_TARGET}`,
@@ -201,7 +201,7 @@ function secretErrors(spec: SecretsAndVolumes) {
   const volumes = containers.flatMap((one, at) =>
     Object.entries(one.volumes).map(([source, target]) => ({
       path: ['containers', at, 'volumes', source],
-      target: mountOf(target).mountPath,
+      target: parseMountTarget(target).mountPath,
     })),
   );
   const places = [...volumes.map(({ target }) => target), CREDENTIALS_TARGET, SECRETS_TARGET];
@@ -239,8 +239,10 @@ const pathsOverlap = (one: string, other: string): boolean => isWithin(one, othe
 /**
  * Finds names and ports that several services of a file claim. The first wins, but a service always keeps its own name.
  */
-export function taken(services: Readonly<Record<string, ServiceSpec>>) {
-  const held = new Map<string, Reach>(Object.keys(services).map((name) => [name, { publicNames: [] }]));
+export function claimConflictErrors(services: Readonly<Record<string, ServiceSpec>>) {
+  const held = new Map<string, RoutingClaims>(
+    Object.keys(services).map((name) => [name, { publicNames: [] }]),
+  );
   // By name or port. Comparing each service with all others would take quadratic time.
   const holders = new Map<string | number, string>();
   return Object.entries(services).flatMap(([service, spec]) => {
@@ -252,8 +254,8 @@ export function taken(services: Readonly<Record<string, ServiceSpec>>) {
       holders.get(claim) ?? '',
       String(claim),
     ]);
-    const lost = clashes(service, wanted, pickClaims(held, rivals));
-    const kept = without(wanted, lost);
+    const lost = findClaimConflicts(service, wanted, pickClaims(held, rivals));
+    const kept = withoutConflicts(wanted, lost);
     held.set(service, kept);
     for (const claim of claimsOf(kept)) if (!holders.has(claim)) holders.set(claim, service);
     return lost.map(({ of, value, holder }) => ({
@@ -263,11 +265,14 @@ export function taken(services: Readonly<Record<string, ServiceSpec>>) {
   });
 }
 
-const claimsOf = ({ publicNames, hostPort, workerPort }: Reach): (string | number)[] =>
+const claimsOf = ({ publicNames, hostPort, workerPort }: RoutingClaims): (string | number)[] =>
   [...publicNames, hostPort, workerPort].filter((claim) => claim !== undefined);
 
-function pickClaims(held: ReadonlyMap<string, Reach>, names: readonly string[]): Map<string, Reach> {
-  const found = new Map<string, Reach>();
+function pickClaims(
+  held: ReadonlyMap<string, RoutingClaims>,
+  names: readonly string[],
+): Map<string, RoutingClaims> {
+  const found = new Map<string, RoutingClaims>();
   for (const name of names) {
     const reach = held.get(name);
     if (reach !== undefined) found.set(name, reach);

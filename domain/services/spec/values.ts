@@ -2,10 +2,10 @@
  * Arguments, variables and mount paths reach a container as written. This file refuses those that cannot, and shows the
  * rest.
  */
-import { mountOf, type Container } from './attributes.ts';
+import { parseMountTarget, type Container } from './attributes.ts';
 import { expandedSequences } from './expansion.ts';
 import type { ServiceSpec } from './service.ts';
-import { splitWords, words } from './shell-words.ts';
+import { splitWords, splitStoredWords } from './shell-words.ts';
 
 interface Problem {
   readonly path: readonly (string | number)[];
@@ -16,7 +16,7 @@ interface Problem {
 const MAX_BYTES = 131_071;
 
 export const argumentsOf = ({ args = [] }: Pick<Container, 'args'>): readonly string[] =>
-  typeof args === 'string' ? words(args) : args;
+  typeof args === 'string' ? splitStoredWords(args) : args;
 
 /** Finds values that could not reach a container unchanged. Stored services are not checked. */
 export function valueProblems({ containers, secrets = [] }: ServiceSpec): Problem[] {
@@ -68,7 +68,7 @@ const utf8Length = (text: string): number => new TextEncoder().encode(text).leng
 
 /** Docker's mount options and its `source:target` form would otherwise become part of a folder's name. */
 function targetProblem(target: string): string | undefined {
-  const { mountPath } = mountOf(target);
+  const { mountPath } = parseMountTarget(target);
   const option = mountPath === target ? /:([a-z, ]*|(r[ow]|z),[^/:]*)$/i : /:(r[ow]|z)?$/i;
   if (!option.test(mountPath) && !mountPath.includes(':/')) return undefined;
   return 'a path in the container, followed by ":ro", ":rw" or nothing; there are no other mount options';
@@ -86,7 +86,7 @@ export function valueLines({ containers }: ServiceSpec): string[] {
       ...(args.length === 0 ? [] : [line('args', args.map(quoted).join(' '))]),
       ...sorted(environment).map(([variable, value]) => line('variable', `${variable}=${quoted(value)}`)),
       ...sorted(volumes).map(([source, target]) => {
-        const { mountPath, readOnly } = mountOf(target);
+        const { mountPath, readOnly } = parseMountTarget(target);
         return line(
           'volume',
           `${quoted(source)} at ${quoted(mountPath)}, ${readOnly ? 'read-only' : 'writable'}`,

@@ -10,7 +10,7 @@ export function instancesText(service: string, { first, count }: Instances): str
   return `${service}@${first}${count > 1 ? `…${first + count - 1}` : ''}`;
 }
 
-export const numbersOf = ({ first, count }: Instances): number[] =>
+export const instanceNumbers = ({ first, count }: Instances): number[] =>
   Array.from({ length: count }, (_, at) => first + at);
 
 /** The current status of an instance. */

@@ -1,5 +1,5 @@
 /** Turns the `monitoring_endpoints` of a zone's services into Prometheus targets, in `http_sd` and `file_sd` format. */
-import { numbersOf } from './instances.ts';
+import { instanceNumbers } from './instances.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
 /** https://prometheus.io/docs/prometheus/latest/http_sd/ */
@@ -17,14 +17,14 @@ interface Zone {
       string,
       {
         readonly spec: Pick<ServiceSpec, 'monitoring_endpoints'>;
-        readonly generations: readonly Parameters<typeof numbersOf>[0][];
+        readonly generations: readonly Parameters<typeof instanceNumbers>[0][];
       }
     >
   >;
 }
 
 /** True if any endpoint is `dynamic`, so that the targets depend on the routing table as well as the record. */
-export const followsInstances = ({ recorded }: Zone): boolean =>
+export const hasDynamicTargets = ({ recorded }: Zone): boolean =>
   Object.values(recorded).some(({ spec }) =>
     spec.monitoring_endpoints.some(({ type }) => type === 'dynamic'),
   );
@@ -35,14 +35,14 @@ export const followsInstances = ({ recorded }: Zone): boolean =>
  *
  * @param routed the serving instances of each service, by instance number
  */
-export const targetsOf = (
+export const scrapeTargets = (
   { zone, recorded }: Zone,
   routed: Readonly<Record<string, { readonly hosts: Readonly<Record<number, string>> }>>,
 ): TargetGroup[] =>
   Object.entries(recorded).flatMap(([service, { spec, generations }]) =>
     spec.monitoring_endpoints.map(({ job_name: job = service, type, port, scheme }) => {
       const numbers =
-        type === 'dynamic' ? Object.keys(routed[service]?.hosts ?? {}) : generations.flatMap(numbersOf);
+        type === 'dynamic' ? Object.keys(routed[service]?.hosts ?? {}) : generations.flatMap(instanceNumbers);
       return {
         targets: numbers.map((number) => `${number}.${service}.zone.local:${port}`),
         labels: { job, __scheme__: scheme, service, zone },

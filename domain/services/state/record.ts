@@ -3,7 +3,7 @@ import { definitionSchema } from '../../discovery/values.ts';
 import { placementSchema } from '../../resources/service-placement.ts';
 import { credential, type Credential } from '../spec/credentials.ts';
 import { allSecrets } from '../spec/oauth2.ts';
-import { isSame } from '../../same.ts';
+import { isEqualJson } from '../../same.ts';
 import { secret, type Secret } from '../spec/secrets.ts';
 import { serviceSchema } from '../spec/service.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
@@ -23,7 +23,7 @@ export const generationsOf = (found: readonly Generation[]): Generation[] =>
   found.map(({ generation, version, first, count }) => ({ generation, version, first, count }));
 
 /** A service's generations and definition, as recorded or as observed. */
-export interface Running {
+export interface RunningService {
   readonly generations: readonly Generation[];
   readonly definition?: ServiceDefinition | undefined;
   /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
@@ -53,7 +53,7 @@ export const credentialsOf = ({
   formerCredentials = [],
 }: Pick<RecordedService, 'spec' | 'formerCredentials'>): Credential[][] =>
   [spec.service_credentials, ...formerCredentials].filter(
-    (one, at, all) => one.length > 0 && all.findIndex((other) => isSame(one, other)) === at,
+    (one, at, all) => one.length > 0 && all.findIndex((other) => isEqualJson(one, other)) === at,
   );
 
 /** The distinct secret versions of all generations that may run. */

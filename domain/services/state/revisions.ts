@@ -1,6 +1,6 @@
 /** The revision history of a service's specification, for display and for rollbacks. */
 import { z } from 'zod';
-import { isSame } from '../../same.ts';
+import { isEqualJson } from '../../same.ts';
 import { serviceSchema } from '../spec/service.ts';
 import { storedFormat } from '../../store/formats.ts';
 
@@ -44,6 +44,6 @@ export function withRevision(
   next: Omit<Revision, 'revision'>,
 ): readonly Revision[] {
   const last = revisions.at(-1);
-  if (last && isSame(last.spec, next.spec)) return revisions;
+  if (last && isEqualJson(last.spec, next.spec)) return revisions;
   return [...revisions, { revision: (last?.revision ?? 0) + 1, ...next }].slice(-MAX_REVISIONS);
 }

@@ -29,16 +29,17 @@ export const SECRETS_FOLDER = 'secrets/';
 export const secretKey = (name: string): string => `${SECRETS_FOLDER}${name}.json`;
 
 /** The names of the secrets that are stored under these object keys. */
-export const secretsAmong = (keys: readonly string[]): string[] =>
+export const secretNamesInKeys = (keys: readonly string[]): string[] =>
   keys
     .map((key) => key.slice(SECRETS_FOLDER.length, -'.json'.length))
     .filter((name) => secretName.safeParse(name).success);
 
 /** The encryption context of a secret. A ciphertext that is copied to another object cannot be decrypted. */
-export const secretPlace = (bucket: string, name: string): string => `${bucket}/${secretKey(name)}`;
+export const secretEncryptionContext = (bucket: string, name: string): string =>
+  `${bucket}/${secretKey(name)}`;
 
 /** The largest plaintext that KMS encrypts directly. */
-export const MOST_BYTES = 4_096;
+export const MAX_SECRET_BYTES = 4_096;
 
 /** The number of recent versions that are kept for rollbacks. */
 const KEPT_VERSIONS = 10;
@@ -47,7 +48,7 @@ const KEPT_VERSIONS = 10;
  * Adds a version and drops old ones. A version in use is kept regardless of age, because running instances request it
  * again after a reboot or on another node.
  */
-export const withValue = (
+export const withSecretVersion = (
   stored: StoredSecret | undefined,
   value: SealedValue,
   inUse: ReadonlySet<string>,
@@ -69,7 +70,11 @@ export type KnownSecrets = Readonly<Record<string, readonly string[]>>;
  * @param where how to name the services in messages, e.g. their file
  * @throws {InvalidInput} naming each secret or version that does not exist
  */
-export function withVersions(services: ServicesSpec, known: KnownSecrets, where: string): ServicesSpec {
+export function resolveSecretVersions(
+  services: ServicesSpec,
+  known: KnownSecrets,
+  where: string,
+): ServicesSpec {
   const issues: InputIssue[] = [];
   const latest = (one: Secret, path: string): Secret => {
     const versions = versionsOf(one.name, known) ?? [];
@@ -113,7 +118,7 @@ function issueOf(
 }
 
 /** @throws {InvalidInput} if a secret or client has no version, because the approved plan must determine what runs */
-export function mustHaveVersions(service: string, spec: ServiceSpec): void {
+export function assertSecretVersions(service: string, spec: ServiceSpec): void {
   const issues = (['secrets', 'oauth2_clients'] as const).flatMap((field) =>
     (spec[field] ?? []).flatMap(({ version }, at) =>
       version === undefined

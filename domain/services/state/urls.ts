@@ -2,7 +2,7 @@ import type { ZoneState } from '../plan/zone-state.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
 
 /** The URLs of a service from outside its zone. The first one needs no additional DNS record. */
-export function urlsOf(
+export function serviceUrls(
   service: string,
   { scheme, hostPort, publicNames, signIn }: ServiceDefinition,
   { domain, publicDomain }: Pick<ZoneState, 'domain' | 'publicDomain'>,

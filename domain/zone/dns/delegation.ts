@@ -1,5 +1,5 @@
 /** DNS delegation of a zone: the NS records that its parent domain has, those that it needs, and who adds them. */
-import { parentOf, type ServedDomain } from '../../network/dns.ts';
+import { parentDomain, type ServedDomain } from '../../network/dns.ts';
 import type { InputIssue } from '../../errors.ts';
 import { zoneFileLines, type DnsRecord } from '../../resources/dns-records.ts';
 import { ZONES } from '../layout/addresses.ts';
@@ -22,7 +22,7 @@ export interface DelegationSet {
   readonly nameServers: readonly string[];
 }
 
-export interface Naming {
+export interface DelegationStatus {
   /** `zone03.prod.example.com` */
   readonly domain: string;
   /** The name servers that all zones of the account share. Null until the first zone creates the set. */
@@ -36,8 +36,8 @@ export interface Naming {
 }
 
 /** Rejects a domain whose only served ancestor is a top-level domain: the zone's NS records could not be added anywhere. */
-export function parentIssues({ domain, parent, unseen }: Naming): InputIssue[] {
-  const value = parentOf(domain);
+export function parentDomainIssues({ domain, parent, unseen }: DelegationStatus): InputIssue[] {
+  const value = parentDomain(domain);
   if (unseen !== undefined || parent?.name === value || parent?.name.includes('.')) return [];
   const found = parent === null ? 'no parent domain has any' : `only "${parent.name}" has any`;
   const expected = `a domain that has name servers, or a subdomain of one: ${found}; register or delegate it first`;
@@ -45,16 +45,19 @@ export function parentIssues({ domain, parent, unseen }: Naming): InputIssue[] {
 }
 
 /** Who adds the zone's NS records to the parent domain. `nobody` means that they already exist. */
-export function addedBy({ delegationSet, actual }: Naming, delegates: boolean): 'nobody' | 'plan' | 'person' {
+export function delegationAddedBy(
+  { delegationSet, actual }: DelegationStatus,
+  delegates: boolean,
+): 'nobody' | 'plan' | 'person' {
   const isThere = delegationSet !== null && actual.join() === delegationSet.nameServers.join();
   return isThere ? 'nobody' : delegates ? 'plan' : 'person';
 }
 
 /** The delegation section of a printed plan: delegation set, parent domain, and a diff of the NS records. */
-export function namingLines(naming: Naming, delegates: boolean): string[] {
+export function delegationLines(naming: DelegationStatus, delegates: boolean): string[] {
   const { domain, delegationSet, parent, actual, unseen } = naming;
   const expected = delegationSet?.nameServers ?? [];
-  const by = addedBy(naming, delegates);
+  const by = delegationAddedBy(naming, delegates);
   const where = parent?.name ?? 'the parent domain';
   return [
     `  delegation set  ${delegationSet === null ? 'none yet: this plan creates one for all zones of the account' : `${delegationSet.id}: ${expected.join(', ')}`}`,

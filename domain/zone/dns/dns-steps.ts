@@ -1,9 +1,9 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import { DELEGATION_TTL_SECONDS, delegationSetReference } from './delegation.ts';
-import { borderAddress } from '../steps/network-steps.ts';
+import { borderAddressStep } from '../steps/network-steps.ts';
 import { privateZoneSteps } from './private-names.ts';
-import { aliasOf } from '../steps/load-balancer-steps.ts';
+import { balancerAlias } from '../steps/load-balancer-steps.ts';
 
 const DELEGATION_SET: StepName<'delegation-set'> = 'dns/delegation-set';
 export const HOSTED_ZONE: StepName<'hosted-zone'> = 'dns/hosted-zone';
@@ -11,13 +11,13 @@ export const DELEGATION: StepName<'dns-records'> = 'dns/delegation';
 export const PUBLIC_NAMES: StepName<'dns-records'> = 'dns/public-names';
 
 /** Whether zonewright writes the zone's NS records in the parent domain. */
-export const delegates = ({ spec, facts }: ZoneLayout): boolean =>
+export const managesDelegation = ({ spec, facts }: ZoneLayout): boolean =>
   spec.dns.delegation === 'automatic' && facts.environmentHostedZoneId !== undefined;
 
 /** The steps that must finish before the zone's public names can resolve. */
-export const namingSteps = (layout: ZoneLayout): string[] => [
+export const publicDnsStepIds = (layout: ZoneLayout): string[] => [
   PUBLIC_NAMES,
-  ...(delegates(layout) ? [DELEGATION] : []),
+  ...(managesDelegation(layout) ? [DELEGATION] : []),
 ];
 
 /** Creates the zone's hosted zone in the account's delegation set, its public records, and its delegation. */
@@ -47,7 +47,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
 function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
   const ttlSeconds = spec.dns.ttlSeconds;
   const borders = machinesOf({ domain, spec, ...layout }, 'border');
-  const addressOf = (slot: number) => output(borderAddress(slot), 'publicIp');
+  const addressOf = (slot: number) => output(borderAddressStep(slot), 'publicIp');
   // The ACME CA resolves the service names that it certifies. Records in another domain are the user's to create.
   const isOurs = spec.https !== undefined && (spec.https.domain ?? domain) === domain;
   const known = [`border.${domain}`, ...(isOurs ? [`*.${domain}`] : [])];
@@ -65,7 +65,7 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
           type: 'A' as const,
           ttlSeconds,
           ...(spec.border.loadBalancer
-            ? aliasOf('border')
+            ? balancerAlias('border')
             : { values: borders.map(({ slot }) => addressOf(slot)) }),
         })),
         ...borders.map(({ name, slot }) => ({
@@ -82,7 +82,9 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
 function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
   if (spec.api?.by !== 'load-balancer') return [];
   const name = `director.${domain}`;
-  const records = [{ name, type: 'A' as const, ttlSeconds: spec.dns.ttlSeconds, ...aliasOf('director') }];
+  const records = [
+    { name, type: 'A' as const, ttlSeconds: spec.dns.ttlSeconds, ...balancerAlias('director') },
+  ];
   const plan = { hostedZoneId: output(HOSTED_ZONE), records };
   return [
     {
@@ -97,7 +99,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
 }
 
 /** Without a load balancer, each director has its own DNS records, which are created and deleted with it. */
-export function directorNames(
+export function directorRecordSteps(
   { spec, domain }: ZoneLayout,
   { name, role, privateIp }: MachinePlan,
   after: string,
@@ -123,7 +125,7 @@ export function directorNames(
 
 function delegation(layout: ZoneLayout): PlannedStep[] {
   const { environmentHostedZoneId } = layout.facts;
-  if (!delegates(layout) || environmentHostedZoneId === undefined) return [];
+  if (!managesDelegation(layout) || environmentHostedZoneId === undefined) return [];
   return [
     {
       step: DELEGATION,

@@ -1,18 +1,18 @@
 /** The DNS records that point an environment's names at a zone, as read from Route 53 and as planned. */
-import { plainName } from '../../network/dns.ts';
+import { normalizeDnsName } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { PlanOf } from '../../resources/index.ts';
 
 /** Record types that resolve a name to an address, directly or by another name. */
-export const LEADING = ['A', 'AAAA', 'CNAME'] as const;
+export const TRAFFIC_RECORD_TYPES = ['A', 'AAAA', 'CNAME'] as const;
 
 /** An A, AAAA or CNAME record of an environment. */
-export type LeadingRecord = PlanOf<'environment-names'>['records'][number] & {
-  readonly type: (typeof LEADING)[number];
+export type TrafficRecord = PlanOf<'environment-names'>['records'][number] & {
+  readonly type: (typeof TRAFFIC_RECORD_TYPES)[number];
 };
 
 /** The fields of a Route 53 record set that this module reads. */
-export interface RecordSetSeen {
+export interface Route53RecordSet {
   readonly Name?: string | undefined;
   readonly Type?: string | undefined;
   readonly TTL?: number | undefined;
@@ -28,13 +28,13 @@ export interface RecordSetSeen {
  *
  * @throws {ZonewrightError} `Conflict` for records that zonewright cannot replace
  */
-export function leadingRecord(
-  set: RecordSetSeen,
+export function toTrafficRecord(
+  set: Route53RecordSet,
   environment: string,
   zone: string,
-): LeadingRecord | undefined {
-  const name = plainName(set.Name);
-  const type = LEADING.find((one) => one === set.Type);
+): TrafficRecord | undefined {
+  const name = normalizeDnsName(set.Name);
+  const type = TRAFFIC_RECORD_TYPES.find((one) => one === set.Type);
   if (type === undefined && name === environment) return undefined;
   const { TTL: ttlSeconds, ResourceRecords: values = [], SetIdentifier: identifier, Weight: weight } = set;
   const isOurs = identifier === undefined || (/^zone\d\d$/.test(identifier) && weight !== undefined);
@@ -54,23 +54,23 @@ export function leadingRecord(
 
 /** Returns `zone03` for `border.zone03.prod.example.com`. */
 function zoneOfBorder(environment: string, values: readonly string[]): string | undefined {
-  const [target] = values.map(plainName);
+  const [target] = values.map(normalizeDnsName);
   const zone = target?.replace(/^border\./, '').replace(`.${environment}`, '');
   return target === `border.${zone}.${environment}` ? zone : undefined;
 }
 
 /** The zone that a record points at, or `undefined` if it points elsewhere. */
-export const zoneOf = (environment: string, { weighted, values }: LeadingRecord): string | undefined =>
+export const zoneOfRecord = (environment: string, { weighted, values }: TrafficRecord): string | undefined =>
   weighted?.identifier ?? zoneOfBorder(environment, values);
 
 /** The zones that the environment's wildcard record points at: the one with the most traffic, and any weights. */
-export function ledTo(
+export function wildcardTargets(
   environment: string,
-  all: readonly LeadingRecord[],
+  all: readonly TrafficRecord[],
 ): { readonly promoted?: string; readonly shares?: Readonly<Record<string, number>> } {
   const records = all.filter(({ name }) => name === `*.${environment}`);
   const heaviest = records.toSorted((a, b) => (b.weighted?.weight ?? 0) - (a.weighted?.weight ?? 0))[0];
-  const promoted = heaviest && zoneOf(environment, heaviest);
+  const promoted = heaviest && zoneOfRecord(environment, heaviest);
   const shares = records.flatMap(({ weighted }) =>
     weighted ? [[weighted.identifier, weighted.weight] as const] : [],
   );
@@ -81,12 +81,12 @@ export function ledTo(
 }
 
 interface RecordChange {
-  readonly records: readonly LeadingRecord[];
-  readonly before: readonly LeadingRecord[];
+  readonly records: readonly TrafficRecord[];
+  readonly before: readonly TrafficRecord[];
 }
 
 /** The DNS answers to expect after the change. Deleted records have no values; weighted ones list alternatives in `or`. */
-export function answersOf({ records, before }: RecordChange) {
+export function expectedDnsAnswers({ records, before }: RecordChange) {
   const groups = Map.groupBy(records, ({ name, type }) => `${name} ${type}`);
   const remaining = [...groups.values()].flatMap(([first, ...others]) =>
     first === undefined
@@ -105,12 +105,14 @@ export function answersOf({ records, before }: RecordChange) {
 }
 
 /** Whether the records are already as planned. */
-export const leadsAlready = ({ records, before }: RecordChange): boolean =>
+export const recordsUnchanged = ({ records, before }: RecordChange): boolean =>
   textOf(records) === textOf(before);
-const textOf = (records: readonly LeadingRecord[]): string =>
+const textOf = (records: readonly TrafficRecord[]): string =>
   records
     .map(({ name, type, ttlSeconds, values, weighted }) =>
-      [name, type, ttlSeconds, ...values.map(plainName), weighted?.identifier, weighted?.weight].join(' '),
+      [name, type, ttlSeconds, ...values.map(normalizeDnsName), weighted?.identifier, weighted?.weight].join(
+        ' ',
+      ),
     )
     .toSorted()
     .join();

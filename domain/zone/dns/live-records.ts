@@ -1,12 +1,12 @@
 /** Finds the environment's DNS records that point at a zone, including records that zonewright did not create. */
 import type { Dns } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
-import type { RecordSetSeen } from './environment-records.ts';
+import type { Route53RecordSet } from './environment-records.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
-import { namesTo } from '../operations/promote.ts';
-import { reachOf } from '../layout/endpoints.ts';
+import { namesPointingAt } from '../operations/promote.ts';
+import { zoneEndpoints } from '../layout/endpoints.ts';
 
-export interface StillLed {
+export interface LiveRecords {
   /** At most the first 20 names. */
   readonly names: readonly string[];
   /** Set if the hosted zone is in another account, so that DNS was queried instead. Tells whether DNS responded. */
@@ -15,7 +15,7 @@ export interface StillLed {
 
 export interface NameSources {
   /** Returns an empty list if the hosted zone no longer exists. */
-  readonly recordSets: (hostedZoneId: string) => Promise<readonly RecordSetSeen[]>;
+  readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
   readonly dns: Pick<Dns, 'resolve'>;
   readonly signal: AbortSignal;
 }
@@ -27,14 +27,14 @@ const MAX_NAMES = 20;
  * Reads the environment's hosted zone. If that is in another account, resolves the wildcard, the apex and `known` instead.
  * A DNS failure does not block destroying the zone, because the user would have no way to override it.
  */
-export async function stillLed(
+export async function findLiveRecords(
   manifest: ZoneManifest,
   sources: NameSources,
   known: readonly string[] = [],
-): Promise<StillLed> {
+): Promise<LiveRecords> {
   const { environment, facts } = manifest;
   if (facts?.environmentHostedZoneId !== undefined) {
-    const names = namesTo(manifest, await sources.recordSets(facts.environmentHostedZoneId));
+    const names = namesPointingAt(manifest, await sources.recordSets(facts.environmentHostedZoneId));
     return { names: [...new Set(names)].slice(0, MAX_NAMES) };
   }
   const asked = [...new Set([`*.${environment}`, environment, ...known])];
@@ -51,7 +51,7 @@ async function resolvesTo(
   name: string,
   { dns, signal }: NameSources,
 ): Promise<boolean | undefined> {
-  const { name: border, publicIps } = reachOf(manifest);
+  const { name: border, publicIps } = zoneEndpoints(manifest);
   const some = name.replace('*', 'any-name');
   try {
     if ((await dns.resolve(some, 'CNAME', signal)).includes(border)) return true;
@@ -63,11 +63,11 @@ async function resolvesTo(
 }
 
 /** Why the zone cannot be destroyed, or `undefined` if no known record points at it. */
-export const stillLedText = ({ names }: StillLed): string | undefined =>
+export const liveRecordsText = ({ names }: LiveRecords): string | undefined =>
   names.length === 0 ? undefined : `DNS records of its environment point at it: ${names.join(', ')}`;
 
 /** A warning about records that could not be checked, or `undefined` if all were read. */
-export function unseenText(zone: string, { elsewhere }: StillLed): string | undefined {
+export function uncheckedRecordsText(zone: string, { elsewhere }: LiveRecords): string | undefined {
   if (elsewhere === undefined) return undefined;
   const why =
     elsewhere === 'silent'

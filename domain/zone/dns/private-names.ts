@@ -2,7 +2,7 @@
  * Machine names in an optional private hosted zone. Service names are not published there, because pods come and go
  * faster than Route 53 propagates changes.
  */
-import { groupsOf } from '../../discovery/names.ts';
+import { machineDnsLabels } from '../../discovery/names.ts';
 import { output, type Output, type PlannedStep, type StepName } from '../../plan.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
 import { VPC } from '../steps/network-steps.ts';
@@ -27,7 +27,7 @@ export function privateNameSteps(
 ): PlannedStep[] {
   if (spec.dns.privateZone !== true) return [];
   const record = { type: 'A', ttlSeconds: spec.dns.ttlSeconds, values: [privateIp] } as const;
-  const groups = groupsOf(name).map((group) => `${group}.${DOMAIN}`);
+  const groups = machineDnsLabels(name).map((group) => `${group}.${DOMAIN}`);
   const shared = slot < MAX_WEIGHTED_RECORDS ? groups : [`${name}.${DOMAIN}`];
   const records = [
     ...[DOMAIN, ...groups].map((above) => ({ ...record, name: { ...instanceId, format: `{}.${above}` } })),

@@ -1,9 +1,9 @@
 /** Weighted DNS records that split an environment's traffic between two zones, with a health check for each. */
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { ZonewrightError } from '../../errors.ts';
-import type { LeadingRecord } from './environment-records.ts';
+import type { TrafficRecord } from './environment-records.ts';
 import { refsOf, type ZoneManifest } from '../state/manifest.ts';
-import { reachOf } from '../layout/endpoints.ts';
+import { zoneEndpoints } from '../layout/endpoints.ts';
 
 /** A Route 53 health check that connects to a zone's borders. */
 export interface ZoneCheck {
@@ -20,12 +20,12 @@ const checkStep = (zone: string): StepName<'health-check'> => `environment/healt
  * @param alone the records that would send all traffic to the zone
  * @param before the current records
  */
-export function sharedRecords(
+export function weightedRecords(
   manifest: ZoneManifest,
   { share, other }: { readonly share: number; readonly other: string },
-  alone: readonly LeadingRecord[],
-  before: readonly LeadingRecord[],
-): LeadingRecord[] {
+  alone: readonly TrafficRecord[],
+  before: readonly TrafficRecord[],
+): TrafficRecord[] {
   const known = knownChecks(manifest);
   const others = before.filter(({ weighted }) => weighted === undefined || weighted.identifier === other);
   const weighted = (identifier: string, weight: number) => ({ identifier, weight, ...known(identifier) });
@@ -58,11 +58,11 @@ function knownChecks({ made }: ZoneManifest) {
  *
  * @throws {ZonewrightError} `Conflict` if the zone has no public port
  */
-export function checksFor(manifest: ZoneManifest, records: readonly LeadingRecord[]): ZoneCheck[] {
+export function missingHealthChecks(manifest: ZoneManifest, records: readonly TrafficRecord[]): ZoneCheck[] {
   const lacking = records.flatMap(({ weighted }) =>
     weighted !== undefined && weighted.healthCheckId === undefined ? [weighted.identifier] : [],
   );
-  const [port] = reachOf(manifest).publicPorts;
+  const [port] = zoneEndpoints(manifest).publicPorts;
   if (lacking.length > 0 && port === undefined)
     throw new ZonewrightError(
       'Conflict',
@@ -75,7 +75,7 @@ export function checksFor(manifest: ZoneManifest, records: readonly LeadingRecor
   }));
 }
 
-export const checkSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
+export const healthCheckSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
   checks.map(({ zone, domain, port }) => ({
     step: checkStep(zone),
     kind: 'health-check',
@@ -85,7 +85,7 @@ export const checkSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
   }));
 
 /** Adds the ids of the health checks that are yet to be created to weighted records. */
-export const withChecks = (records: readonly LeadingRecord[]) =>
+export const withHealthChecks = (records: readonly TrafficRecord[]) =>
   records.map(({ weighted, ...record }) =>
     weighted === undefined
       ? record

@@ -43,12 +43,12 @@ const definitionSchema = z.object({
   versions: z.array(z.object({ name: z.string(), served: z.boolean().catch(false) })),
 });
 
-export const isDefinition = ({ apiVersion, kind }: KubernetesObject): boolean =>
+export const isCrd = ({ apiVersion, kind }: KubernetesObject): boolean =>
   kind === 'CustomResourceDefinition' && apiVersion.startsWith('apiextensions.k8s.io/');
 
 /** The APIs that a CustomResourceDefinition adds. Empty for any other object. */
 export function definedApis(object: KubernetesObject): string[] {
-  const spec = isDefinition(object) ? definitionSchema.safeParse(object['spec']).data : undefined;
+  const spec = isCrd(object) ? definitionSchema.safeParse(object['spec']).data : undefined;
   if (spec === undefined) return [];
   return spec.versions
     .filter(({ served }) => served)

@@ -13,7 +13,7 @@ export interface PersistentVolume {
 }
 
 /** A summary whose size does not grow with the cluster. */
-export interface ClusterMade {
+export interface ClusterResources {
   readonly volumes: number;
   /** Names of the volumes that are not annotated as recreatable, for display. Absent if there are none. */
   readonly kept?: string;
@@ -24,7 +24,10 @@ export interface ClusterMade {
 /** Keeps messages readable. */
 const SHOWN = 20;
 
-export function clusterMade(volumes: readonly PersistentVolume[], loadBalancers: number): ClusterMade {
+export function summarizeClusterResources(
+  volumes: readonly PersistentVolume[],
+  loadBalancers: number,
+): ClusterResources {
   const kept = volumes.filter(({ recreatable }) => !recreatable);
   const names = kept.map(({ volume, claim }) => (claim === undefined ? volume : `${volume} of ${claim}`));
   const more = names.length > SHOWN ? [`${names.length - SHOWN} more`] : [];
@@ -39,7 +42,7 @@ export function clusterMade(volumes: readonly PersistentVolume[], loadBalancers:
  * @param resources `undefined` if the zone's Temporal worker is not responding
  * @throws {ZonewrightError} `Conflict` listing the volumes whose data would be lost
  */
-export function mustBeRecreatable(zone: string, resources: ClusterMade | undefined): void {
+export function mustBeRecreatable(zone: string, resources: ClusterResources | undefined): void {
   const kept =
     resources === undefined
       ? "unknown, because the zone's Temporal worker is not responding"

@@ -36,11 +36,13 @@ const nameOf = (path: string): string => path.slice(path.indexOf('/') + 1);
 export const budgetsOf = (pod: PodView, budgets: readonly BudgetView[]): BudgetView[] =>
   budgets.filter(
     ({ budget, selector }) =>
-      namespaceOf(budget) === namespaceOf(pod.pod) && selector !== undefined && selects(selector, pod.labels),
+      namespaceOf(budget) === namespaceOf(pod.pod) &&
+      selector !== undefined &&
+      selectorMatches(selector, pod.labels),
   );
 
 /** Why an eviction of the pod would be refused now, or `undefined` if its budgets allow it. */
-export function refusedBy(pod: PodView, budgets: readonly BudgetView[]): string | undefined {
+export function evictionRefusal(pod: PodView, budgets: readonly BudgetView[]): string | undefined {
   if (hasEnded(pod) || pod.phase === 'Pending' || pod.endsBy !== undefined) return undefined;
   const [budget, ...others] = budgetsOf(pod, budgets);
   if (budget === undefined) return undefined;
@@ -49,14 +51,14 @@ export function refusedBy(pod: PodView, budgets: readonly BudgetView[]): string 
   if (!pod.ready && (freesUnready || (healthy >= desired && desired > 0))) return undefined;
   if (!counted)
     return `The disruption budget ${nameOf(budget.budget)} is still being processed by the server.`;
-  return allowed > 0 ? undefined : needs(budget);
+  return allowed > 0 ? undefined : budgetRefusalText(budget);
 }
 
 /** The API server always refuses this case, and its own message does not name the budgets. */
 const tooMany = (budgets: readonly BudgetView[]): string =>
   `It has more than one disruption budget, so it cannot be evicted: ${budgets.map(({ budget }) => nameOf(budget)).join(', ')}`;
 
-export const needs = ({
+export const budgetRefusalText = ({
   budget,
   desired,
   healthy,
@@ -66,7 +68,7 @@ export const needs = ({
     ? `The disruption budget ${nameOf(budget)} needs ${desired} healthy pods and has ${healthy} currently`
     : `The disruption budget ${nameOf(budget)} does not allow evicting pods currently because it failed sync: ${failure}`;
 
-export function selects(selector: LabelSelector, labels: Readonly<Record<string, string>>): boolean {
+export function selectorMatches(selector: LabelSelector, labels: Readonly<Record<string, string>>): boolean {
   const { matchLabels = {}, matchExpressions = [] } = selector;
   return (
     Object.entries(matchLabels).every(([key, value]) => labels[key] === value) &&

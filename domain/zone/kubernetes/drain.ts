@@ -1,9 +1,9 @@
 /** Pure functions that decide which pods a drain moves and which ones block it. */
-import { budgetsOf, needs, refusedBy, type BudgetView } from './disruption-budgets.ts';
-import { hasEnded, mustGo, serves, type PodView } from './pods.ts';
+import { budgetsOf, budgetRefusalText, evictionRefusal, type BudgetView } from './disruption-budgets.ts';
+import { hasEnded, needsEviction, isServing, type PodView } from './pods.ts';
 
 /** A pod that currently blocks a drain. */
-export interface Blocked {
+export interface BlockedPod {
   /** `<namespace>/<name>` */
   readonly pod: string;
   /**
@@ -17,7 +17,7 @@ export interface Blocked {
 
 export interface NodeLoad {
   /** Pods that block the drain. */
-  readonly blocked: readonly Blocked[];
+  readonly blocked: readonly BlockedPod[];
   /** Pods to evict. */
   readonly evict: readonly string[];
   /** The evicted pods that have no controller, and so will not be recreated. */
@@ -30,19 +30,21 @@ export interface NodeLoad {
   readonly stay: readonly string[];
 }
 
-export function loadOf(pods: readonly PodView[], budgets: readonly BudgetView[], now: number): NodeLoad {
+export function nodeLoadOf(pods: readonly PodView[], budgets: readonly BudgetView[], now: number): NodeLoad {
   const names = (some: readonly PodView[]) => some.map(({ pod }) => pod).toSorted();
-  const moving = pods.filter(mustGo);
+  const moving = pods.filter(needsEviction);
   return {
     blocked: moving.flatMap((pod) => {
-      const because = refusedBy(pod, budgets);
-      return because === undefined ? (overdue(pod, now) ?? []) : { pod: pod.pod, by: 'eviction', because };
+      const because = evictionRefusal(pod, budgets);
+      return because === undefined
+        ? (stuckTerminating(pod, now) ?? [])
+        : { pod: pod.pod, by: 'eviction', because };
     }),
     evict: names(moving),
     lost: names(moving.filter(({ controller }) => controller === undefined)),
     emptied: names(moving.filter(({ emptied }) => emptied)),
     services: [...new Set(moving.flatMap(({ service }) => service ?? []))].toSorted(),
-    stay: names(pods.filter((pod) => !mustGo(pod) && !hasEnded(pod))),
+    stay: names(pods.filter((pod) => !needsEviction(pod) && !hasEnded(pod))),
   };
 }
 
@@ -50,12 +52,12 @@ export function loadOf(pods: readonly PodView[], budgets: readonly BudgetView[],
 const CONFIRMED_MS = 10_000;
 
 /** The time after which a terminating pod counts as stuck. */
-export const endsUntil = (endsBy: string): string =>
+export const terminationDeadline = (endsBy: string): string =>
   new Date(Date.parse(endsBy) + CONFIRMED_MS).toISOString();
 
 /** Reports a pod that is stuck terminating, with the finalizers that hold it. */
-export function overdue({ pod, endsBy, finalizers }: PodView, now: number): Blocked | undefined {
-  if (endsBy === undefined || Date.parse(endsUntil(endsBy)) > now) return undefined;
+export function stuckTerminating({ pod, endsBy, finalizers }: PodView, now: number): BlockedPod | undefined {
+  if (endsBy === undefined || Date.parse(terminationDeadline(endsBy)) > now) return undefined;
   const held = finalizers.length > 0 ? `; finalizer ${finalizers.join(', ')} holds it` : '';
   return {
     pod,
@@ -65,21 +67,21 @@ export function overdue({ pod, endsBy, finalizers }: PodView, now: number): Bloc
 }
 
 /** An order-independent key, for detecting a change in the blocked pods or their reasons. */
-export const blockedKey = (blocked: readonly Blocked[]): string =>
+export const blockedKey = (blocked: readonly BlockedPod[]): string =>
   blocked
     .map(({ pod, because }) => `${pod} ${because}`)
     .toSorted()
     .join('\n');
 
 /** Lists at most `most` pods: "default/web-1: The disruption budget web needs 2 healthy pods and has 2 currently". */
-export function blockedText(blocked: readonly Blocked[], most = 5): string {
+export function blockedText(blocked: readonly BlockedPod[], most = 5): string {
   const lines = blocked.slice(0, most).map(({ pod, because }) => `${pod}: ${because}`);
   const more = blocked.length - lines.length;
   return [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }
 
 /** The next step for a service instance: deregister it from the routers, evict it at once, or wait. */
-export type NextStep = 'withdraw' | 'evict' | Blocked;
+export type NextStep = 'withdraw' | 'evict' | BlockedPod;
 
 /**
  * Decides which service instances can be deregistered together. A deregistered instance is no longer ready, so its budget
@@ -89,7 +91,7 @@ export type NextStep = 'withdraw' | 'evict' | Blocked;
  * @param instances all service instances of the zone, including `going`
  * @param skipBudgets ignore budgets, and keep only the last serving instance while replacements are starting
  */
-export function planWithdrawals(
+export function planDeregistrations(
   going: readonly PodView[],
   instances: readonly PodView[],
   budgets: readonly BudgetView[],
@@ -99,7 +101,7 @@ export function planWithdrawals(
   const steps = new Map<string, NextStep>();
   for (const pod of going) {
     const others = instances.filter(({ service, uid }) => service === pod.service && uid !== pod.uid);
-    const serving = others.filter((other) => serves(other) && !withdrawn.has(other.uid));
+    const serving = others.filter((other) => isServing(other) && !withdrawn.has(other.uid));
     const because = skipBudgets ? undefined : budgetRefusal(pod, serving, budgets);
     const step = because === undefined ? nextStep(pod, serving, others) : blocked(pod, 'eviction', because);
     if (step === 'withdraw') withdrawn.add(pod.uid);
@@ -114,17 +116,17 @@ function budgetRefusal(
   serving: readonly PodView[],
   budgets: readonly BudgetView[],
 ): string | undefined {
-  const refusal = refusedBy(pod, budgets);
-  if (refusal !== undefined || !serves(pod)) return refusal;
+  const refusal = evictionRefusal(pod, budgets);
+  if (refusal !== undefined || !isServing(pod)) return refusal;
   const [budget] = budgetsOf(pod, budgets);
   if (budget === undefined) return undefined;
   const counted = serving.filter((other) => budgetsOf(other, [budget]).length > 0).length;
-  return counted >= budget.desired ? undefined : needs({ ...budget, healthy: counted + 1 });
+  return counted >= budget.desired ? undefined : budgetRefusalText({ ...budget, healthy: counted + 1 });
 }
 
 /** Routers never drop the last instance of a service. If no replacement is coming, waiting gains nothing. */
 function nextStep(pod: PodView, serving: readonly PodView[], others: readonly PodView[]): NextStep {
-  if (!serves(pod) || serving.length > 0) return 'withdraw';
+  if (!isServing(pod) || serving.length > 0) return 'withdraw';
   const coming = others.find((other) => !hasEnded(other));
   if (coming === undefined) return 'evict';
   return blocked(
@@ -134,4 +136,8 @@ function nextStep(pod: PodView, serving: readonly PodView[], others: readonly Po
   );
 }
 
-const blocked = ({ pod }: PodView, by: Blocked['by'], because: string): Blocked => ({ pod, by, because });
+const blocked = ({ pod }: PodView, by: BlockedPod['by'], because: string): BlockedPod => ({
+  pod,
+  by,
+  because,
+});

@@ -29,23 +29,18 @@ const source = z
       .meta({
         description: 'A Helm chart: a folder or archive relative to this file, or an oci:// or https:// URL.',
       }),
-    values: z
-      .record(z.string(), z.json())
-      .optional()
-      .meta({
-        description:
-          'Helm values. They are stored with the zone, unless the chart renders a Secret. Default: the chart’s own.',
-      }),
+    values: z.record(z.string(), z.json()).optional().meta({
+      description:
+        'Helm values. They are stored with the zone, unless the chart renders a Secret. Default: the chart’s own.',
+    }),
     role: z.enum(CLOUD_ROLES).optional().meta({
       description:
         'Grants worker nodes the IAM permissions that this controller needs. Its pods get "hostNetwork" so that they can use the node’s credentials. Default: none.',
     }),
-    namespace: text(NAMESPACE, 'the name of a namespace, e.g. "kube-system"')
-      .default('default')
-      .meta({
-        description:
-          'Namespace for objects that do not set one. It is created unless a manifest creates it. Default: "default".',
-      }),
+    namespace: text(NAMESPACE, 'the name of a namespace, e.g. "kube-system"').default('default').meta({
+      description:
+        'Namespace for objects that do not set one. It is created unless a manifest creates it. Default: "default".',
+    }),
   })
   .refine(({ path, chart }) => (path === undefined) !== (chart === undefined), {
     error: 'exactly one of path, chart',
@@ -103,7 +98,10 @@ const AWS_CALLERS: Readonly<Record<CloudRole, readonly string[]>> = {
 const workload = z.looseObject({ template: z.looseObject({ spec: z.looseObject({}) }) });
 
 /** Sets `hostNetwork`, which pods need to reach the node's AWS credentials. The EBS driver's chart has no value for it. */
-export function withRole(object: KubernetesObject, role: CloudRole | undefined): KubernetesObject {
+export function withHostNetworkForRole(
+  object: KubernetesObject,
+  role: CloudRole | undefined,
+): KubernetesObject {
   const spec = workload.safeParse(object['spec']).data;
   if (role === undefined || spec === undefined || !AWS_CALLERS[role].includes(object.kind)) return object;
   const pod = { ...spec.template.spec, hostNetwork: true };

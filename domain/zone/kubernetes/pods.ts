@@ -27,11 +27,11 @@ export interface PodView {
 export const hasEnded = ({ phase }: PodView): boolean => phase === 'Succeeded' || phase === 'Failed';
 
 /** Whether the pod may receive requests. */
-export const serves = ({ ready, withdrawn, endsBy }: PodView): boolean =>
+export const isServing = ({ ready, withdrawn, endsBy }: PodView): boolean =>
   ready && !withdrawn && endsBy === undefined;
 
 /** Whether a drain must evict the pod. Finished pods need no eviction, and DaemonSet pods would come back on this node. */
-export const mustGo = (pod: PodView): boolean =>
+export const needsEviction = (pod: PodView): boolean =>
   !pod.mirror && !hasEnded(pod) && pod.controller !== 'DaemonSet';
 
 /** Allowed clock skew between the API server and the workflow. */
@@ -41,5 +41,5 @@ const CLOCK_SKEW_MS = 10_000;
  * Whether the pod was scheduled after the node was cordoned. It must tolerate the cordon, so it would return after every
  * eviction. Like a DaemonSet pod, it stays until the machine is terminated.
  */
-export const cameLater = ({ createdAt }: PodView, cordonedAt: string): boolean =>
+export const createdAfterCordon = ({ createdAt }: PodView, cordonedAt: string): boolean =>
   Date.parse(createdAt) > Date.parse(cordonedAt) + CLOCK_SKEW_MS;

@@ -75,13 +75,13 @@ export const runsToCompletion = (type: Typed): boolean => ['batch/Job', 'Pod'].i
  *
  * @param namespace the default for objects that set none
  */
-export const lastingOf = (objects: readonly KubernetesObject[], namespace: string): ObjectRef[] =>
+export const longRunningObjects = (objects: readonly KubernetesObject[], namespace: string): ObjectRef[] =>
   objects
     .filter((object) => [...OBSERVED, 'apiregistration.k8s.io/APIService'].includes(groupKind(object)))
     .map((object) => refOf(object, namespace));
 
 /** Why an object is not ready, or `undefined` if it is. A missing Job counts as done, due to `ttlSecondsAfterFinished`. */
-export function unready(type: Typed, object: unknown): string | undefined {
+export function notReadyReason(type: Typed, object: unknown): string | undefined {
   if (object === undefined) return groupKind(type) === 'batch/Job' ? undefined : 'it does not exist';
   const state = objectStateSchema.parse(object);
   if (groupKind(type) === 'Pod')

@@ -1,6 +1,6 @@
 /** The order in which one entry of `resources` is applied, waited for and cleaned up: that of `kubectl apply` or `helm install`. */
 import type { KubernetesObject } from './initial-resources.ts';
-import { definedApis, isDefinition } from './apis.ts';
+import { definedApis, isCrd } from './apis.ts';
 import { becomesReady, runsToCompletion } from './readiness.ts';
 
 export interface Hook<T> {
@@ -49,7 +49,7 @@ interface SourcedObject {
 }
 
 /** The origin of the namespace that an entry names and no manifest creates. */
-export const IMPLIED = 'the zone file';
+export const IMPLIED_ORIGIN = 'the zone file';
 
 /** The number of requests that fit into one activity attempt. */
 const STAGE_OBJECTS = 100;
@@ -62,7 +62,7 @@ export const providedBy = (object: KubernetesObject): string[] =>
   isNamespace(object) ? [`namespace ${object.metadata.name}`] : definedApis(object);
 
 const neededBy = (object: KubernetesObject, namespace: string): string[] =>
-  isNamespace(object) || isDefinition(object)
+  isNamespace(object) || isCrd(object)
     ? []
     : [`namespace ${object.metadata.namespace ?? namespace}`, `${object.apiVersion}/${object.kind}`];
 
@@ -111,7 +111,7 @@ class StageList {
     const deleted = (when: 'deleteBefore' | 'deleteAfter'): number[] =>
       this.select(
         placed.flatMap((hook) => (hook[when] ? hook.positions : [])),
-        (object) => !isDefinition(object) && !isNamespace(object),
+        (object) => !isCrd(object) && !isNamespace(object),
       );
     this.run('delete', deleted('deleteBefore'));
     for (const { positions } of placed) {
@@ -140,7 +140,7 @@ export function planStages(
     !/^(default|kube-(system|public|node-lease))$/.test(namespace)
   ) {
     const object = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } };
-    list.run('create', list.add([{ object, origin: IMPLIED }]));
+    list.run('create', list.add([{ object, origin: IMPLIED_ORIGIN }]));
   }
   list.hooks(preInstall);
   const ordinary = list.add(inOrder(objects, namespace));

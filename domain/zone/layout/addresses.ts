@@ -1,4 +1,4 @@
-import { addressOf, formatAddress, formatCidr, parseCidr, partOf, type Cidr } from '../../network/cidr.ts';
+import { addressOf, formatAddress, formatCidr, parseCidr, subnetOf, type Cidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 
 /**
@@ -12,10 +12,10 @@ export const ENVIRONMENTS = 128;
 export const ZONES = 16;
 export const AVAILABILITY_ZONES = 3;
 
-export const LETTERS = ['a', 'b', 'c'] as const;
+export const AZ_LETTERS = ['a', 'b', 'c'] as const;
 export const SUBNETS = [
-  ...LETTERS.map((letter) => `public-${letter}` as const),
-  ...LETTERS.map((letter) => `private-${letter}` as const),
+  ...AZ_LETTERS.map((letter) => `public-${letter}` as const),
+  ...AZ_LETTERS.map((letter) => `private-${letter}` as const),
 ];
 export type SubnetName = (typeof SUBNETS)[number];
 
@@ -49,7 +49,7 @@ export interface AddressInput {
 
 /** @throws {RangeError} when an index is out of range */
 export function zoneCidr(environmentIndex: number, zoneIndex: number): string {
-  return formatCidr(partOf(partOf(parseCidr(ADDRESS_SPACE), 7, environmentIndex), 4, zoneIndex));
+  return formatCidr(subnetOf(subnetOf(parseCidr(ADDRESS_SPACE), 7, environmentIndex), 4, zoneIndex));
 }
 
 /** @throws {RangeError} when an index is out of range */
@@ -64,7 +64,7 @@ export function zoneAddresses(input: AddressInput): ZoneAddresses {
       if (availabilityZone === undefined) {
         throw new RangeError(`Cannot place subnet "${name}": there are fewer than 3 availability zones`);
       }
-      return { name, cidr: formatCidr(partOf(vpc, 3, at)), availabilityZone };
+      return { name, cidr: formatCidr(subnetOf(vpc, 3, at)), availabilityZone };
     }),
     podCidr: input.podCidr,
     serviceCidr: input.serviceCidr,
@@ -90,8 +90,8 @@ const ROLE_OFFSETS: Readonly<
  *
  * @param vpcCidr default: a /23
  */
-export function slotsOf(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
-  const last = 2 ** (32 - partOf(parseCidr(vpcCidr), 3, 0).prefix) - 1;
+export function slotCount(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
+  const last = 2 ** (32 - subnetOf(parseCidr(vpcCidr), 3, 0).prefix) - 1;
   return (
     ((role === 'worker' ? last : ROLE_OFFSETS.worker.from) - ROLE_OFFSETS[role].from) * AVAILABILITY_ZONES
   );
@@ -119,7 +119,7 @@ export interface SlotAddress {
  * @throws {RangeError} when the role has no such slot
  */
 export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: number): SlotAddress {
-  const slots = slotsOf(role, addresses.vpcCidr);
+  const slots = slotCount(role, addresses.vpcCidr);
   if (!Number.isInteger(slot) || slot < 0 || slot >= slots) {
     throw new RangeError(`Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1}`);
   }
@@ -146,7 +146,7 @@ export const nodePodRanges = (podCidr: string): number => 2 ** (NODE_POD_PREFIX 
  */
 export function nodePodCidr(podCidr: string, slot: number): string {
   const range: Cidr = parseCidr(podCidr);
-  return formatCidr(partOf(range, NODE_POD_PREFIX - range.prefix, slot));
+  return formatCidr(subnetOf(range, NODE_POD_PREFIX - range.prefix, slot));
 }
 
 /** The private address of the NAT gateway in availability zone `at` (from 0): just below the first border address. */

@@ -1,11 +1,11 @@
-import { machineNamed } from './machine-names.ts';
-import { LETTERS } from './addresses.ts';
+import { parseMachineName } from './machine-names.ts';
+import { AZ_LETTERS } from './addresses.ts';
 import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
-import { borderAddress, natAddress, type Letter } from '../steps/network-steps.ts';
+import { borderAddressStep, natAddressStep, type AzLetter } from '../steps/network-steps.ts';
 import { addressesOf } from './layout.ts';
 
 /** A zone's public endpoints and egress addresses. */
-export interface ZoneReach {
+export interface ZoneEndpoints {
   /** The DNS name that resolves to all borders. */
   readonly name: string;
   /** Public addresses of the borders. */
@@ -13,12 +13,12 @@ export interface ZoneReach {
   /** TCP ports that are open to the internet. */
   readonly publicPorts: readonly number[];
   /** Public addresses of the NAT gateways, by subnet letter. Outbound traffic from private subnets uses them. */
-  readonly leavesBy: Readonly<Partial<Record<Letter, string>>>;
+  readonly leavesBy: Readonly<Partial<Record<AzLetter, string>>>;
   /** CIDR block of the VPC. */
   readonly network: string;
 }
 
-export function reachOf(manifest: ZoneManifest): ZoneReach {
+export function zoneEndpoints(manifest: ZoneManifest): ZoneEndpoints {
   const { domain, made, spec } = manifest;
   const refs = refsOf(made);
   const addressAt = (step: string): string[] => {
@@ -28,12 +28,12 @@ export function reachOf(manifest: ZoneManifest): ZoneReach {
   return {
     name: `border.${domain}`,
     publicIps: machineNames(manifest).flatMap((name) => {
-      const machine = machineNamed(name);
-      return machine?.role === 'border' ? addressAt(borderAddress(machine.slot)) : [];
+      const machine = parseMachineName(name);
+      return machine?.role === 'border' ? addressAt(borderAddressStep(machine.slot)) : [];
     }),
     publicPorts: spec.border.publicPorts,
     leavesBy: Object.fromEntries(
-      LETTERS.flatMap((letter) => addressAt(natAddress(letter)).map((address) => [letter, address])),
+      AZ_LETTERS.flatMap((letter) => addressAt(natAddressStep(letter)).map((address) => [letter, address])),
     ),
     network: addressesOf(spec).vpcCidr,
   };

@@ -6,7 +6,7 @@ import { groupLabels, NO_PODS } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
-import { OUTSIDE, type Host } from '../../hosts.ts';
+import { HOST_PLACEHOLDERS, type Host } from '../../hosts.ts';
 
 /** Default root volume sizes. A director also stores etcd there, and a worker node its container images. */
 const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };
@@ -51,10 +51,10 @@ export interface ZoneLayout {
 
 /** The layout of a new zone, with the machines that its spec asks for. */
 export const layOut = (spec: ZoneSpec, facts: ZoneFacts): ZoneLayout =>
-  layOutMachines(spec, facts, machinesIn(spec));
+  layOutMachines(spec, facts, initialMachines(spec));
 
 /** The machines that a new zone is created with. */
-export const machinesIn = (spec: ZoneSpec): MachinePlan[] => [
+export const initialMachines = (spec: ZoneSpec): MachinePlan[] => [
   ...indices(spec.border.count).map((slot) => placeMachine(spec, 'border', slot)),
   ...indices(spec.director.count).map((slot) => placeMachine(spec, 'director', slot)),
   ...spec.workers
@@ -124,7 +124,16 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
 /** Plans a host outside EC2. It takes the name and pod CIDR of a worker slot, and belongs to no pool. */
 export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan {
   const { name, role, subnet } = placeMachine(spec, 'worker', slot);
-  const machine = { name, role, slot, subnet, rootVolume: {}, ...OUTSIDE, privateIp: host.address, host };
+  const machine = {
+    name,
+    role,
+    slot,
+    subnet,
+    rootVolume: {},
+    ...HOST_PLACEHOLDERS,
+    privateIp: host.address,
+    host,
+  };
   return {
     ...machine,
     podCidr: nodePodCidr(spec.kubernetes.podCidr, slot),

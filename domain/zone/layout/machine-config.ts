@@ -1,5 +1,5 @@
 import { AGENTS } from '../../agents.ts';
-import { settingsOf } from '../../machines/agent.ts';
+import { agentSettingsFor } from '../../machines/agent.ts';
 import { DISKS, memberName, type MachineConfigInput } from '../../machine-config.ts';
 import { directorAddresses, directorSlots } from './addresses.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
@@ -52,7 +52,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
       dnsIp: addresses.dnsServiceIp,
       versions: { kubernetes: spec.kubernetes.version, ...COMPONENT_VERSIONS },
     },
-    ...settingsOf(
+    ...agentSettingsFor(
       role,
       {
         zone,

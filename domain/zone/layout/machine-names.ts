@@ -1,12 +1,12 @@
 /** Machine names, and the step ids under which the manifest lists a machine's resources. */
 import { ROLES, type MachineRole } from '../../pki/facts.ts';
-import { borderAddress } from '../steps/network-steps.ts';
+import { borderAddressStep } from '../steps/network-steps.ts';
 
 /** The prefix of a machine's step ids. */
-export const machineFolder = (machine: string): string => `machines/${machine}/`;
+export const machineStepPrefix = (machine: string): string => `machines/${machine}/`;
 
 /** Splits a name such as `worker-2` into role and slot. Returns `undefined` for an invalid name. */
-export function machineNamed(
+export function parseMachineName(
   name: string,
 ): { readonly role: MachineRole; readonly slot: number } | undefined {
   const [, role, slot] = /^([a-z]+)-(0|[1-9]\d{0,3})$/.exec(name) ?? [];
@@ -15,8 +15,8 @@ export function machineNamed(
 }
 
 /** Selects all resources of a machine in the manifest, including a border's Elastic IP. */
-export function ofMachine(machine: string): { readonly prefixes: string[]; readonly steps?: string[] } {
-  const named = machineNamed(machine);
-  const address = named?.role === 'border' ? { steps: [borderAddress(named.slot)] } : {};
-  return { prefixes: [machineFolder(machine)], ...address };
+export function machineSelector(machine: string): { readonly prefixes: string[]; readonly steps?: string[] } {
+  const named = parseMachineName(machine);
+  const address = named?.role === 'border' ? { steps: [borderAddressStep(named.slot)] } : {};
+  return { prefixes: [machineStepPrefix(machine)], ...address };
 }

@@ -1,13 +1,13 @@
 /** Assigns the existing worker nodes of a zone to the pools in its spec, based on the manifest. */
-import { isSame } from '../../same.ts';
+import { isEqualJson } from '../../same.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { machineNamed } from './machine-names.ts';
+import { parseMachineName } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
 import { pickInstanceOptions } from '../spec/instance-options.ts';
-import { carriesPods, groupLabels } from '../spec/node-labels.ts';
-import { hasDataOf, labelsOf } from '../operations/replace.ts';
+import { runsPods, groupLabels } from '../spec/node-labels.ts';
+import { dataVolumeMatchesPool, labelsOf } from '../operations/replace.ts';
 import { isHost } from '../../hosts.ts';
 
 /** Finds the worker nodes that must leave (surplus or outdated), and the pools that lack nodes (one entry per node). */
@@ -21,7 +21,7 @@ export function compareWorkers(next: ZoneManifest): {
   const room = workers.map(({ count }) => count);
   const matchingPools = (machine: string): number[] =>
     workers.flatMap((_, pool) =>
-      isAsPlaced(next, machine, pool) && bearsLabels(next, machine, pool) ? [pool] : [],
+      machineMatchesSpec(next, machine, pool) && hasPoolLabels(next, machine, pool) ? [pool] : [],
     );
   const taken = new Map<string, number>();
   const take = (machine: string, pools: readonly number[]): boolean => {
@@ -40,7 +40,7 @@ export function compareWorkers(next: ZoneManifest): {
   );
   // A node whose labels a user has changed matches no pool by label. Match it by its hardware alone.
   const poolsByHardware = (machine: string) =>
-    workers.flatMap((_, pool) => (isAsPlaced(next, machine, pool) ? [pool] : []));
+    workers.flatMap((_, pool) => (machineMatchesSpec(next, machine, pool) ? [pool] : []));
   const left = others.filter(
     (machine) => matchingPools(machine).length > 0 || !take(machine, poolsByHardware(machine)),
   );
@@ -58,26 +58,26 @@ function labelsIn({ spec }: ZoneManifest, pool: number): [string, string][] {
 }
 
 /** Whether a worker node has all the labels and groups of a pool. */
-export function bearsLabels(next: ZoneManifest, machine: string, pool: number): boolean {
+export function hasPoolLabels(next: ZoneManifest, machine: string, pool: number): boolean {
   const has = labelsOf(machine, next.made) ?? {};
   return labelsIn(next, pool).every(([key, value]) => has[key] === value);
 }
 
 export const workersOf = (manifest: ZoneManifest): string[] =>
-  machineNames(manifest).filter((name) => machineNamed(name)?.role === 'worker');
+  machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'worker');
 
 /** Whether a machine's image, type, volumes and options match the spec. Ignores labels, which change in place. */
-export function isAsPlaced(next: ZoneManifest, machine: string, pool = 0): boolean {
+export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0): boolean {
   const { spec, imageId } = next;
   const actual = planOfInstance(next, machine);
   if (actual === undefined || instanceOf(next, machine) === undefined) return false;
-  const { role = 'worker', slot = 0 } = machineNamed(machine) ?? {};
+  const { role = 'worker', slot = 0 } = parseMachineName(machine) ?? {};
   const wanted = placeMachine(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
-  if (carriesPods(labels) !== carriesPods(labelsOf(machine, next.made))) return false;
+  if (runsPods(labels) !== runsPods(labelsOf(machine, next.made))) return false;
   return (
-    (role !== 'worker' || hasDataOf(next, machine, pool)) &&
-    isSame(
+    (role !== 'worker' || dataVolumeMatchesPool(next, machine, pool)) &&
+    isEqualJson(
       { instanceType, imageId, volume: rootVolume, ...pickInstanceOptions(wanted) },
       {
         instanceType: actual.instanceType,

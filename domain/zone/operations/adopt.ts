@@ -1,18 +1,18 @@
 /** Plans the adoption of a zone after Temporal has lost its data, from what the zone store and AWS still have. */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { isHost } from '../../hosts.ts';
-import type { Holder, Holding } from '../../lock/leases.ts';
+import type { Holder, LockState } from '../../lock/leases.ts';
 import { kinds, resources, type Kind } from '../../resources/index.ts';
-import type { KeptSchedule } from '../../schedules.ts';
+import type { StoredSchedule } from '../../schedules.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
-import type { KeptWatch } from './watch.ts';
+import type { StoredWatch } from './watch.ts';
 
 /** Resource kinds that can be listed by tag, with the same ids as in the manifest. */
 export const LISTED_KINDS: readonly Kind[] = kinds.filter((kind) => resources[kind].identity !== 'name');
 
 /** An AWS resource that has the zone's tags. */
-export interface Listed {
+export interface ListedResource {
   readonly kind: Kind;
   readonly id: string;
   readonly step?: string | undefined;
@@ -20,7 +20,7 @@ export interface Listed {
 }
 
 /** A problem, and the command that fixes it. */
-export interface Odd {
+export interface AdoptionProblem {
   readonly what: string;
   readonly remedy: string;
 }
@@ -31,29 +31,29 @@ export interface AdoptionPlan {
   /** Number of created resources in the manifest. */
   readonly parts: number;
   /** Operations that were running when Temporal was lost. They make no further changes. */
-  readonly lost: readonly Odd[];
+  readonly lost: readonly AdoptionProblem[];
   /** Machines and resources whose creation started but did not finish. */
-  readonly halfMade: readonly Odd[];
+  readonly halfMade: readonly AdoptionProblem[];
   /** Machines that are in the manifest but no longer exist. */
-  readonly missing: readonly Odd[];
+  readonly missing: readonly AdoptionProblem[];
   /** Resources that have the zone's tags but are not in the manifest. */
-  readonly strays: readonly Listed[];
+  readonly strays: readonly ListedResource[];
   /** True if the stray resources will be deleted. */
   readonly removes: boolean;
   /** The watch to start again, if any. */
-  readonly watch: KeptWatch | null;
-  readonly schedules: readonly Pick<KeptSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
+  readonly watch: StoredWatch | null;
+  readonly schedules: readonly Pick<StoredSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
   /** One error for each stored schedule that cannot be read, and so is not created again. */
   readonly unreadable?: readonly string[];
   readonly hash: string;
 }
 
-export interface Found {
+export interface AdoptionInput {
   readonly manifest: ZoneManifest;
-  readonly holding: Pick<Holding, 'holders'>;
-  readonly listed: readonly Listed[];
-  readonly watch: KeptWatch | undefined;
-  readonly schedules: readonly KeptSchedule[];
+  readonly holding: Pick<LockState, 'holders'>;
+  readonly listed: readonly ListedResource[];
+  readonly watch: StoredWatch | undefined;
+  readonly schedules: readonly StoredSchedule[];
   readonly unreadable?: readonly string[];
 }
 
@@ -63,7 +63,7 @@ const SHOWN = 50;
 const SHOWN_ERRORS = 5;
 
 export function planAdoption(
-  { manifest, holding, listed, watch, schedules, unreadable = [] }: Found,
+  { manifest, holding, listed, watch, schedules, unreadable = [] }: AdoptionInput,
   removes: boolean,
 ): AdoptionPlan {
   const { zone, state, createdAt } = manifest;
@@ -91,11 +91,12 @@ export function planAdoption(
   };
 }
 
-const keyOf = ({ operation, step }: Pick<Listed, 'operation' | 'step'>): string => `${operation} ${step}`;
+const keyOf = ({ operation, step }: Pick<ListedResource, 'operation' | 'step'>): string =>
+  `${operation} ${step}`;
 
 const SERVICE_OPERATIONS: readonly string[] = ['ApplyServices', 'RollingServiceUpdate'];
 
-function lostOf(holder: Holder, { zone, state }: ZoneManifest): Odd {
+function lostOf(holder: Holder, { zone, state }: ZoneManifest): AdoptionProblem {
   const { workflowId, type, services = [] } = holder;
   const what = `${type} "${workflowId}"`;
   if (state !== 'active') return { what, remedy: `zonewright zone destroy ${zone}` };
@@ -109,7 +110,7 @@ function lostOf(holder: Holder, { zone, state }: ZoneManifest): Odd {
 }
 
 /** Lists unfinished machines by name, and other unfinished resources by step id. */
-function unfinishedOf(manifest: ZoneManifest): Odd[] {
+function unfinishedOf(manifest: ZoneManifest): AdoptionProblem[] {
   const { zone, state, made } = manifest;
   const destroy = `zonewright zone destroy ${zone}`;
   const open = made.filter(({ ref }) => ref === undefined).map(({ step }) => step);
@@ -126,7 +127,7 @@ function unfinishedOf(manifest: ZoneManifest): Odd[] {
   ];
 }
 
-function missingOf(manifest: ZoneManifest, listed: readonly Listed[]): Odd[] {
+function missingOf(manifest: ZoneManifest, listed: readonly ListedResource[]): AdoptionProblem[] {
   const { zone } = manifest;
   const refs = refsOf(manifest.made);
   const existing = new Set(listed.map(({ id }) => id));

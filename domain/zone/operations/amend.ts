@@ -2,13 +2,13 @@
 import { canonicalJson } from '../../hash.ts';
 import { resolveOutputs, type PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { refsOf, type ManifestEntry, type PartRef } from '../state/manifest.ts';
+import { refsOf, type ManifestEntry, type ResourceRef } from '../state/manifest.ts';
 
 /** A resource with its new plan. It is written to the manifest before AWS is called, so a later operation can finish it. */
-export type Amendment = ManifestEntry & { readonly ref: PartRef; readonly former: unknown[] };
+export type Amendment = ManifestEntry & { readonly ref: ResourceRef; readonly former: unknown[] };
 
 /** @returns `undefined` if the resource already has this plan or does not exist */
-export function amended(entry: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
+export function amendmentFor(entry: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
   if (entry?.ref === undefined) return undefined;
   const { ref, former = [] } = entry;
   const others = [...former, entry.plan].filter((one) => canonicalJson(one) !== canonicalJson(plan));
@@ -19,7 +19,7 @@ export function amended(entry: ManifestEntry | undefined, plan: unknown): Amendm
 export const amendmentsOf = (made: readonly ManifestEntry[], steps: readonly PlannedStep[]): Amendment[] =>
   steps.flatMap(({ step, plan }) => {
     const entry = made.find((one) => one.step === step);
-    return amended(entry, resolveOutputs(plan, refsOf(made))) ?? [];
+    return amendmentFor(entry, resolveOutputs(plan, refsOf(made))) ?? [];
   });
 
 /** One line for each added or removed rule or port, e.g. `+ in tcp 6379 from 0.0.0.0/0 (public)`. */

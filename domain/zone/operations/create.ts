@@ -1,18 +1,18 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { mustFit, type PlannedStep, type StepName } from '../../plan.ts';
+import { validateSteps, type PlannedStep, type StepName } from '../../plan.ts';
 import { accessSteps, authoritySteps } from '../steps/access-steps.ts';
 import type { ZoneAddresses } from '../layout/addresses.ts';
 import { balancerSteps } from '../steps/load-balancer-steps.ts';
 import { etcdEndpoints } from '../layout/machine-config.ts';
-import { delegates, DELEGATION, dnsSteps, HOSTED_ZONE, namingSteps } from '../dns/dns-steps.ts';
+import { managesDelegation, DELEGATION, dnsSteps, HOSTED_ZONE, publicDnsStepIds } from '../dns/dns-steps.ts';
 import type { ZoneFacts } from '../layout/facts.ts';
 import type { RenderedResources } from '../kubernetes/initial-resources.ts';
 import { apiEndpoint, layOut, machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
-import { admissionStep, instanceStep, machineSteps, type UserDataOf } from '../steps/machine-steps.ts';
-import { borderAddress, networkSteps } from '../steps/network-steps.ts';
+import { admissionStep, instanceStep, machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
+import { borderAddressStep, networkSteps } from '../steps/network-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
-import { tagged } from '../steps/tagged-steps.ts';
+import { withZoneTags } from '../steps/tagged-steps.ts';
 import { joinsLater, withJoins } from './waves.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
@@ -44,7 +44,7 @@ export interface ZonePlan {
  *
  * @param userDataOf renders a machine's user data: `nodeUserData` of `machine/`
  */
-export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataOf): ZonePlan {
+export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUserData): ZonePlan {
   const layout = layOut(spec, facts);
   const plan = {
     zone: layout.zone,
@@ -56,7 +56,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
     imageId: facts.imageId,
     addresses: layout.addresses,
     machines: layout.machines,
-    steps: tagged(layout, [
+    steps: withZoneTags(layout, [
       ...networkSteps(layout),
       ...securityGroupSteps(layout),
       ...balancerSteps(layout),
@@ -69,7 +69,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };
-  mustFit(plan.steps);
+  validateSteps(plan.steps);
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
@@ -115,8 +115,8 @@ function zoneGates(layout: ZoneLayout): ZoneGate[] {
       domain,
       parent: spec.environment.domain,
       nameServersOf: HOSTED_ZONE,
-      byHand: !delegates(layout),
-      after: delegates(layout) ? [DELEGATION] : [HOSTED_ZONE],
+      byHand: !managesDelegation(layout),
+      after: managesDelegation(layout) ? [DELEGATION] : [HOSTED_ZONE],
     },
     {
       gate: 'health',
@@ -124,9 +124,9 @@ function zoneGates(layout: ZoneLayout): ZoneGate[] {
       apiEndpoint: apiEndpoint(layout),
       nodes: workers.map(({ name }) => instanceStep(name)),
       publicNames: Object.fromEntries(
-        machinesOf(layout, 'border').map(({ name, slot }) => [`${name}.${domain}`, borderAddress(slot)]),
+        machinesOf(layout, 'border').map(({ name, slot }) => [`${name}.${domain}`, borderAddressStep(slot)]),
       ),
-      after: [...workers.map(({ name }) => admissionStep(name)), ...namingSteps(layout)],
+      after: [...workers.map(({ name }) => admissionStep(name)), ...publicDnsStepIds(layout)],
     },
   ];
 }

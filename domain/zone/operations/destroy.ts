@@ -2,7 +2,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { resources, type Kind } from '../../resources/index.ts';
 import { roleStep } from '../steps/access-steps.ts';
 import { httpsFolder } from '../spec/https.ts';
-import { goesAlong, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { isDeletedImplicitly, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 
 export interface DestroyStep extends ManifestEntry {
   /** Progress text, e.g. "deleting VPC vpc-0a1b2c". */
@@ -10,7 +10,7 @@ export interface DestroyStep extends ManifestEntry {
 }
 
 /** These take about a minute to delete, however many there are, and can be deleted while other resources refer to them. */
-export const SLOW_TO_END: readonly Kind[] = ['instance', 'nat-gateway'];
+export const SLOW_TO_DELETE: readonly Kind[] = ['instance', 'nat-gateway'];
 
 /**
  * Plans the destruction of a zone from its manifest, as layers that are deleted in order. Instances and NAT gateways come
@@ -23,9 +23,9 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   while (rest.length > 0) {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
     const unneeded = rest.filter(({ step }) => !needed.has(step));
-    const slow = rest.filter(({ kind }) => SLOW_TO_END.includes(kind));
+    const slow = rest.filter(({ kind }) => SLOW_TO_DELETE.includes(kind));
     // Resources that need no delete call come next, so that they do not hold up their dependencies.
-    const free = [slow, unneeded.filter(goesAlong)].find((some) => some.length > 0) ?? unneeded;
+    const free = [slow, unneeded.filter(isDeletedImplicitly)].find((some) => some.length > 0) ?? unneeded;
     // A plan cannot produce a dependency cycle. If there is one anyway, delete in reverse order of creation.
     const layer = free.length > 0 ? free : rest.slice(-1);
     layers.push(layer.map(withSummary));
@@ -36,8 +36,8 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
 }
 
 /** The next resources to delete, all in parallel. Empty if the remaining ones need no delete call. */
-export const nextToGo = (manifest: ZoneManifest): DestroyStep[] =>
-  planDestroy(manifest).find((layer) => !layer.some(goesAlong)) ?? [];
+export const nextToDelete = (manifest: ZoneManifest): DestroyStep[] =>
+  planDestroy(manifest).find((layer) => !layer.some(isDeletedImplicitly)) ?? [];
 
 /** The steps that this one depends on. If the manifest records none, assume all steps that came before it. */
 const neededBy = (

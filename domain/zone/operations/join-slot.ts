@@ -1,18 +1,20 @@
 /** Chooses the slot and the pool of a joining machine. */
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
-import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotsOf } from '../layout/addresses.ts';
-import { machineNamed } from '../layout/machine-names.ts';
-import type { ZoneAbout } from '../state/manifest.ts';
+import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotCount } from '../layout/addresses.ts';
+import { parseMachineName } from '../layout/machine-names.ts';
+import type { ZoneOverview } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
 /** The number of worker nodes that the zone has both addresses and pod CIDRs for. */
 export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
-  Math.min(slotsOf('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
+  Math.min(slotCount('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
 
 /** @param machine the requested name; default: the lowest free slot */
-export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, machine?: string): number {
-  const slots = { director: directorSlots(spec), border: slotsOf('border'), worker: workerSlots(spec) }[role];
+export function slotFor({ zone, spec, machines }: ZoneOverview, role: MachineRole, machine?: string): number {
+  const slots = { director: directorSlots(spec), border: slotCount('border'), worker: workerSlots(spec) }[
+    role
+  ];
   if (machine === undefined) {
     const [free] = freeSlots(role, slots, machines);
     if (free !== undefined) return free;
@@ -21,7 +23,7 @@ export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, 
       `Cannot join a ${role} to zone "${zone}": its ${slots} slots are taken`,
     );
   }
-  const named = machineNamed(machine);
+  const named = parseMachineName(machine);
   if (named?.role !== role || named.slot >= slots) {
     const expected = `${role}-<slot> with a slot from 0 to ${slots - 1}`;
     throw new InvalidInput('the name of the machine', [{ path: 'machine', value: machine, expected }]);
@@ -37,26 +39,29 @@ function freeSlots(role: MachineRole, slots: number, machines: readonly string[]
 }
 
 /** Free worker node names in ascending order. */
-export const freeWorkers = (spec: ZoneSpec, machines: readonly string[]): string[] =>
+export const freeWorkerNames = (spec: ZoneSpec, machines: readonly string[]): string[] =>
   freeSlots('worker', workerSlots(spec), machines).map((slot) => `worker-${slot}`);
 
 /** The index of a machine's availability zone, from 0. */
-export const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
+export const availabilityZoneIndex = (machine: string): number =>
+  (parseMachineName(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
 
 /**
  * Chooses the slot for a worker node's replacement. If the zone runs the EBS CSI driver, prefers the same availability zone,
  * because pods cannot take their EBS volumes to another one.
  */
-export function successorOf(
+export function replacementSlot(
   { resources }: ZoneSpec,
   old: string,
   free: readonly string[],
 ): string | undefined {
   const hasVolumes = resources?.some(({ role }) => role === 'ebs-csi') === true;
-  return free.find((name) => hasVolumes && placeOf(name) === placeOf(old)) ?? free[0];
+  return (
+    free.find((name) => hasVolumes && availabilityZoneIndex(name) === availabilityZoneIndex(old)) ?? free[0]
+  );
 }
 
-export function poolFor({ spec: { workers } }: ZoneAbout, pool?: number): number {
+export function poolFor({ spec: { workers } }: ZoneOverview, pool?: number): number {
   if (pool === undefined && workers.length === 1) return 0;
   if (pool !== undefined && workers[pool] !== undefined) return pool;
   const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');

@@ -2,13 +2,13 @@ import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Host } from '../../hosts.ts';
 import { machineKeys } from '../../machine-config.ts';
-import { contains, parseCidr } from '../../network/cidr.ts';
+import { cidrContains, parseCidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, output, type PlannedStep } from '../../plan.ts';
 import { roleStep } from '../steps/access-steps.ts';
-import { joiningConfig, withMembers } from '../steps/director-steps.ts';
+import { joiningConfig, withEtcdMemberSteps } from '../steps/director-steps.ts';
 import { poolFor, slotFor } from './join-slot.ts';
-import { succeedingLabels } from './label.ts';
+import { inheritLabels } from './label.ts';
 import {
   layOutMachines,
   placeHost,
@@ -16,20 +16,20 @@ import {
   type MachinePlan,
   type ZoneLayout,
 } from '../layout/layout.ts';
-import { machineFolder, machineNamed } from '../layout/machine-names.ts';
-import { machineSteps, type UserDataOf } from '../steps/machine-steps.ts';
+import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
+import { machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
 import {
-  aboutZone,
+  zoneOverview,
   mustBeActive,
   type ManifestEntry,
-  type PartRef,
-  type ZoneAbout,
+  type ResourceRef,
+  type ZoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
 import { borderAddressSteps, ROUTE_TABLES, routeTableStep } from '../steps/network-steps.ts';
-import { withNode } from '../steps/node-step.ts';
-import { tagged } from '../steps/tagged-steps.ts';
-import { usedBy } from '../state/used-by.ts';
+import { withNodeStep } from '../steps/node-step.ts';
+import { withZoneTags } from '../steps/tagged-steps.ts';
+import { requiredRefs } from '../state/used-by.ts';
 
 /** Roles that a machine can join an existing zone in. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
@@ -56,7 +56,7 @@ export interface JoinPlan {
   readonly imageId: string;
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
-  readonly uses: Readonly<Record<string, PartRef>>;
+  readonly uses: Readonly<Record<string, ResourceRef>>;
   /** Identifies the plan for approval. */
   readonly hash: string;
 }
@@ -76,7 +76,7 @@ export interface JoinSteps {
  * @param userDataOf renders the machine's user data: `nodeUserData` of `machine/`
  * @throws {ZonewrightError} `Conflict` if the zone is not active or has no free slot; `InvalidInput` for a bad request
  */
-export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: UserDataOf): JoinSteps {
+export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf: RenderUserData): JoinSteps {
   mustBeActive(about);
   const { spec, facts, zone } = about;
   if (facts === undefined) {
@@ -93,24 +93,24 @@ export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: Us
   const machine =
     request.labels === undefined
       ? placed
-      : { ...placed, labels: succeedingLabels(request.labels, placed.labels) };
-  const others = about.machines.flatMap((name) => machineNamed(name) ?? []);
+      : { ...placed, labels: inheritLabels(request.labels, placed.labels) };
+  const others = about.machines.flatMap((name) => parseMachineName(name) ?? []);
   const layout = layOutMachines(spec, { ...facts, imageId: about.imageId }, [
     ...others.filter((one) => one.role !== 'worker').map((one) => placeMachine(spec, one.role, one.slot)),
     machine,
   ]);
-  const prefix = machineFolder(machine.name);
+  const prefix = machineStepPrefix(machine.name);
   const own = machineSteps(layout, (config) =>
     userDataOf(role === 'director' ? joiningConfig(config) : config),
   ).filter(({ step }) => step.startsWith(prefix));
-  const steps = { worker: withNode, director: withMembers, border: withAddress }[role](
+  const steps = { worker: withNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
     layout,
     machine,
     asHost(layout, machine, own),
   );
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
-  return { layout, machine, steps: tagged(layout, steps), needs };
+  return { layout, machine, steps: withZoneTags(layout, steps), needs };
 }
 
 /**
@@ -124,7 +124,7 @@ export function joinPlan(
   parts: readonly ManifestEntry[],
 ): JoinPlan {
   const { zone, domain, spec, facts } = layout;
-  const uses = usedBy(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
+  const uses = requiredRefs(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
   const plan = {
     zone,
     environment: spec.environment.domain,
@@ -145,11 +145,11 @@ export function joinPlan(
 export function planJoin(
   manifest: ZoneManifest,
   request: JoinRequest,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
   first: readonly string[] = [],
 ): JoinPlan {
   if (request.host) mustAcceptHost(manifest, request.role, request.host);
-  const about = aboutZone(manifest);
+  const about = zoneOverview(manifest);
   const machines = [...about.machines, ...first];
   return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
 }
@@ -212,7 +212,7 @@ function mustAcceptHost(
     );
   const refuse = (expected: string) =>
     new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
-  if (!contains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
+  if (!cidrContains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
     throw refuse(`an address in ${hosts.cidr}, the "hosts.cidr" of ${zone}`);
   const other = made.find(({ kind, ref }) => kind === 'route' && ref?.id.endsWith(`/${address}/32`));
   if (other !== undefined) throw refuse(`an unused address: ${other.step.split('/')[1]} has this one`);

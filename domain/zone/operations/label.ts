@@ -7,16 +7,19 @@ import type { Placement } from '../../resources/service-placement.ts';
 import { labelKey, labelValue } from '../spec/fields.ts';
 import { admissionStep } from '../steps/machine-steps.ts';
 import { mustBeActive, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { GROUP, groupsIn } from '../spec/node-labels.ts';
-import { ownValue } from '../../own-value.ts';
+import { GROUP_LABEL_PREFIX, groupsIn } from '../spec/node-labels.ts';
+import { ownProperty } from '../../own-value.ts';
 
 /** Label keys that a user may set. Of the reserved keys, only scheduling groups are allowed. */
-const wantedKey = labelKey((key) => key.startsWith(GROUP), `, except for groups: "${GROUP}<group>"`);
+const wantedKey = labelKey(
+  (key) => key.startsWith(GROUP_LABEL_PREFIX),
+  `, except for groups: "${GROUP_LABEL_PREFIX}<group>"`,
+);
 /** Requested label changes. `null` removes a label. */
-export const wantedLabels = z
+export const labelChangesSchema = z
   .record(wantedKey, labelValue.nullable())
   .refine((labels) => Object.keys(labels).length > 0, { error: 'at least one label' });
-type WantedLabels = z.output<typeof wantedLabels>;
+type WantedLabels = z.output<typeof labelChangesSchema>;
 
 /** The placement of each service, by service name. */
 type Placements = Readonly<Record<string, { readonly placement?: Placement | undefined }>>;
@@ -61,7 +64,7 @@ export function planLabels(
     throw new ZonewrightError('Conflict', `Cannot label ${machine} of zone "${zone}": ${why}`);
   }
   const { node, instanceId, labels: all } = found.plan as PlanOf<'node-admission'>;
-  const before = Object.fromEntries(Object.keys(labels).map((key) => [key, ownValue(all, key) ?? null]));
+  const before = Object.fromEntries(Object.keys(labels).map((key) => [key, ownProperty(all, key) ?? null]));
   const next = Object.fromEntries(
     Object.entries({ ...all, ...labels }).filter((label): label is [string, string] => label[1] !== null),
   );
@@ -114,7 +117,7 @@ export const labelStep = (
 });
 
 /** Labels for a replacement node: the user-settable labels of the old node, plus its own reserved labels. */
-export const succeedingLabels = (
+export const inheritLabels = (
   old: Readonly<Record<string, string>>,
   own: Readonly<Record<string, string>> = {},
 ): Record<string, string> => {

@@ -6,11 +6,11 @@ import { authoritySteps } from '../steps/access-steps.ts';
 import { amendmentsOf, type Amendment } from './amend.ts';
 import type { ZoneFacts } from '../layout/facts.ts';
 import { layOut } from '../layout/layout.ts';
-import type { UserDataOf } from '../steps/machine-steps.ts';
+import type { RenderUserData } from '../steps/machine-steps.ts';
 import { mustBeActive, refsOf, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { releaseInManifest } from '../state/releases.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
-import { tagged } from '../steps/tagged-steps.ts';
+import { withZoneTags } from '../steps/tagged-steps.ts';
 import { borderReplacements, type SlotMove } from './update-core.ts';
 
 export interface MigrateRequest {
@@ -48,7 +48,7 @@ export interface MigratePlan {
 export function planMigration(
   manifest: ZoneManifest,
   { imageId, temporal, schedules, directorsDown }: MigrateRequest,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
 ): MigratePlan {
   mustBeActive(manifest);
   const { zone, domain, spec, made } = manifest;
@@ -57,7 +57,7 @@ export function planMigration(
   const facts = { ...manifest.facts, temporal };
   const layout = layOut(spec, facts);
   const existing = refsOf(made);
-  const authorities = tagged(layout, authoritySteps(layout)).filter(({ step }) => !existing.has(step));
+  const authorities = withZoneTags(layout, authoritySteps(layout)).filter(({ step }) => !existing.has(step));
   const rules = amendmentsOf(
     made,
     securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),

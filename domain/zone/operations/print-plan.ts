@@ -4,10 +4,10 @@ import { outputsUsed, resolveOutputs, type PlannedStep } from '../../plan.ts';
 import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
 import { ruleLines } from './amend.ts';
 import { kindsText } from '../kubernetes/initial-resources.ts';
-import { labelsText, succeedingLabels } from './label.ts';
+import { labelsText, inheritLabels } from './label.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
 import { manifestKey } from '../state/manifest.ts';
-import { namingLines, type Naming } from '../dns/delegation.ts';
+import { delegationLines, type DelegationStatus } from '../dns/delegation.ts';
 import type { MachinePlan } from '../layout/layout.ts';
 import type { ZoneGate, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
@@ -21,8 +21,8 @@ const GROUPS = {
 };
 
 /** Optional context to print with a plan. */
-export interface Surroundings {
-  readonly naming?: Naming;
+export interface PlanContext {
+  readonly naming?: DelegationStatus;
   /** The Kubernetes version. */
   readonly version?: string;
   /** The account's quota usage including this zone, e.g. `VPCs 3 of 5`. */
@@ -33,7 +33,7 @@ export interface Surroundings {
 export function printPlan(
   plan: ZonePlan,
   costs: Costs,
-  { naming, version, quotas = '' }: Surroundings = {},
+  { naming, version, quotas = '' }: PlanContext = {},
 ): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
@@ -65,7 +65,9 @@ export function printPlan(
     ...(initial.length === 0
       ? []
       : [['Initial resources', ...columns(initial.map((one) => [one.name, kindsText(one)]))]]),
-    ...(naming === undefined ? [] : [[`Delegation of ${domain}`, ...namingLines(naming, !isByHand(gates))]]),
+    ...(naming === undefined
+      ? []
+      : [[`Delegation of ${domain}`, ...delegationLines(naming, !isByHand(gates))]]),
     ['Waits for', ...gates.map((gate) => `  ${gateText(gate)}`)],
     [`${steps.length} steps, plan ${hash.slice(0, 12)}`],
   ];
@@ -166,7 +168,7 @@ const roleLines = ({ steps }: ZonePlan): string[] =>
 
 /** The node labels and AWS tags that the user set. */
 export function labelLines({ machines, steps }: ZonePlan): string[] {
-  const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(succeedingLabels(labels)));
+  const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(inheritLabels(labels)));
   labelled.delete('');
   const tags = steps.find(({ kind }) => kind === 'vpc')?.tags;
   return [

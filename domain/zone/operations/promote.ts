@@ -1,17 +1,17 @@
-import { plainName } from '../../network/dns.ts';
+import { normalizeDnsName } from '../../network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlannedStep } from '../../plan.ts';
 import { mustBeActive, type ZoneManifest } from '../state/manifest.ts';
-import { reachOf } from '../layout/endpoints.ts';
+import { zoneEndpoints } from '../layout/endpoints.ts';
 import {
-  leadingRecord,
-  ledTo,
-  zoneOf,
-  type LeadingRecord,
-  type RecordSetSeen,
+  toTrafficRecord,
+  wildcardTargets,
+  zoneOfRecord,
+  type TrafficRecord,
+  type Route53RecordSet,
 } from '../dns/environment-records.ts';
-import { checksFor, sharedRecords, withChecks, type ZoneCheck } from '../dns/weights.ts';
+import { missingHealthChecks, weightedRecords, withHealthChecks, type ZoneCheck } from '../dns/weights.ts';
 
 export interface PromoteRequest {
   /** Names to point at the zone in addition to the wildcard: the environment's domain or its subdomains. */
@@ -36,8 +36,8 @@ export interface PromotePlan {
   /** Route 53 health checks to create. */
   readonly checks?: readonly ZoneCheck[];
   readonly hostedZoneId: string;
-  readonly records: readonly LeadingRecord[];
-  readonly before: readonly LeadingRecord[];
+  readonly records: readonly TrafficRecord[];
+  readonly before: readonly TrafficRecord[];
   /** Identifies the plan for approval. */
   readonly hash: string;
 }
@@ -60,17 +60,22 @@ const cannot = (zone: string, why: string, what = 'promote'): ZonewrightError =>
 export function planPromotion(
   manifest: ZoneManifest,
   { names, withdraw, share, onlyFrom }: PromoteRequest,
-  sets: readonly RecordSetSeen[],
+  sets: readonly Route53RecordSet[],
 ): PromotePlan {
   mustBeActive(manifest);
   const { zone, environment } = manifest;
-  const moving = [...new Set([`*.${environment}`, ...mustBeInDomain(environment, names.map(plainName))])];
+  const moving = [
+    ...new Set([`*.${environment}`, ...mustBeInDomain(environment, names.map(normalizeDnsName))]),
+  ];
   const before = sets
-    .filter(({ Name }) => moving.includes(plainName(Name)))
-    .flatMap((set) => leadingRecord(set, environment, zone) ?? []);
+    .filter(({ Name }) => moving.includes(normalizeDnsName(Name)))
+    .flatMap((set) => toTrafficRecord(set, environment, zone) ?? []);
   const wildcard = before.filter(({ name }) => name === moving[0]);
-  const isOther = (record: LeadingRecord) => zoneOf(environment, record) !== zone;
-  const { promoted: from } = ledTo(environment, wildcard.some(isOther) ? wildcard.filter(isOther) : wildcard);
+  const isOther = (record: TrafficRecord) => zoneOfRecord(environment, record) !== zone;
+  const { promoted: from } = wildcardTargets(
+    environment,
+    wildcard.some(isOther) ? wildcard.filter(isOther) : wildcard,
+  );
   if (onlyFrom !== undefined && from !== onlyFrom && from !== zone)
     throw cannot(
       zone,
@@ -90,8 +95,8 @@ export function planPromotion(
     );
   const alone = withdraw ? [] : moving.map((name) => recordTo(manifest, name));
   const records =
-    share === undefined ? alone : sharedRecords(manifest, { share, other: from ?? '' }, alone, before);
-  const checks = checksFor(manifest, records);
+    share === undefined ? alone : weightedRecords(manifest, { share, other: from ?? '' }, alone, before);
+  const checks = missingHealthChecks(manifest, records);
   const plan = {
     zone,
     environment,
@@ -107,9 +112,9 @@ export function planPromotion(
 }
 
 /** The apex gets A records, because a CNAME cannot coexist with its other records. */
-function recordTo(manifest: ZoneManifest, name: string): LeadingRecord {
+function recordTo(manifest: ZoneManifest, name: string): TrafficRecord {
   const { ttlSeconds } = manifest.spec.dns;
-  const { name: border, publicIps } = reachOf(manifest);
+  const { name: border, publicIps } = zoneEndpoints(manifest);
   return name === manifest.environment
     ? { name, type: 'A', ttlSeconds, values: [...publicIps] }
     : { name, type: 'CNAME', ttlSeconds, values: [border] };
@@ -126,29 +131,35 @@ function mustBeInDomain(environment: string, names: readonly string[]): readonly
 }
 
 /** The names whose records point at a zone, by its border name or by its Elastic IPs, which AWS can reassign later. */
-export function namesTo(manifest: ZoneManifest, sets: readonly RecordSetSeen[]): string[] {
-  const { name, publicIps } = reachOf(manifest);
+export function namesPointingAt(manifest: ZoneManifest, sets: readonly Route53RecordSet[]): string[] {
+  const { name, publicIps } = zoneEndpoints(manifest);
   const own = [name, ...publicIps];
   return sets.flatMap(({ Name, ResourceRecords = [] }) =>
-    ResourceRecords.some(({ Value }) => own.includes(plainName(Value))) ? [plainName(Name)] : [],
+    ResourceRecords.some(({ Value }) => own.includes(normalizeDnsName(Value)))
+      ? [normalizeDnsName(Name)]
+      : [],
   );
 }
 
 /** The step that changes all records in one batch. */
-export const namesStep = (plan: PromotePlan): PlannedStep => ({
+export const promotionStep = (plan: PromotePlan): PlannedStep => ({
   step: 'environment/names',
   kind: 'environment-names',
   name: plan.environment,
-  summary: leadingText(plan),
-  plan: { hostedZoneId: plan.hostedZoneId, records: withChecks(plan.records), before: [...plan.before] },
+  summary: promotionText(plan),
+  plan: {
+    hostedZoneId: plan.hostedZoneId,
+    records: withHealthChecks(plan.records),
+    before: [...plan.before],
+  },
 });
 
 /** For example `routing *.prod.example.com from zone02 to zone03` */
-export const leadingText = ({ environment, from, to = 'nowhere', share }: PromotePlan): string =>
+export const promotionText = ({ environment, from, to = 'nowhere', share }: PromotePlan): string =>
   share === undefined
     ? `routing *.${environment}${from === undefined ? '' : ` from ${from}`} to ${to}`
     : `routing ${share} % of the traffic for *.${environment} to ${to}, and the rest to ${from}`;
 
 /** How long resolvers may still cache the old records. */
-export const forgottenAfterSeconds = ({ before }: PromotePlan): number =>
+export const oldRecordsTtlSeconds = ({ before }: PromotePlan): number =>
   Math.max(0, ...before.map(({ ttlSeconds }) => ttlSeconds));

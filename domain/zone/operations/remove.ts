@@ -2,12 +2,12 @@ import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { nodeName, type MachineRole } from '../../pki/facts.ts';
 import type { PlannedStep } from '../../plan.ts';
-import type { MemberOf } from '../../resources/etcd-member.ts';
-import { membersOf } from '../steps/director-steps.ts';
-import { machineFolder, machineNamed } from '../layout/machine-names.ts';
+import type { EtcdMembership } from '../../resources/etcd-member.ts';
+import { etcdMembersOf } from '../steps/director-steps.ts';
+import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
 import { placeMachine } from '../layout/layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { mustBeActive, refsOf, type ManifestEntry, type ZoneAbout } from '../state/manifest.ts';
+import { mustBeActive, refsOf, type ManifestEntry, type ZoneOverview } from '../state/manifest.ts';
 
 export interface RemoveRequest {
   /** `worker-2` */
@@ -35,7 +35,7 @@ export interface RemovePlan {
   /** Name of its Node object. Only for worker nodes that have an instance. */
   readonly node?: string;
   /** Its etcd memberships. Only for directors. */
-  readonly members?: readonly MemberOf[];
+  readonly members?: readonly EtcdMembership[];
   readonly force: boolean;
   readonly last: boolean;
   readonly parts: readonly { readonly step: string; readonly kind: string; readonly id: string }[];
@@ -44,7 +44,7 @@ export interface RemovePlan {
 }
 
 /** Why a removal cannot be aborted after its commit point. Shown by `explain` and when an abort is refused. */
-export const NO_RETURN = 'its machine is being terminated, which cannot be undone';
+export const REMOVAL_COMMIT_REASON = 'its machine is being terminated, which cannot be undone';
 
 /**
  * Plans the removal of one machine. Pure, so the CLI and the workflow compute the same plan.
@@ -54,7 +54,7 @@ export const NO_RETURN = 'its machine is being terminated, which cannot be undon
  * @throws {ZonewrightError} `Conflict` when the zone is not active, has no such instance, or would lose the last of a role
  */
 export function planRemove(
-  about: ZoneAbout,
+  about: ZoneOverview,
   parts: readonly ManifestEntry[],
   { machine, instanceId, force, last }: RemoveRequest,
   going = parts,
@@ -63,12 +63,14 @@ export function planRemove(
   const { zone, environment, domain } = about;
   const refuse = (why: string) =>
     new ZonewrightError('Conflict', `Cannot remove ${machine} from zone "${zone}": ${why}`);
-  const { role, slot } = machineNamed(machine) ?? {};
+  const { role, slot } = parseMachineName(machine) ?? {};
   if (role === undefined || slot === undefined || parts.length === 0) throw refuse('it has no such machine');
   const actualId = refsOf(parts).get(instanceStep(machine))?.id;
   if (actualId !== instanceId)
     throw refuse(`it is instance "${actualId ?? 'none'}", expected "${instanceId ?? 'none'}"`);
-  const others = about.machines.filter((other) => other !== machine && machineNamed(other)?.role === role);
+  const others = about.machines.filter(
+    (other) => other !== machine && parseMachineName(other)?.role === role,
+  );
   if (others.length === 0 && !last) throw refuse(`it is the last ${role}`);
   // Machines get their DNS server addresses once, at boot.
   if (role === 'border' && slot === 0 && !last)
@@ -83,7 +85,7 @@ export function planRemove(
     role,
     instanceId: instanceId ?? '',
     ...(role === 'worker' && instanceId !== undefined ? { node: nodeName({ instanceId, role }) } : {}),
-    ...(role === 'director' ? { members: membersOf(placeMachine(about.spec, role, slot)) } : {}),
+    ...(role === 'director' ? { members: etcdMembersOf(placeMachine(about.spec, role, slot)) } : {}),
     force,
     last,
     parts: going.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
@@ -97,7 +99,7 @@ export function drainSteps({ domain, machine, instanceId, node = '' }: RemovePla
   readonly off: readonly PlannedStep[];
 } {
   const common = { name: `${domain}-${machine}`, role: 'worker', plan: { node, instanceId } };
-  const step = (name: string) => `${machineFolder(machine)}${name}`;
+  const step = (name: string) => `${machineStepPrefix(machine)}${name}`;
   return {
     leave: [
       {

@@ -3,9 +3,9 @@ import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import type { Kind } from '../../resources/index.ts';
 import { joinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
-import { machineNamed } from '../layout/machine-names.ts';
-import type { UserDataOf } from '../steps/machine-steps.ts';
-import { aboutZone, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { parseMachineName } from '../layout/machine-names.ts';
+import type { RenderUserData } from '../steps/machine-steps.ts';
+import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 
 /** Resource kinds that are replaced with a machine. Its address, data volume and etcd membership stay with the slot. */
@@ -29,7 +29,7 @@ export interface InSlotPlan {
 }
 
 /** Whether a machine has a data volume or an Elastic IP that its replacement takes over. */
-export const hasSlot = (parts: readonly ManifestEntry[]): boolean =>
+export const hasSlotResources = (parts: readonly ManifestEntry[]): boolean =>
   parts.some(({ kind, ref }) => ['data-volume', 'elastic-ip'].includes(kind) && ref !== undefined);
 
 /**
@@ -39,22 +39,23 @@ export const hasSlot = (parts: readonly ManifestEntry[]): boolean =>
  * @param parts all manifest entries of the slot, whose instance may already be gone
  * @param like the pool and labels of a new worker node
  */
-export function planInSlot(
+export function planReplaceInSlot(
   manifest: ZoneManifest,
   parts: readonly ManifestEntry[],
   request: Omit<RemoveRequest, 'last'>,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
   like: Pick<JoinRequest, 'pool' | 'labels'> = {},
 ): InSlotPlan {
-  const about = aboutZone(manifest);
+  const about = zoneOverview(manifest);
   const { machine } = request;
   const others = about.machines.filter((name) => name !== machine);
-  const role = machineNamed(machine)?.role ?? 'director';
+  const role = parseMachineName(machine)?.role ?? 'director';
   const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
   const join = joinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => REPLACED_KINDS.includes(kind));
   const remove = planRemove(about, parts, { ...request, last: true }, going);
-  const count = (of: MachineRole) => about.machines.filter((name) => machineNamed(name)?.role === of).length;
+  const count = (of: MachineRole) =>
+    about.machines.filter((name) => parseMachineName(name)?.role === of).length;
   const hash = sha256Hex(canonicalJson({ replaceInSlot: [join.hash, remove.hash, count(role)] }));
   return { join, remove, inSlot: { directors: count('director'), borders: count('border') }, hash };
 }

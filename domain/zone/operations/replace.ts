@@ -2,15 +2,15 @@ import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { directorSlots } from '../layout/addresses.ts';
-import { freeWorkers, successorOf } from './join-slot.ts';
+import { freeWorkerNames, replacementSlot } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
-import { machineNamed, ofMachine } from '../layout/machine-names.ts';
-import { admissionStep, instanceStep, type UserDataOf } from '../steps/machine-steps.ts';
-import { aboutZone, partsOf, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { carriesPods } from '../spec/node-labels.ts';
+import { parseMachineName, machineSelector } from '../layout/machine-names.ts';
+import { admissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
+import { zoneOverview, selectEntries, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { runsPods } from '../spec/node-labels.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
-import { hasSlot, planInSlot, type InSlotPlan } from './replace-in-slot.ts';
-import { isSame } from '../../same.ts';
+import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
+import { isEqualJson } from '../../same.ts';
 import { placeMachine } from '../layout/layout.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
 import { isHost } from '../../hosts.ts';
@@ -43,29 +43,32 @@ export interface ReplacePlan {
 export function planReplace(
   manifest: ZoneManifest,
   { joining, pool, machine, ...request }: ReplaceRequest,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
 ): ReplacePlan {
-  const role = machineNamed(machine)?.role;
+  const role = parseMachineName(machine)?.role;
   if (role === undefined || isHost(request.instanceId)) {
     const why = role
       ? 'it is a host; join another by "zonewright node join-script", then remove it'
       : 'it has no such machine';
     throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
   }
-  const parts = partsOf(manifest, ofMachine(machine));
+  const parts = selectEntries(manifest, machineSelector(machine));
   const like = { pool: pool ?? poolOf(manifest, machine, parts), labels: labelsOf(machine, parts) };
-  if (role === 'worker' && hasSlot(parts)) mustKeepData(manifest, machine, joining ?? machine, like.pool);
-  if (hasSlot(parts) && (joining ?? machine) === machine)
-    return planInSlot(manifest, parts, { machine, ...request }, userDataOf, like);
-  const about = aboutZone(manifest);
+  if (role === 'worker' && hasSlotResources(parts))
+    mustKeepData(manifest, machine, joining ?? machine, like.pool);
+  if (hasSlotResources(parts) && (joining ?? machine) === machine)
+    return planReplaceInSlot(manifest, parts, { machine, ...request }, userDataOf, like);
+  const about = zoneOverview(manifest);
   const isFull =
     role === 'director' &&
-    about.machines.filter((name) => machineNamed(name)?.role === role).length >= directorSlots(about.spec);
+    about.machines.filter((name) => parseMachineName(name)?.role === role).length >=
+      directorSlots(about.spec);
   const then = isFull
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
   const { spec } = about;
-  const next = role === 'worker' ? successorOf(spec, machine, freeWorkers(spec, about.machines)) : undefined;
+  const next =
+    role === 'worker' ? replacementSlot(spec, machine, freeWorkerNames(spec, about.machines)) : undefined;
   const join = planJoin(then, { role, machine: joining ?? next, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
   const remove = planRemove({ ...about, machines }, parts, { ...request, machine, last: false });
@@ -81,15 +84,19 @@ export const labelsOf = (machine: string, parts: readonly ManifestEntry[]) =>
   (planAt(parts, admissionStep(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
 
 /** Whether a worker node's data volume matches the pool's, or neither has one. */
-export function hasDataOf({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
+export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
   const has = planAt(made, dataVolumeStep(machine)) as PlanOf<'data-volume'> | undefined;
-  return isSame(has?.volume ?? null, placeMachine(spec, 'worker', 0, pool).dataVolume ?? null);
+  return isEqualJson(has?.volume ?? null, placeMachine(spec, 'worker', 0, pool).dataVolume ?? null);
 }
 
 /** @throws {ZonewrightError} `Conflict` if the replacement could not take over the data volume */
 function mustKeepData(manifest: ZoneManifest, machine: string, joining: string, pool = -1): void {
   // An unknown pool is reported when the join is planned.
-  if (joining === machine && (!(pool in manifest.spec.workers) || hasDataOf(manifest, machine, pool))) return;
+  if (
+    joining === machine &&
+    (!(pool in manifest.spec.workers) || dataVolumeMatchesPool(manifest, machine, pool))
+  )
+    return;
   const why =
     'its data would be lost; the replacement needs the same slot, and a pool with the same "dataVolume"';
   throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
@@ -102,8 +109,10 @@ function poolOf(
   parts: readonly ManifestEntry[],
 ): number | undefined {
   const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
-  const hasPods = carriesPods(labelsOf(machine, parts));
-  const pools = [...manifest.spec.workers.entries()].filter(([at]) => hasDataOf(manifest, machine, at));
+  const hasPods = runsPods(labelsOf(machine, parts));
+  const pools = [...manifest.spec.workers.entries()].filter(([at]) =>
+    dataVolumeMatchesPool(manifest, machine, at),
+  );
   // For a slot without an instance, only the volume can be compared.
   const like = pools.filter(
     ([, { pods = true, ...pool }]) =>

@@ -6,19 +6,19 @@ import { dependenciesOf, output, type PlannedStep, type StepName } from '../../p
 import { roleStep } from '../steps/access-steps.ts';
 import { directorSlots } from '../layout/addresses.ts';
 import { layOutMachines, placeMachine, type MachinePlan } from '../layout/layout.ts';
-import { machineFolder, machineNamed } from '../layout/machine-names.ts';
-import { certificatesStep, instanceStep, machineSteps, type UserDataOf } from '../steps/machine-steps.ts';
+import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
+import { certificatesStep, instanceStep, machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
 import {
-  aboutZone,
+  zoneOverview,
   mustBeActive,
   refsOf,
   type ManifestEntry,
-  type PartRef,
-  type ZoneAbout,
+  type ResourceRef,
+  type ZoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
-import { tagged } from '../steps/tagged-steps.ts';
-import { usedBy } from '../state/used-by.ts';
+import { withZoneTags } from '../steps/tagged-steps.ts';
+import { requiredRefs } from '../state/used-by.ts';
 
 /** The backup to restore a zone's etcd from, and the director to restore it on. Plain JSON. */
 export interface RestorePlan {
@@ -35,7 +35,7 @@ export interface RestorePlan {
   readonly machine: MachinePlan;
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
-  readonly uses: Readonly<Record<string, PartRef>>;
+  readonly uses: Readonly<Record<string, ResourceRef>>;
   /** When the zone was created. It distinguishes the zone from an earlier one with the same name. */
   readonly zoneCreatedAt: string;
   /** Identifies the plan for approval. */
@@ -63,9 +63,9 @@ export function revisionBump(
   return Math.max(highest + REVISION_MARGIN, nowMs * 1_000) - Number(lastRevision);
 }
 
-export const haltStep = (machine: string): StepName<'instance-halt'> => `${machineFolder(machine)}halt`;
+export const haltStep = (machine: string): StepName<'instance-halt'> => `${machineStepPrefix(machine)}halt`;
 export const snapshotStep = (machine: string): StepName<'snapshot-copy'> =>
-  `${machineFolder(machine)}snapshot`;
+  `${machineStepPrefix(machine)}snapshot`;
 
 /**
  * Plans a restore. Pure, so the CLI and the workflow compute the same plan.
@@ -74,8 +74,8 @@ export const snapshotStep = (machine: string): StepName<'snapshot-copy'> =>
  * @throws {ZonewrightError} `InvalidInput` for a backup that is not proven or of another zone; `Conflict` for a zone
  *   that cannot be restored this way
  */
-export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: UserDataOf): RestorePlan {
-  const about = aboutZone(manifest);
+export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: RenderUserData): RestorePlan {
+  const about = zoneOverview(manifest);
   mustBeActive(about);
   const snapshot = provenSnapshot(about, backup);
   const { zone, environment, domain } = about;
@@ -84,7 +84,7 @@ export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: 
   const steps = directorSteps(about, machine, old, snapshot, userDataOf);
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
-  const uses = usedBy(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
+  const uses = requiredRefs(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
   const { key, versionId, sha256, bytes, nonce, lastRevision } = snapshot;
   const plan = {
     zone,
@@ -101,8 +101,8 @@ export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: 
   return { ...plan, hash: sha256Hex(canonicalJson({ restore: plan })) };
 }
 
-function oldDirector({ zone, machines }: ZoneAbout, parts: readonly ManifestEntry[]): RestorePlan['old'] {
-  const directors = machines.filter((name) => machineNamed(name)?.role === 'director');
+function oldDirector({ zone, machines }: ZoneOverview, parts: readonly ManifestEntry[]): RestorePlan['old'] {
+  const directors = machines.filter((name) => parseMachineName(name)?.role === 'director');
   const [machine, ...others] = directors;
   const instanceId = refsOf(parts).get(instanceStep(machine ?? ''))?.id;
   if (machine !== undefined && instanceId !== undefined && others.length === 0)
@@ -113,7 +113,7 @@ function oldDirector({ zone, machines }: ZoneAbout, parts: readonly ManifestEntr
   );
 }
 
-function freshDirector({ zone, spec, machines }: ZoneAbout): MachinePlan {
+function freshDirector({ zone, spec, machines }: ZoneOverview): MachinePlan {
   const free = Array.from({ length: directorSlots(spec) }, (_, slot) => slot).find(
     (slot) => !machines.includes(`director-${slot}`),
   );
@@ -126,11 +126,11 @@ function freshDirector({ zone, spec, machines }: ZoneAbout): MachinePlan {
  * snapshot is copied to the new one. An abort deletes the new director and then starts the old one again.
  */
 function directorSteps(
-  { spec, facts, zone, imageId, machines }: ZoneAbout,
+  { spec, facts, zone, imageId, machines }: ZoneOverview,
   machine: MachinePlan,
   old: RestorePlan['old'],
   { key, versionId, sha256, bytes, lastRevision }: SnapshotRecord,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
 ): PlannedStep[] {
   if (facts === undefined)
     throw new ZonewrightError(
@@ -138,17 +138,17 @@ function directorSteps(
       `Cannot restore zone "${zone}": its manifest has no "facts", because an earlier version created it`,
     );
   const borders = machines.flatMap((name) => {
-    const named = machineNamed(name);
+    const named = parseMachineName(name);
     return named?.role === 'border' ? [placeMachine(spec, 'border', named.slot)] : [];
   });
   const layout = layOutMachines(spec, { ...facts, imageId }, [...borders, machine]);
   const restore = { sha256 };
   const own = machineSteps(layout, (config) =>
     userDataOf({ ...config, cluster: { ...config.cluster, etcd: { ...config.cluster.etcd, restore } } }),
-  ).filter(({ step }) => step.startsWith(machineFolder(machine.name)));
+  ).filter(({ step }) => step.startsWith(machineStepPrefix(machine.name)));
   const common = { name: `${layout.domain}-${machine.name}`, role: 'director' };
   return [
-    ...tagged(layout, own),
+    ...withZoneTags(layout, own),
     {
       ...common,
       step: haltStep(old.machine),
@@ -185,7 +185,7 @@ function directorSteps(
  * @throws {ZonewrightError} `InvalidInput` unless it is a proven backup of this zone
  */
 export function provenSnapshot(
-  { zone, domain, createdAt }: Pick<ZoneAbout, 'zone' | 'domain' | 'createdAt'>,
+  { zone, domain, createdAt }: Pick<ZoneOverview, 'zone' | 'domain' | 'createdAt'>,
   { backup, state, claim, snapshot, unreadable }: Backup,
 ): SnapshotRecord {
   const refuse = (why: string) =>

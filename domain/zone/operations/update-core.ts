@@ -1,12 +1,17 @@
 /** Plans updates of directors and borders. They change one at a time, so that the others keep serving. */
 import { directorSlots } from '../layout/addresses.ts';
 import { planJoin, type JoinPlan } from './join.ts';
-import { machineNamed, ofMachine } from '../layout/machine-names.ts';
-import { discoveryStep, instanceStep, certificatesStep, type UserDataOf } from '../steps/machine-steps.ts';
-import { aboutZone, machineNames, partsOf, refsOf, type ZoneManifest } from '../state/manifest.ts';
-import { instanceOf, isAsPlaced } from '../layout/pools.ts';
+import { parseMachineName, machineSelector } from '../layout/machine-names.ts';
+import {
+  discoveryStep,
+  instanceStep,
+  certificatesStep,
+  type RenderUserData,
+} from '../steps/machine-steps.ts';
+import { zoneOverview, machineNames, selectEntries, refsOf, type ZoneManifest } from '../state/manifest.ts';
+import { instanceOf, machineMatchesSpec } from '../layout/pools.ts';
 import { planRemove, type RemovePlan } from './remove.ts';
-import { hasSlot, planInSlot, type InSlotPlan } from './replace-in-slot.ts';
+import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
 
 /** One step of an update: a join, a removal, or both for a replacement. */
 export interface UpdateMove {
@@ -27,13 +32,13 @@ type Role = 'director' | 'border';
  * @param next the manifest with the new spec
  * @returns the moves, and an approximation of the resulting manifest for planning further moves
  */
-export function coreMoves(next: ZoneManifest, role: Role, userDataOf: UserDataOf) {
+export function directorOrBorderMoves(next: ZoneManifest, role: Role, userDataOf: RenderUserData) {
   const planner = new MovePlanner(next, role, userDataOf);
   const { count } = next.spec[role];
   const existing = planner.machines;
   const stale = existing
     .slice(0, count)
-    .filter((machine) => !isComplete(next, machine) || !isAsPlaced(next, machine));
+    .filter((machine) => !isComplete(next, machine) || !machineMatchesSpec(next, machine));
   for (const machine of stale.filter((one) => !isComplete(next, one))) planner.replace(machine);
   while (planner.machines.length < count) planner.join();
   for (const machine of stale.filter((one) => isComplete(next, one))) planner.replace(machine);
@@ -42,11 +47,11 @@ export function coreMoves(next: ZoneManifest, role: Role, userDataOf: UserDataOf
 }
 
 /** Replaces the borders that do not match the manifest, incomplete ones first. Does not change their number. */
-export function borderReplacements(next: ZoneManifest, userDataOf: UserDataOf): SlotMove[] {
+export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): SlotMove[] {
   const planner = new MovePlanner(next, 'border', userDataOf);
   const broken = planner.machines.filter((machine) => !isComplete(next, machine));
   const outdated = planner.machines.filter(
-    (machine) => isComplete(next, machine) && !isAsPlaced(next, machine),
+    (machine) => isComplete(next, machine) && !machineMatchesSpec(next, machine),
   );
   return [...broken, ...outdated].map((machine) => planner.replaceInSlot(machine));
 }
@@ -57,7 +62,8 @@ function isComplete({ made }: ZoneManifest, machine: string): boolean {
   const member = made.find(({ step }) => step === discoveryStep(machine))?.plan as
     { instanceId: string } | undefined;
   const isKnown =
-    machineNamed(machine)?.role !== 'border' || member?.instanceId === refs.get(instanceStep(machine))?.id;
+    parseMachineName(machine)?.role !== 'border' ||
+    member?.instanceId === refs.get(instanceStep(machine))?.id;
   return isKnown && refs.has(certificatesStep(machine));
 }
 
@@ -66,16 +72,16 @@ class MovePlanner {
   readonly moves: UpdateMove[] = [];
   manifest: ZoneManifest;
   readonly #role: Role;
-  readonly #userDataOf: UserDataOf;
+  readonly #userDataOf: RenderUserData;
 
-  constructor(manifest: ZoneManifest, role: Role, userDataOf: UserDataOf) {
+  constructor(manifest: ZoneManifest, role: Role, userDataOf: RenderUserData) {
     this.manifest = manifest;
     this.#role = role;
     this.#userDataOf = userDataOf;
   }
 
   get machines(): string[] {
-    return machineNames(this.manifest).filter((name) => machineNamed(name)?.role === this.#role);
+    return machineNames(this.manifest).filter((name) => parseMachineName(name)?.role === this.#role);
   }
 
   join(): void {
@@ -85,15 +91,15 @@ class MovePlanner {
   }
 
   remove(machine: string): void {
-    const parts = partsOf(this.manifest, ofMachine(machine));
-    const remove = planRemove(aboutZone(this.manifest), parts, { ...this.#request(machine), last: false });
+    const parts = selectEntries(this.manifest, machineSelector(machine));
+    const remove = planRemove(zoneOverview(this.manifest), parts, { ...this.#request(machine), last: false });
     this.moves.push({ remove });
     this.manifest = { ...this.manifest, made: this.manifest.made.filter((part) => !parts.includes(part)) };
   }
 
   replace(machine: string): void {
-    const parts = partsOf(this.manifest, ofMachine(machine));
-    if (hasSlot(parts)) return void this.replaceInSlot(machine);
+    const parts = selectEntries(this.manifest, machineSelector(machine));
+    if (hasSlotResources(parts)) return void this.replaceInSlot(machine);
     const hasRoom =
       this.machines.length < directorSlots(this.manifest.spec) && isComplete(this.manifest, machine);
     if (hasRoom) this.join();
@@ -102,8 +108,13 @@ class MovePlanner {
   }
 
   replaceInSlot(machine: string): SlotMove {
-    const parts = partsOf(this.manifest, ofMachine(machine));
-    const { hash: _, ...move } = planInSlot(this.manifest, parts, this.#request(machine), this.#userDataOf);
+    const parts = selectEntries(this.manifest, machineSelector(machine));
+    const { hash: _, ...move } = planReplaceInSlot(
+      this.manifest,
+      parts,
+      this.#request(machine),
+      this.#userDataOf,
+    );
     this.moves.push(move);
     this.#has(move.join);
     return move;

@@ -2,38 +2,46 @@
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { isHost } from '../../hosts.ts';
-import { ownValue } from '../../own-value.ts';
-import { isSame } from '../../same.ts';
+import { ownProperty } from '../../own-value.ts';
+import { isEqualJson } from '../../same.ts';
 import { directorSlots } from '../layout/addresses.ts';
 import { amendmentsOf, type Amendment } from './amend.ts';
-import { withPorts } from '../steps/border-steps.ts';
-import { freeWorkers, successorOf } from './join-slot.ts';
+import { balancerPortAmendments } from '../steps/border-steps.ts';
+import { freeWorkerNames, replacementSlot } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
 import { layOut } from '../layout/layout.ts';
 import { INSTANCE_OPTION_NAMES } from '../spec/instance-options.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
-import { machineFolder, ofMachine } from '../layout/machine-names.ts';
-import type { UserDataOf } from '../steps/machine-steps.ts';
-import { aboutZone, mustBeActive, partsOf, withMade, type ZoneManifest } from '../state/manifest.ts';
+import { machineStepPrefix, machineSelector } from '../layout/machine-names.ts';
+import type { RenderUserData } from '../steps/machine-steps.ts';
+import {
+  zoneOverview,
+  mustBeActive,
+  selectEntries,
+  withEntry,
+  type ZoneManifest,
+} from '../state/manifest.ts';
 import { groupLabels } from '../spec/node-labels.ts';
-import { bearsLabels, compareWorkers, instanceOf, workersOf } from '../layout/pools.ts';
+import { hasPoolLabels, compareWorkers, instanceOf, workersOf } from '../layout/pools.ts';
 import { planRemove, type RemovePlan } from './remove.ts';
-import { hasSlot, planInSlot } from './replace-in-slot.ts';
-import { hasDataOf, labelsOf } from './replace.ts';
+import { hasSlotResources, planReplaceInSlot } from './replace-in-slot.ts';
+import { dataVolumeMatchesPool, labelsOf } from './replace.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
-import { changesOf, type Changes, type Tags } from '../spec/tags.ts';
-import { coreMoves, type UpdateMove } from './update-core.ts';
+import { diffTags, type TagChanges, type Tags } from '../spec/tags.ts';
+import { directorOrBorderMoves, type UpdateMove } from './update-core.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
  *
  * @param next the manifest with the new spec
  */
-export function workerMoves(next: ZoneManifest, userDataOf: UserDataOf): UpdateMove[] {
+export function workerMoves(next: ZoneManifest, userDataOf: RenderUserData): UpdateMove[] {
   const { leaving, lacking } = compareWorkers(next);
-  const withData = leaving.filter((machine) => hasSlot(partsOf(next, ofMachine(machine))));
+  const withData = leaving.filter((machine) =>
+    hasSlotResources(selectEntries(next, machineSelector(machine))),
+  );
   const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
   const others = leaving.filter((machine) => !withData.includes(machine));
   return [...inSlots, ...surge(next, others, lacking, userDataOf)];
@@ -44,18 +52,29 @@ export function workerMoves(next: ZoneManifest, userDataOf: UserDataOf): UpdateM
  *
  * @throws {ZonewrightError} `Conflict` if no pool can take the volume: an update never deletes data
  */
-function inSlot(next: ZoneManifest, machine: string, lacking: number[], userDataOf: UserDataOf): UpdateMove {
+function inSlot(
+  next: ZoneManifest,
+  machine: string,
+  lacking: number[],
+  userDataOf: RenderUserData,
+): UpdateMove {
   const { zone, made } = next;
-  const pools = lacking.filter((one) => hasDataOf(next, machine, one));
-  const pool = pools.find((one) => bearsLabels(next, machine, one)) ?? pools[0];
+  const pools = lacking.filter((one) => dataVolumeMatchesPool(next, machine, one));
+  const pool = pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
   if (pool === undefined) {
     const why = `no pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes both`;
     throw new ZonewrightError('Conflict', `Cannot change zone "${zone}": ${why}`);
   }
   lacking.splice(lacking.indexOf(pool), 1);
   const request = { machine, instanceId: instanceOf(next, machine), force: false };
-  const like = { pool, labels: bearsLabels(next, machine, pool) ? labelsOf(machine, made) : undefined };
-  const { hash: _, ...move } = planInSlot(next, partsOf(next, ofMachine(machine)), request, userDataOf, like);
+  const like = { pool, labels: hasPoolLabels(next, machine, pool) ? labelsOf(machine, made) : undefined };
+  const { hash: _, ...move } = planReplaceInSlot(
+    next,
+    selectEntries(next, machineSelector(machine)),
+    request,
+    userDataOf,
+    like,
+  );
   return move;
 }
 
@@ -63,7 +82,7 @@ function surge(
   next: ZoneManifest,
   leaving: readonly string[],
   lacking: readonly number[],
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
 ): UpdateMove[] {
   const both = Math.min(leaving.length, lacking.length);
   const pairs: readonly Pair[] = [
@@ -71,10 +90,10 @@ function surge(
     ...pairUp(next, leaving.slice(0, both), lacking.slice(0, both)),
     ...leaving.slice(both).map((old) => ({ old })),
   ];
-  let free = freeWorkers(next.spec, workersOf(next));
+  let free = freeWorkerNames(next.spec, workersOf(next));
   const joined: string[] = [];
   return pairs.map(({ old, pool }): UpdateMove => {
-    const wanted = old === undefined ? free[0] : successorOf(next.spec, old, free);
+    const wanted = old === undefined ? free[0] : replacementSlot(next.spec, old, free);
     const machine = pool === undefined ? undefined : wanted;
     free = free.filter((name) => name !== machine);
     if (machine !== undefined) joined.push(machine);
@@ -82,7 +101,7 @@ function surge(
     // Slots freed by earlier moves are reused only when no other slot is free.
     if (old !== undefined) free.push(old);
     if (pool === undefined) return remove;
-    const labels = old !== undefined && bearsLabels(next, old, pool) ? labelsOf(old, next.made) : undefined;
+    const labels = old !== undefined && hasPoolLabels(next, old, pool) ? labelsOf(old, next.made) : undefined;
     const then = machine === undefined ? next : withoutMachine(next, machine);
     return { ...remove, join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf) };
   });
@@ -98,7 +117,7 @@ interface Pair {
 function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
   const open = [...lacking];
   return leaving.map((old) => {
-    const own = open.findIndex((pool) => bearsLabels(next, old, pool));
+    const own = open.findIndex((pool) => hasPoolLabels(next, old, pool));
     const [pool] = open.splice(Math.max(0, own), 1);
     return { old, pool };
   });
@@ -107,12 +126,12 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
 /** The manifest without a machine whose slot is about to be reused. */
 const withoutMachine = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
   ...manifest,
-  made: manifest.made.filter(({ step }) => !step.startsWith(machineFolder(machine))),
+  made: manifest.made.filter(({ step }) => !step.startsWith(machineStepPrefix(machine))),
 });
 
 function removal(manifest: ZoneManifest, machine: string, joining: readonly string[]): RemovePlan {
-  const about = aboutZone(manifest);
-  const parts = partsOf(manifest, ofMachine(machine));
+  const about = zoneOverview(manifest);
+  const parts = selectEntries(manifest, machineSelector(machine));
   const request = { machine, instanceId: instanceOf(manifest, machine), force: false, last: false };
   return planRemove({ ...about, machines: [...about.machines, ...joining] }, parts, request);
 }
@@ -136,14 +155,14 @@ function planRelabelling(
     const pool =
       pools.get(machine) ??
       manifest.spec.workers.findIndex(
-        (_, at) => !isHost(instanceOf(manifest, machine)) && bearsLabels(manifest, machine, at),
+        (_, at) => !isHost(instanceOf(manifest, machine)) && hasPoolLabels(manifest, machine, at),
       );
-    const changes = changesOf(
+    const changes = diffTags(
       { ...manifest.spec.labels, ...poolLabels(manifest.spec, pool) },
       { ...spec.labels, ...newPoolLabels(manifest.spec, spec, pool) },
     );
     const open = Object.entries(changes).filter(
-      ([key, value]) => has && (ownValue(has, key) ?? null) !== value,
+      ([key, value]) => has && (ownProperty(has, key) ?? null) !== value,
     );
     return open.length === 0
       ? []
@@ -151,7 +170,7 @@ function planRelabelling(
   });
   return {
     labels,
-    then: labels.reduce((all, { admission }) => withMade(all, admission, all.updatedAt), manifest),
+    then: labels.reduce((all, { admission }) => withEntry(all, admission, all.updatedAt), manifest),
   };
 }
 
@@ -167,7 +186,7 @@ const poolLabels = ({ workers }: ZoneSpec, at: number): Tags => ({
 function newPoolLabels(before: ZoneSpec, after: ZoneSpec, pool: number): Tags {
   const [was, is] = [poolLabels(before, pool), poolLabels(after, pool)];
   const count = (spec: ZoneSpec, labels: Tags) =>
-    spec.workers.filter((_, at) => isSame(poolLabels(spec, at), labels)).length;
+    spec.workers.filter((_, at) => isEqualJson(poolLabels(spec, at), labels)).length;
   const hasChanged = count(after, was) < count(before, was) && count(after, is) > count(before, is);
   return hasChanged && after.workers.length >= before.workers.length ? is : was;
 }
@@ -186,7 +205,7 @@ export interface UpdatePlan {
   readonly rules: readonly Amendment[];
   readonly labels: readonly LabelPlan[];
   /** Changes to AWS tags. Absent if there are none. */
-  readonly tags?: Changes | undefined;
+  readonly tags?: TagChanges | undefined;
   readonly moves: readonly UpdateMove[];
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
@@ -243,7 +262,7 @@ const CHANGEABLE: readonly string[] = [
 export function planUpdate(
   manifest: ZoneManifest,
   { spec, imageId }: UpdateRequest,
-  userDataOf: UserDataOf,
+  userDataOf: RenderUserData,
 ): UpdatePlan {
   mustBeActive(manifest);
   const { zone, domain, facts, made } = manifest;
@@ -258,13 +277,13 @@ export function planUpdate(
       made,
       groups.filter(({ kind }) => kind === 'security-group-rules'),
     ),
-    ...withPorts(made, spec),
+    ...balancerPortAmendments(made, spec),
   ];
   const { labels, then } = planRelabelling(manifest, spec);
-  const changes = changesOf(manifest.spec.tags, spec.tags);
+  const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
-  const directors = coreMoves({ ...then, spec, imageId }, 'director', userDataOf);
-  const borders = coreMoves(directors.then, 'border', userDataOf);
+  const directors = directorOrBorderMoves({ ...then, spec, imageId }, 'director', userDataOf);
+  const borders = directorOrBorderMoves(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...workerMoves(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);

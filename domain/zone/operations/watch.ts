@@ -1,14 +1,14 @@
 /** The zone watch: decides when a stopped or unresponsive machine is replaced automatically. */
 import { z } from 'zod';
-import { DAY, MINUTE, duration } from '../../durations.ts';
+import { DAY, MINUTE, formatDuration } from '../../durations.ts';
 import { QUEUES } from '../../queues.ts';
 import {
-  isProven,
+  isConfirmedDown,
   NO_MACHINE,
-  partitionOf,
+  outageReason,
   SILENT,
   type MachineOff,
-  type MachinesSeen,
+  type MachineStates,
 } from '../state/witnesses.ts';
 
 /** The limits that a user approves once for all automatic replacements. */
@@ -37,9 +37,9 @@ export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): Sta
  *
  * @param at the current time, ISO 8601
  */
-export const stillOff = (
+export const trackDownMachines = (
   before: readonly MachineOff[],
-  { off: now }: Pick<MachinesSeen, 'off'>,
+  { off: now }: Pick<MachineStates, 'off'>,
   at: string,
 ): MachineOff[] =>
   now.map((one) => ({
@@ -47,7 +47,7 @@ export const stillOff = (
     since: before.find(({ instanceId }) => instanceId === one.instanceId)?.since ?? at,
   }));
 
-export interface Judgement {
+export interface ReplacementDecision {
   readonly replace?: MachineOff;
   /** A machine that is replaced only if a user approves. */
   readonly ask?: MachineOff;
@@ -57,7 +57,7 @@ export interface Judgement {
   readonly againMs?: number;
 }
 
-interface Observation extends Pick<MachinesSeen, 'machines' | 'names'> {
+interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
   readonly off: readonly MachineOff[];
   /** True if no API server is reachable. An unresponsive machine may then only be cut off by the network. */
   readonly isBlind?: boolean;
@@ -71,28 +71,28 @@ interface Observation extends Pick<MachinesSeen, 'machines' | 'names'> {
  * @param done the times of earlier replacements, ISO 8601
  * @param failed errors of failed replacements, by instance id; these machines are left to an operator
  */
-export function judge(
+export function decideReplacement(
   { afterMs, most }: WatchRules,
   seen: Observation,
   { done, failed }: { readonly done: readonly string[]; readonly failed: Readonly<Record<string, string>> },
   now: number,
-): Judgement {
+): ReplacementDecision {
   const found = seen.off;
   const [first] = found
-    .filter(isProven)
+    .filter(isConfirmedDown)
     .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_MACHINE)
     .toSorted((a, b) => a.since.localeCompare(b.since));
   const waiting = found.find(({ state }) => state === NO_MACHINE);
   if (first === undefined && waiting !== undefined)
     return { because: `"zonewright node replace" gives ${waiting.machine} another machine` };
   if (first === undefined)
-    return found.every(isProven)
+    return found.every(isConfirmedDown)
       ? {}
       : { because: 'a machine that runs is replaced by the word of two witnesses' };
   const leftMs = Date.parse(first.since) + afterMs - now;
   const isCutOff = seen.isBlind === true && first.state === SILENT;
   const partition =
-    partitionOf(seen) ?? (isCutOff ? 'no API server is reached, so it may only be cut off' : undefined);
+    outageReason(seen) ?? (isCutOff ? 'no API server is reached, so it may only be cut off' : undefined);
   if (partition !== undefined)
     return { because: partition, ...(leftMs > 0 ? { againMs: leftMs } : { ask: first }) };
   const recent = done.filter((at) => now - Date.parse(at) < DAY);
@@ -103,13 +103,13 @@ export function judge(
   }
   if (leftMs <= 0) return { replace: first };
   return {
-    because: `${first.machine} is replaced once it has been off for ${duration(afterMs)}`,
+    because: `${first.machine} is replaced once it has been off for ${formatDuration(afterMs)}`,
     againMs: leftMs,
   };
 }
 
 /** The input of a watch, saved as `watches/<zone>.json` in the zone store so that it survives the loss of Temporal. */
-export const keptWatchSchema = z.object({
+export const storedWatchSchema = z.object({
   ...watchRulesSchema.shape,
   zone: z.string().min(1),
   environment: z.string().min(1),
@@ -119,15 +119,15 @@ export const keptWatchSchema = z.object({
   /** When the zone was created. It distinguishes the zone from an earlier one with the same name. */
   createdAt: z.iso.datetime(),
 });
-export type KeptWatch = z.output<typeof keptWatchSchema>;
+export type StoredWatch = z.output<typeof storedWatchSchema>;
 
 /** Serializes a watch for the zone store. */
-export const watchText = (watch: KeptWatch): string => JSON.stringify({ format: 1, ...watch });
+export const watchText = (watch: StoredWatch): string => JSON.stringify({ format: 1, ...watch });
 
 export const watchKey = (zone: string): string => `watches/${zone}.json`;
 
 /** Temporal start options for a watch. They terminate any watch that is already running for the zone. */
-export const watchOptions = (watch: KeptWatch) => ({
+export const watchOptions = (watch: StoredWatch) => ({
   taskQueue: QUEUES.workflows,
   workflowId: watchId(watch.zone),
   workflowIdConflictPolicy: 'TERMINATE_EXISTING' as const,
@@ -139,7 +139,7 @@ export const watchId = (zone: string): string => `watch-${zone}`;
 export const WATCH_TYPE = 'ZoneWatch';
 
 /** The status that a watch publishes in its memo. */
-export interface Watched extends StandingApproval {
+export interface WatchStatus extends StandingApproval {
   readonly off: readonly MachineOff[];
   readonly because?: string;
   /** The first health problem, in the order of `zone health`. */

@@ -1,15 +1,15 @@
 /** The worker nodes of a large zone join in waves. That bounds the workflow history, and how much one failure undoes. */
-import { batchesOf } from '../../batches.ts';
+import { chunksOf } from '../../batches.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
-import { withNode } from '../steps/node-step.ts';
+import { withNodeStep } from '../steps/node-step.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
-import { machineFolder } from '../layout/machine-names.ts';
+import { machineStepPrefix } from '../layout/machine-names.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
 /** Maximum number of worker nodes that join before the zone becomes active. */
 export const FIRST_WORKERS = 30;
 /** Number of worker nodes per wave. Each adds up to 100 events to the history. */
-export const WAVE = 10;
+export const WAVE_SIZE = 10;
 
 /** Workers that join together. */
 export interface Wave {
@@ -25,24 +25,26 @@ export const joinsLater = ({ role, slot }: MachinePlan): boolean =>
   role === 'worker' && slot >= FIRST_WORKERS;
 
 const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] =>
-  steps.filter(({ step }) => step.startsWith(machineFolder(name)));
+  steps.filter(({ step }) => step.startsWith(machineStepPrefix(name)));
 
 /** The steps of a new zone's machines, with the extra Node step for those that join later. */
 export const withJoins = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   layout.machines.flatMap((machine) =>
-    joinsLater(machine) ? withNode(layout, machine, stepsOf(machine, steps)) : stepsOf(machine, steps),
+    joinsLater(machine) ? withNodeStep(layout, machine, stepsOf(machine, steps)) : stepsOf(machine, steps),
   );
 
 /** The work that remains after the zone becomes active. */
-export interface Later {
+export interface RemainingWaves {
   readonly waves: number;
   /** The steps of the active zone that the waves depend on. */
   readonly needs: readonly string[];
 }
 
 /** Splits a plan into the part that makes the zone active and the waves that follow. */
-export function inWaves<P extends Wave>(plan: P): { outline: P & { later: Later }; waves: Wave[] } {
-  const waves = batchesOf(plan.machines.filter(joinsLater), WAVE).map((machines) => ({
+export function splitIntoWaves<P extends Wave>(
+  plan: P,
+): { outline: P & { later: RemainingWaves }; waves: Wave[] } {
+  const waves = chunksOf(plan.machines.filter(joinsLater), WAVE_SIZE).map((machines) => ({
     machines,
     steps: machines.flatMap((machine) => stepsOf(machine, plan.steps)),
   }));

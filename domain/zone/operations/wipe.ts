@@ -1,4 +1,4 @@
-import { leadsTo, type EnvironmentRecord } from '../../environment.ts';
+import { whyZoneGetsTraffic, type EnvironmentRecord } from '../../environment.ts';
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Kind } from '../../resources/index.ts';
@@ -11,7 +11,7 @@ export interface LostZone {
 }
 
 /** An AWS resource that has the zone's tags. */
-export interface Tagged {
+export interface TaggedResource {
   readonly kind: Kind;
   readonly id: string;
   /** The operation that created it, according to its tags. */
@@ -22,26 +22,26 @@ export interface Tagged {
 export interface WipePlan {
   readonly count: number;
   /** The first resources, as many as fit into a workflow history. */
-  readonly shown: readonly Tagged[];
+  readonly shown: readonly TaggedResource[];
   readonly hash: string;
 }
 
 const SHOWN = 150;
 
-export const planWipe = (zone: string, found: readonly Tagged[]): WipePlan => {
+export const planWipe = (zone: string, found: readonly TaggedResource[]): WipePlan => {
   const all = found.map(({ kind, id }) => `${kind} ${id}`).toSorted();
   const hash = sha256Hex(canonicalJson({ wipe: zone, all }));
   return { count: found.length, shown: found.slice(0, SHOWN), hash };
 };
 
 /** @throws {ZonewrightError} `Conflict` if the zone still has a manifest, or the environment's DNS records point at it */
-export function mustBeLost(
+export function mustBeWipeable(
   zone: string,
   manifest: Pick<ZoneManifest, 'state'> | undefined,
   record: EnvironmentRecord | undefined,
 ): void {
   const refuse = (why: string) => new ZonewrightError('Conflict', `Cannot wipe zone "${zone}": ${why}`);
-  const promoted = leadsTo(zone, record);
+  const promoted = whyZoneGetsTraffic(zone, record);
   if (promoted !== undefined) throw refuse(promoted);
   if (manifest !== undefined && manifest.state !== 'destroyed')
     throw refuse(`it still has a manifest; use "zonewright zone destroy ${zone}" instead`);

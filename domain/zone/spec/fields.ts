@@ -1,6 +1,6 @@
 /** Reusable field schemas of the zone file. Each has an error message that states what is expected. */
 import { z } from 'zod';
-import { contains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
+import { cidrContains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
 import { isSupportedKubernetes, SUPPORTED_KUBERNETES } from './versions.ts';
 
 export const text = (pattern: RegExp, expected: string) =>
@@ -87,7 +87,7 @@ const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10
 export const privateRange = (shortest: number, longest: number, example: string) =>
   range(`an IPv4 range from /${shortest} to /${longest}, e.g. "${example}"`, (cidr, expected) => {
     if (cidr.prefix < shortest || cidr.prefix > longest) return expected;
-    if (PRIVATE.some((space) => contains(space, cidr))) return undefined;
+    if (PRIVATE.some((space) => cidrContains(space, cidr))) return undefined;
     return `a range of private addresses: within ${PRIVATE.map(formatCidr).join(', ')}`;
   });
 

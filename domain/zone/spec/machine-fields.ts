@@ -1,7 +1,7 @@
 /** The sections of the zone file that describe machines. */
 import { z } from 'zod';
 import { dataVolume, etcdVolume, rootVolume } from '../../volume.ts';
-import { slotsOf } from '../layout/addresses.ts';
+import { slotCount } from '../layout/addresses.ts';
 import { anyRange, directorCount, groupName, instanceType, labels, notYet, wholeNumber } from './fields.ts';
 import { instanceOptionFields } from './instance-options.ts';
 
@@ -18,12 +18,10 @@ const MAX_WORKERS = 990;
 export const border = z
   .strictObject({
     ...hardware,
-    count: wholeNumber(1, slotsOf('border'))
-      .default(1)
-      .meta({
-        description:
-          'Number of borders. They are spread over the availability zones, and each has an Elastic IP. Default: 1.',
-      }),
+    count: wholeNumber(1, slotCount('border')).default(1).meta({
+      description:
+        'Number of borders. They are spread over the availability zones, and each has an Elastic IP. Default: 1.',
+    }),
     /** TCP ports that are open to the internet. */
     publicPorts: z
       .array(wholeNumber(1, 65_535))
@@ -104,11 +102,9 @@ export const workers = z
 
 export const selfReplace = z
   .strictObject({
-    afterSeconds: wholeNumber(1, 86_400)
-      .default(300)
-      .meta({
-        description: 'How long a machine must be down before it is replaced, in seconds. Default: 300.',
-      }),
+    afterSeconds: wholeNumber(1, 86_400).default(300).meta({
+      description: 'How long a machine must be down before it is replaced, in seconds. Default: 300.',
+    }),
     most: wholeNumber(1, 100)
       .default(3)
       .meta({ description: 'Maximum number of automatic replacements in 24 hours. Default: 3.' }),

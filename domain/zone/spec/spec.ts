@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { hostsSchema } from '../../hosts.ts';
-import { overlaps, parseCidr } from '../../network/cidr.ts';
-import { EVEN_IF_WRONG, wrongKeys } from '../../input/parse.ts';
+import { cidrsOverlap, parseCidr } from '../../network/cidr.ts';
+import { EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
 import { REGION } from '../../aws/partitions.ts';
 import { aclSchema } from './acl.ts';
-import { AVAILABILITY_ZONES, ENVIRONMENTS, nodePodRanges, slotsOf, zoneCidr } from '../layout/addresses.ts';
+import { AVAILABILITY_ZONES, ENVIRONMENTS, nodePodRanges, slotCount, zoneCidr } from '../layout/addresses.ts';
 import {
   domainName,
   kubernetesVersion,
@@ -211,18 +211,18 @@ const fields = z.strictObject({
 });
 
 function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementCtx): void {
-  for (const { path, message } of crossFieldErrors(spec, wrongKeys(context.issues))) {
+  for (const { path, message } of crossFieldErrors(spec, invalidKeys(context.issues))) {
     context.addIssue({ code: 'custom', path: [...path], message });
   }
 }
 
 /** The spec of a new zone; see `examples/zone.yaml`. Parsing is idempotent. */
-export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_WRONG);
+export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_INVALID);
 
 /** A zone that exists stays readable and can be updated after its version of Kubernetes is no longer supported. */
 export const existingZoneSpecSchema = fields
   .extend({ kubernetes: kubernetes.extend({ version: kubernetesVersion }) })
-  .superRefine(checkAcrossFields, EVEN_IF_WRONG);
+  .superRefine(checkAcrossFields, EVEN_IF_INVALID);
 
 /** The zone file as editors validate it. `zone` may be omitted until the zone has been created. */
 export const zoneFileSchema = fields.partial({ zone: true });
@@ -293,9 +293,9 @@ function rangeProblems({ environment, zone, network, kubernetes }: Fields): Cros
   const services = parseCidr(kubernetes.serviceCidr);
   const vpc = parseCidr(vpcCidr);
   const clashes: [clash: boolean, field: string, other: string][] = [
-    [overlaps(pods, vpc), 'podCidr', `the zone's own ${vpcCidr}`],
-    [overlaps(services, vpc), 'serviceCidr', `the zone's own ${vpcCidr}`],
-    [overlaps(pods, services), 'serviceCidr', `podCidr ${kubernetes.podCidr}`],
+    [cidrsOverlap(pods, vpc), 'podCidr', `the zone's own ${vpcCidr}`],
+    [cidrsOverlap(services, vpc), 'serviceCidr', `the zone's own ${vpcCidr}`],
+    [cidrsOverlap(pods, services), 'serviceCidr', `podCidr ${kubernetes.podCidr}`],
   ];
   return clashes
     .filter(([clash]) => clash)
@@ -307,7 +307,7 @@ function rangeProblems({ environment, zone, network, kubernetes }: Fields): Cros
 
 function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields): CrossFieldError[] {
   return [network.cidr ?? zoneCidr(environment.index, zone), kubernetes.podCidr, kubernetes.serviceCidr]
-    .filter((own) => hosts !== undefined && overlaps(parseCidr(own), parseCidr(hosts.cidr)))
+    .filter((own) => hosts !== undefined && cidrsOverlap(parseCidr(own), parseCidr(hosts.cidr)))
     .map((own) => ({
       path: ['hosts', 'cidr'],
       message: `a range that does not overlap the zone's own ${own}`,
@@ -334,7 +334,7 @@ function alertsProblems({ monitoring, alerts = [] }: Fields): CrossFieldError[] 
 
 function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): CrossFieldError[] {
   const total = workers.reduce((sum, { count }) => sum + count, 0);
-  const most = slotsOf('worker', network.cidr);
+  const most = slotCount('worker', network.cidr);
   const room = nodePodRanges(podCidr);
   if (total > most)
     return [

@@ -53,10 +53,10 @@ export const TAGGED_KINDS: readonly Kind[] = [
 ];
 
 /** Tags or labels to set. `null` removes one. */
-export type Changes = Readonly<Record<string, string | null>>;
+export type TagChanges = Readonly<Record<string, string | null>>;
 
 /** The changes that turn one set of tags or labels into another. */
-export const changesOf = (before: Tags = {}, after: Tags = {}): Changes =>
+export const diffTags = (before: Tags = {}, after: Tags = {}): TagChanges =>
   Object.fromEntries(
     Object.keys({ ...before, ...after }).flatMap((name) =>
       before[name] === after[name] ? [] : [[name, Object.hasOwn(after, name) ? (after[name] ?? null) : null]],

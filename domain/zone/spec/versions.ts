@@ -18,7 +18,10 @@ export const COMPONENT_VERSIONS = { etcd: '3.7.3', containerd: '1.6.20' } as con
 export const minorOf = (version: string): number => Number(version.split('.')[1]);
 
 /** Returns what was expected if an image's Kubernetes minor version differs from the zone file's. Unknown versions pass. */
-export const otherKubernetes = (imageVersion: string | undefined, specVersion: string): string | undefined =>
+export const kubernetesMismatch = (
+  imageVersion: string | undefined,
+  specVersion: string,
+): string | undefined =>
   imageVersion === undefined || minorOf(imageVersion) === minorOf(specVersion)
     ? undefined
     : `an image with Kubernetes 1.${minorOf(specVersion)}, to match "kubernetes.version": this one has ${imageVersion}`;

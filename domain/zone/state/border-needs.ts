@@ -5,7 +5,7 @@
 import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';
 import { handlers, isOlder } from './border-activities.ts';
-import { machineNamed } from '../layout/machine-names.ts';
+import { parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneManifest } from './manifest.ts';
 import { oldestPossibleBorders, type MachineRelease } from './releases.ts';
 
@@ -64,12 +64,12 @@ export interface OperationOn {
 }
 
 export function borderNeeds({ type, machine = '' }: OperationOn): BorderNeeds {
-  if (type === 'NodeReplace' && machineNamed(machine)?.role === 'border') return REPLACING_BORDER;
+  if (type === 'NodeReplace' && parseMachineName(machine)?.role === 'border') return REPLACING_BORDER;
   return BORDER_NEEDS[type] ?? {};
 }
 
 /** The command that gives a zone a border of this release. */
-export const borderFix = (zone: string): string => `zonewright migrate ${zone}`;
+export const migrateCommand = (zone: string): string => `zonewright migrate ${zone}`;
 
 /** Why a border cannot serve these needs, or `undefined` if it can. */
 function shortcoming(border: MachineRelease, { activities = [], fenced }: BorderNeeds): string | undefined {
@@ -96,7 +96,7 @@ export function refusedOperations(border: MachineRelease): string[] {
  * @param readBorders asks AWS for the borders' releases. It is called only if the manifest alone leaves a doubt.
  * @throws {ZonewrightError} `Conflict`, naming the command that fixes it
  */
-export async function mustBeServed(
+export async function mustHaveCapableBorders(
   manifest: Pick<ZoneManifest, 'zone' | 'made'>,
   operation: OperationOn,
   readBorders: () => Promise<readonly MachineRelease[]>,
@@ -110,7 +110,7 @@ export async function mustBeServed(
     const { machine, release } = border;
     throw new ZonewrightError(
       'Conflict',
-      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${borderFix(zone)}" first`,
+      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${migrateCommand(zone)}" first`,
       { details: { zone, machine, release } },
     );
   }

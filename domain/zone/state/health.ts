@@ -1,5 +1,5 @@
 /** A zone's health, by layer in dependency order. The first unhealthy layer is the likely cause. */
-import { cutLines } from '../../text/truncate.ts';
+import { truncateLines } from '../../text/truncate.ts';
 
 export type Layer =
   'etcd' | 'API server' | 'controllers' | 'kubelets' | 'proxies' | 'network' | 'DNS' | 'routers';
@@ -30,26 +30,26 @@ export interface ClusterHealth {
 }
 
 /** Extra time that a health check may take per machine, in milliseconds. */
-export const MS_A_MACHINE = 40;
+export const HEALTH_MS_PER_MACHINE = 40;
 
 /** Maximum number of down machines to list. If there are more, the cause is elsewhere and none is replaced. */
-export const MOST_OFF = 50;
+export const MAX_DOWN_MACHINES = 50;
 
 /** Truncates a list to one more than the limit, so that callers can tell that it was exceeded. */
-export const named = <T>(machines: readonly T[]): T[] => machines.slice(0, MOST_OFF + 1);
+export const capDownMachines = <T>(machines: readonly T[]): T[] => machines.slice(0, MAX_DOWN_MACHINES + 1);
 
 /** Limits on the problems of one layer, so that the health of any zone fits into a workflow history. */
 const PROBLEM_LIMITS = { lines: 5, characters: 200 };
 
 /** @param problems `undefined` if the layer could not be checked */
-export function layerOf(layer: Layer, problems: readonly string[] | undefined): LayerHealth {
+export function layerHealth(layer: Layer, problems: readonly string[] | undefined): LayerHealth {
   if (problems === undefined) return { layer, state: 'unknown', problems: [] };
   const state = problems.length === 0 ? 'healthy' : 'unhealthy';
-  return { layer, state, problems: cutLines(problems, PROBLEM_LIMITS) };
+  return { layer, state, problems: truncateLines(problems, PROBLEM_LIMITS) };
 }
 
 /** A key that is equal for two health checks that differ only in their messages. */
-export const gistOf = ({ layers, silent }: ClusterHealth): string =>
+export const healthKey = ({ layers, silent }: ClusterHealth): string =>
   JSON.stringify([layers.map(({ state }) => state), WITNESSES.map((one) => silent[one]?.toSorted() ?? [])]);
 
 /** For example `kubelets: worker-1 does not answer`, or `undefined` for a healthy zone. */
@@ -59,5 +59,5 @@ export function firstProblem({ layers }: ClusterHealth): string | undefined {
 }
 
 /** False if the nodes could not be listed because no API server responded. */
-export const seesNodes = ({ layers }: ClusterHealth): boolean =>
+export const canListNodes = ({ layers }: ClusterHealth): boolean =>
   layers.some(({ layer, state }) => layer === 'kubelets' && state !== 'unknown');

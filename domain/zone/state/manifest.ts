@@ -26,10 +26,10 @@ const entrySchema = z.object({
 export type ManifestEntry = z.output<typeof entrySchema>;
 
 /** The refs of the created resources, by step id. Unfinished resources are left out. */
-export const refsOf = (parts: readonly ManifestEntry[]): Map<string, PartRef> =>
+export const refsOf = (parts: readonly ManifestEntry[]): Map<string, ResourceRef> =>
   new Map(parts.flatMap(({ step, ref }) => (ref === undefined ? [] : [[step, ref] as const])));
 
-export type PartRef = NonNullable<ManifestEntry['ref']>;
+export type ResourceRef = NonNullable<ManifestEntry['ref']>;
 
 export const ZONE_STATES = ['creating', 'active', 'destroying', 'destroyed'] as const;
 export type ZoneState = (typeof ZONE_STATES)[number];
@@ -94,7 +94,7 @@ export const newManifest = (plan: ZonePlan, spec: ZoneSpec, at: string, facts?: 
 });
 
 /** Adds an entry, or replaces the entry of the same step in place. */
-export function withMade(manifest: ZoneManifest, entry: ManifestEntry, at: string): ZoneManifest {
+export function withEntry(manifest: ZoneManifest, entry: ManifestEntry, at: string): ZoneManifest {
   const exists = manifest.made.some(({ step }) => step === entry.step);
   const made = exists
     ? manifest.made.map((each) => (each.step === entry.step ? entry : each))
@@ -109,18 +109,18 @@ export const withNeeds = (manifest: ZoneManifest, needs: ZoneManifest['needs']):
 });
 
 /** Removes the entries of deleted resources. Unknown steps are ignored. */
-export function withoutMade(manifest: ZoneManifest, steps: readonly string[], at: string): ZoneManifest {
+export function withoutEntries(manifest: ZoneManifest, steps: readonly string[], at: string): ZoneManifest {
   const gone = new Set(steps);
   const needs = Object.fromEntries(Object.entries(manifest.needs).filter(([step]) => !gone.has(step)));
   return { ...manifest, made: manifest.made.filter(({ step }) => !gone.has(step)), needs, updatedAt: at };
 }
 
 /** What a migration records. */
-export type Migrated = Pick<ZoneFacts, 'imageId' | 'temporal'> & Pick<ZoneManifest, 'bootstrapped'>;
+export type MigrationResult = Pick<ZoneFacts, 'imageId' | 'temporal'> & Pick<ZoneManifest, 'bootstrapped'>;
 
 export const withMigrated = (
   manifest: ZoneManifest,
-  { imageId, temporal, bootstrapped }: Migrated,
+  { imageId, temporal, bootstrapped }: MigrationResult,
 ): ZoneManifest => ({
   ...manifest,
   ...(manifest.facts && { facts: { ...manifest.facts, temporal } }),
@@ -135,12 +135,12 @@ export const machineNames = ({ made }: Pick<ZoneManifest, 'made'>): string[] =>
   );
 
 /** A manifest with machine names in place of its resource list. Later operations plan from it. */
-export type ZoneAbout = Pick<
+export type ZoneOverview = Pick<
   ZoneManifest,
   'zone' | 'environment' | 'domain' | 'state' | 'imageId' | 'spec' | 'facts' | 'operation' | 'createdAt'
 > & { readonly machines: readonly string[] };
 
-export function aboutZone(manifest: ZoneManifest): ZoneAbout {
+export function zoneOverview(manifest: ZoneManifest): ZoneOverview {
   const { zone, environment, domain, state, imageId, spec, facts, operation, createdAt } = manifest;
   return {
     zone,
@@ -157,14 +157,14 @@ export function aboutZone(manifest: ZoneManifest): ZoneAbout {
 }
 
 /** Selects manifest entries by exact step id or by prefix. */
-export interface PartsWanted {
+export interface EntrySelector {
   readonly steps?: readonly string[];
   readonly prefixes?: readonly string[];
 }
 
-export const partsOf = (
+export const selectEntries = (
   { made }: Pick<ZoneManifest, 'made'>,
-  { steps = [], prefixes = [] }: PartsWanted,
+  { steps = [], prefixes = [] }: EntrySelector,
 ): ManifestEntry[] =>
   made.filter(({ step }) => steps.includes(step) || prefixes.some((prefix) => step.startsWith(prefix)));
 
@@ -173,7 +173,7 @@ export function mustBeActive({
   zone,
   state,
   operation,
-}: Pick<ZoneAbout, 'zone' | 'state' | 'operation'>): void {
+}: Pick<ZoneOverview, 'zone' | 'state' | 'operation'>): void {
   if (state === 'active') return;
   throw new ZonewrightError(
     'Conflict',
@@ -202,9 +202,9 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
   }
   if (state !== 'destroyed') return { ...manifest, state, updatedAt: at };
   return {
-    ...withoutMade(
+    ...withoutEntries(
       manifest,
-      manifest.made.filter(goesAlong).map(({ step }) => step),
+      manifest.made.filter(isDeletedImplicitly).map(({ step }) => step),
       at,
     ),
     state,
@@ -215,5 +215,11 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
  * Whether a resource needs no delete call when its whole zone is destroyed. Routes are deleted with their table, private
  * DNS records with their hosted zone, and in-cluster objects with the machines, which may already be dead.
  */
-export const goesAlong = ({ kind, step }: { readonly kind: Kind; readonly step: string }): boolean =>
+export const isDeletedImplicitly = ({
+  kind,
+  step,
+}: {
+  readonly kind: Kind;
+  readonly step: string;
+}): boolean =>
   kind === 'route' || (ZONE_KINDS as readonly Kind[]).includes(kind) || /^machines\/[^/]+\/names$/.test(step);

@@ -1,7 +1,7 @@
 /** Finds the zonewright release that each machine runs. It contacts no machine, so it also works when they are down. */
 import { z } from 'zod';
 import { AGENTS } from '../../agents.ts';
-import { batchesOf, SOME_AT_ONCE } from '../../batches.ts';
+import { chunksOf, BOUNDED_CONCURRENCY } from '../../batches.ts';
 import { InvalidInput } from '../../errors.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/plan.ts';
 import { machineKeys, softwareSchema, type Software } from '../../machine-config.ts';
@@ -9,7 +9,7 @@ import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { readStored } from '../../store/formats.ts';
 import { borderActivities } from './border-activities.ts';
-import { machineNamed } from '../layout/machine-names.ts';
+import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.ts';
 
@@ -86,7 +86,7 @@ export async function findReleases(
   const ids = [...new Set(machines.flatMap(({ imageId }) => imageId ?? []))];
   const images = ids.length === 0 ? new Map<string, Tags>() : await sources.imageTags(ids);
   const releases: MachineRelease[] = [];
-  for (const batch of batchesOf(machines, SOME_AT_ONCE.concurrency)) {
+  for (const batch of chunksOf(machines, BOUNDED_CONCURRENCY.concurrency)) {
     const found = batch.map((machine) =>
       releaseOf(machine, images.get(machine.imageId ?? '') ?? {}, sources),
     );
@@ -118,7 +118,7 @@ function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
     if (instance === undefined) return [];
     return {
       machine,
-      role: machineNamed(machine)?.role ?? '',
+      role: parseMachineName(machine)?.role ?? '',
       imageId: (instance.plan as Partial<PlanOf<'instance'>> | undefined)?.imageId ?? null,
       instance,
       certificates: parts.get(certificatesStep(machine)),

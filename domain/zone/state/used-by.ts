@@ -1,6 +1,6 @@
 import { ZonewrightError } from '../../errors.ts';
-import { mustFit, type PlannedStep } from '../../plan.ts';
-import { refsOf, type ManifestEntry, type PartRef } from './manifest.ts';
+import { validateSteps, type PlannedStep } from '../../plan.ts';
+import { refsOf, type ManifestEntry, type ResourceRef } from './manifest.ts';
 
 /**
  * The refs of the existing resources that the steps use, by step id.
@@ -8,12 +8,12 @@ import { refsOf, type ManifestEntry, type PartRef } from './manifest.ts';
  * @param refusal the start of the error message, e.g. `Cannot join worker-2 to zone "zone03"`
  * @throws {ZonewrightError} `Conflict` if the manifest lacks a required resource
  */
-export function usedBy(
+export function requiredRefs(
   steps: readonly PlannedStep[],
   needs: readonly string[],
   parts: readonly ManifestEntry[],
   refusal: string,
-): Record<string, PartRef> {
+): Record<string, ResourceRef> {
   const refs = refsOf(parts);
   const missing = needs.filter((step) => !refs.has(step));
   if (missing.length > 0) {
@@ -23,6 +23,6 @@ export function usedBy(
       { details: { missing } },
     );
   }
-  mustFit(steps, refs);
+  validateSteps(steps, refs);
   return Object.fromEntries([...refs].filter(([step]) => needs.includes(step)));
 }

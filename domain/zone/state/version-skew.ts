@@ -1,5 +1,5 @@
 import type { MachineRole } from '../../pki/facts.ts';
-import { machineNamed } from '../layout/machine-names.ts';
+import { parseMachineName } from '../layout/machine-names.ts';
 import { minorOf } from '../spec/versions.ts';
 
 const KUBELETS = 'a kubelet must not be newer than an API server, or more than three minor versions older';
@@ -25,13 +25,15 @@ const SKEWS = [
  *
  * @param running the versions of the existing machines, by machine name
  */
-export function skewOf(
+export function versionSkewProblem(
   role: MachineRole,
   version: string,
   running: Readonly<Record<string, string>>,
 ): string | undefined {
   for (const [machine, has] of Object.entries(running)) {
-    const skew = SKEWS.find(({ joins, beside }) => joins === role && beside === machineNamed(machine)?.role);
+    const skew = SKEWS.find(
+      ({ joins, beside }) => joins === role && beside === parseMachineName(machine)?.role,
+    );
     if (skew === undefined) continue;
     const [from, to] = [minorOf(has) + skew.least, minorOf(has) + skew.most];
     if (minorOf(version) < from || minorOf(version) > to)

@@ -1,8 +1,14 @@
 /** Combines reports of stopped or unresponsive machines, and tells single machine failures from wider outages. */
 import { z } from 'zod';
-import { placeOf } from '../operations/join-slot.ts';
-import { MOST_OFF, named, WITNESSES, type ClusterHealth, type Director } from './health.ts';
-import { machineNamed } from '../layout/machine-names.ts';
+import { availabilityZoneIndex } from '../operations/join-slot.ts';
+import {
+  MAX_DOWN_MACHINES,
+  capDownMachines,
+  WITNESSES,
+  type ClusterHealth,
+  type Director,
+} from './health.ts';
+import { parseMachineName } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 
@@ -25,7 +31,7 @@ export const machineOffSchema = z.strictObject({ ...off, since: z.iso.datetime()
 export type MachineOff = z.output<typeof machineOffSchema>;
 
 /** The state of a zone's machines according to EC2 and the manifest. */
-export interface MachinesSeen {
+export interface MachineStates {
   /** False if the zone is being destroyed or is gone. For a watch, also false if its approval was revoked. */
   readonly active: boolean;
   /** Distinguishes the zone from another with the same name. Absent if the zone does not exist. */
@@ -43,13 +49,13 @@ export function directorsOf(manifest: ZoneManifest): Director[] {
   const refs = refsOf(manifest.made);
   return machineNames(manifest).flatMap((machine) => {
     const ref = refs.get(instanceStep(machine));
-    if (ref === undefined || machineNamed(machine)?.role !== 'director') return [];
+    if (ref === undefined || parseMachineName(machine)?.role !== 'director') return [];
     return [{ machine, instanceId: ref.id, privateIp: String(ref['privateIp']) }];
   });
 }
 
 /** Keys of the problems that are already known, so that the next EC2 poll reports only changes. */
-export const knownOf = ({ off, impaired = [] }: Pick<MachinesSeen, 'off' | 'impaired'>): string[] =>
+export const knownProblemKeys = ({ off, impaired = [] }: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
   [...off.map(({ instanceId }) => instanceId), ...impaired.map((id) => `?${id}`)].toSorted();
 
 /**
@@ -57,21 +63,25 @@ export const knownOf = ({ off, impaired = [] }: Pick<MachinesSeen, 'off' | 'impa
  *
  * @param health `undefined` if the zone's Temporal worker is not responding
  */
-export function troubled(
-  { off, names = {}, impaired = [] }: MachinesSeen,
+export function findDownMachines(
+  { off, names = {}, impaired = [] }: MachineStates,
   health: ClusterHealth | undefined,
-): MachinesSeen['off'] {
+): MachineStates['off'] {
   const reports = { ...health?.silent, EC2: impaired };
   const silent = Object.entries(names).flatMap(([instanceId, machine]) => {
     const witnesses = WITNESSES.filter((witness) => reports[witness]?.includes(instanceId));
     const isOff = off.some((one) => one.instanceId === instanceId);
     return isOff || witnesses.length === 0 ? [] : [{ machine, instanceId, state: SILENT, witnesses }];
   });
-  return named([...off, ...silent.filter(isProven), ...silent.filter((one) => !isProven(one))]);
+  return capDownMachines([
+    ...off,
+    ...silent.filter(isConfirmedDown),
+    ...silent.filter((one) => !isConfirmedDown(one)),
+  ]);
 }
 
 /** A running machine needs two reports, because a single source may itself be cut off. */
-export const isProven = ({ state, witnesses = [] }: MachinesSeen['off'][number]): boolean =>
+export const isConfirmedDown = ({ state, witnesses = [] }: MachineStates['off'][number]): boolean =>
   state !== SILENT || witnesses.length >= 2;
 
 /** If more than this fraction of the machines is down, the cause is assumed to be a wider outage. */
@@ -81,17 +91,21 @@ const OUTAGE_FRACTION = 0.3;
  * Why these failures look like a wider outage, or `undefined` if they may be independent. The watch compares these texts
  * with its memo during replay, so they must not change.
  */
-export function partitionOf({ machines, off, names = {} }: Omit<MachinesSeen, 'active'>): string | undefined {
-  if (off.length > MOST_OFF)
-    return `more than ${MOST_OFF} of ${machines} machines are off at once, so something else is wrong`;
+export function outageReason({
+  machines,
+  off,
+  names = {},
+}: Omit<MachineStates, 'active'>): string | undefined {
+  if (off.length > MAX_DOWN_MACHINES)
+    return `more than ${MAX_DOWN_MACHINES} of ${machines} machines are off at once, so something else is wrong`;
   if (off.length > 1 && off.length > OUTAGE_FRACTION * machines)
     return `${off.length} of ${machines} machines are off at once, so something else is wrong`;
-  const places = Map.groupBy(Object.values(names), placeOf);
+  const places = Map.groupBy(Object.values(names), availabilityZoneIndex);
   const isOff = (name: string) => off.some(({ machine }) => machine === name);
   const lost = [...places.values()].find((all) => all.length > 1 && all.every(isOff));
   return lost && `all ${lost.length} machines of one availability zone are off, so something else is wrong`;
 }
 
 /** For example `stopped`, or `silent according to Kubernetes and border`. */
-export const stateText = ({ state, witnesses }: MachinesSeen['off'][number]): string =>
+export const machineStateText = ({ state, witnesses }: MachineStates['off'][number]): string =>
   witnesses === undefined ? state : `${state} according to ${witnesses.join(' and ')}`;

@@ -1,4 +1,4 @@
-import { ecrRegistry, PULLING } from '../../aws/ecr.ts';
+import { ecrRegistry, ECR_PULL_ACTIONS } from '../../aws/ecr.ts';
 import { backupsPrefix } from '../../etcd/backup.ts';
 import { HOST_ID, hostKeys } from '../../hosts.ts';
 import { fenceKey } from '../../lock/fence.ts';
@@ -8,7 +8,7 @@ import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../pk
 import { ROLES, type MachineRole } from '../../pki/facts.ts';
 import { output, type Output, type Planned, type PlannedStep, type StepName } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { storeKeys } from '../../store/keys.ts';
+import { storeKeyStatement } from '../../store/keys.ts';
 import { cloudStatements } from '../spec/cloud-roles.ts';
 import { httpsFolder } from '../spec/https.ts';
 import { renderedKey } from '../kubernetes/initial-resources.ts';
@@ -47,7 +47,7 @@ export const accessSteps = (layout: ZoneLayout): PlannedStep[] =>
           roleName: name,
           statements: [
             ownPrefix(layout),
-            storeKeys({ region: layout.spec.region, bucket: layout.facts.bucket }),
+            storeKeyStatement({ region: layout.spec.region, bucket: layout.facts.bucket }),
             ...(STATEMENTS_BY_ROLE[role]?.(layout) ?? []),
           ],
         },
@@ -147,7 +147,7 @@ function ecrAccess({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
     arn('*', facts.accountId, ''),
   ];
   if (Resource.length === 0) return [];
-  const [token, ...taken] = PULLING;
+  const [token, ...taken] = ECR_PULL_ACTIONS;
   return [
     { Effect: 'Allow', Action: [token], Resource: ['*'] },
     { Effect: 'Allow', Action: taken, Resource },

@@ -1,7 +1,7 @@
 /** Adds borders to a zone's public DNS records and load balancer, and removes them. */
 import type { PlanOf } from '../../resources/index.ts';
-import { amended, type Amendment } from '../operations/amend.ts';
-import { balancerStep, portsOf } from './load-balancer-steps.ts';
+import { amendmentFor, type Amendment } from '../operations/amend.ts';
+import { balancerStep, balancerPorts } from './load-balancer-steps.ts';
 import type { ManifestEntry } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
@@ -51,8 +51,9 @@ export function withTarget(balancer: Balancer, privateIp: string, takesRequests:
 }
 
 /** The amendment that sets the border load balancer's ports from the spec. Empty if there is nothing to change. */
-export function withPorts(made: readonly ManifestEntry[], spec: ZoneSpec): Amendment[] {
+export function balancerPortAmendments(made: readonly ManifestEntry[], spec: ZoneSpec): Amendment[] {
   const part = made.find(({ step }) => step === balancerStep('border'));
-  const amendment = part && amended(part, { ...(part.plan as Balancer), ports: portsOf({ spec }, 'border') });
+  const amendment =
+    part && amendmentFor(part, { ...(part.plan as Balancer), ports: balancerPorts({ spec }, 'border') });
   return amendment === undefined ? [] : [amendment];
 }

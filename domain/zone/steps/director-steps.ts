@@ -1,7 +1,7 @@
 import { ETCD_CLUSTERS, peerUrl, type EtcdCluster } from '../../etcd/clusters.ts';
 import { memberName, type MachineConfigInput } from '../../machine-config.ts';
 import type { PlannedStep, StepName } from '../../plan.ts';
-import type { MemberOf } from '../../resources/etcd-member.ts';
+import type { EtcdMembership } from '../../resources/etcd-member.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import { certificatesStep, instanceStep } from './machine-steps.ts';
 
@@ -13,7 +13,7 @@ export const voterStep = (machine: string, cluster: EtcdCluster): StepName<'etcd
 type Director = Pick<MachinePlan, 'slot' | 'privateIp'>;
 
 /** A director's memberships, one for each etcd cluster. */
-export const membersOf = ({ slot, privateIp }: Director): MemberOf[] =>
+export const etcdMembersOf = ({ slot, privateIp }: Director): EtcdMembership[] =>
   ETCD_CLUSTERS.map((cluster) => ({
     cluster,
     name: memberName(slot),
@@ -34,7 +34,7 @@ export const joiningConfig = (config: MachineConfigInput): MachineConfigInput =>
  * Adds the etcd steps of a joining director: it becomes a learner before its instance starts, and is promoted last. In an
  * undo, the voter is therefore removed while it is still running. A two-member cluster would otherwise lose quorum.
  */
-export function withMembers(
+export function withEtcdMemberSteps(
   layout: ZoneLayout,
   machine: MachinePlan,
   steps: readonly PlannedStep[],
@@ -42,7 +42,7 @@ export function withMembers(
   const { name, role } = machine;
   const others = machinesOf(layout, 'director').filter((one) => one.name !== name);
   const common = { name: `${layout.domain}-${name}`, role };
-  const members = membersOf(machine).flatMap((member): PlannedStep[] => [
+  const members = etcdMembersOf(machine).flatMap((member): PlannedStep[] => [
     {
       ...common,
       step: memberStep(name, member.cluster),

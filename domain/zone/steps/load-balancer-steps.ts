@@ -2,35 +2,36 @@
 import { sha256Hex } from '../../hash.ts';
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { BALANCER_PREFIX } from '../../resources/load-balancer.ts';
-import { directorAddresses, directorSlots, LETTERS } from '../layout/addresses.ts';
+import { directorAddresses, directorSlots, AZ_LETTERS } from '../layout/addresses.ts';
 import { machinesOf, type ZoneLayout } from '../layout/layout.ts';
 import { PUBLIC_ROUTE, subnetStep, VPC } from './network-steps.ts';
 import {
-  group,
+  groupPeer,
   rulesStep,
   securityGroupStep,
   tcp,
-  WORLD,
-  type Balanced,
+  ANYWHERE,
+  type BalancedRole,
   type Rule,
   type Rules,
 } from './rules.ts';
 
 export const API_PORT = 6443;
 
-export const balancerStep = (role: Balanced): StepName<'load-balancer'> => `network/load-balancer-${role}`;
+export const balancerStep = (role: BalancedRole): StepName<'load-balancer'> =>
+  `network/load-balancer-${role}`;
 
 /** The roles that have a load balancer. */
-export const balancedIn = ({ spec }: ZoneLayout): Balanced[] => [
+export const loadBalancedRoles = ({ spec }: ZoneLayout): BalancedRole[] => [
   ...(spec.border.loadBalancer ? (['border'] as const) : []),
   ...(spec.api?.by === 'load-balancer' ? (['director'] as const) : []),
 ];
 
-export const portsOf = ({ spec }: Pick<ZoneLayout, 'spec'>, role: Balanced): number[] =>
+export const balancerPorts = ({ spec }: Pick<ZoneLayout, 'spec'>, role: BalancedRole): number[] =>
   role === 'border' ? [...new Set(spec.border.publicPorts)] : [API_PORT];
 
 export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
-  balancedIn(layout).map((role) => ({
+  loadBalancedRoles(layout).map((role) => ({
     step: balancerStep(role),
     kind: 'load-balancer',
     name: `${layout.domain}-${role}`,
@@ -40,16 +41,16 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
       // Environments may share an account.
       name: `${BALANCER_PREFIX}${layout.zone}-${sha256Hex(layout.domain).slice(0, 7)}-${role}`,
       vpcId: output(VPC),
-      subnetIds: LETTERS.map((letter) => output(subnetStep(`public-${letter}`))),
+      subnetIds: AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`))),
       securityGroupId: output(securityGroupStep(`${role}-balancer`)),
-      ports: portsOf(layout, role),
+      ports: balancerPorts(layout, role),
       ...targetsOf(layout, role),
     },
     after: [PUBLIC_ROUTE, rulesStep(`${role}-balancer`)],
   }));
 
 /** Borders are registered and drained as they join and leave. All director slots are always targets, even empty ones. */
-const targetsOf = (layout: ZoneLayout, role: Balanced) =>
+const targetsOf = (layout: ZoneLayout, role: BalancedRole) =>
   role === 'border'
     ? { targets: machinesOf(layout, role).map(({ privateIp }) => privateIp), showsClients: true }
     : {
@@ -61,20 +62,22 @@ const targetsOf = (layout: ZoneLayout, role: Balanced) =>
 const apiClients = ({ spec }: ZoneLayout): Rule[] =>
   [...new Set(spec.api?.from)].map((cidr) => tcp(API_PORT, { cidr }, 'API server, from outside'));
 
-export const balancerRules = (layout: ZoneLayout, role: Balanced): Rules => ({
+export const balancerRules = (layout: ZoneLayout, role: BalancedRole): Rules => ({
   ingress:
-    role === 'border' ? portsOf(layout, role).map((port) => tcp(port, WORLD, 'public')) : apiClients(layout),
-  egress: portsOf(layout, role).map((port) => tcp(port, group(role), 'targets')),
+    role === 'border'
+      ? balancerPorts(layout, role).map((port) => tcp(port, ANYWHERE, 'public'))
+      : apiClients(layout),
+  egress: balancerPorts(layout, role).map((port) => tcp(port, groupPeer(role), 'targets')),
 });
 
 /** The rules that let clients outside the zone reach the API servers. */
-export const apiFromOutside = (layout: ZoneLayout): Rule[] =>
-  balancedIn(layout).includes('director')
-    ? [tcp(API_PORT, group('director-balancer'), 'API server')]
+export const externalApiRules = (layout: ZoneLayout): Rule[] =>
+  loadBalancedRoles(layout).includes('director')
+    ? [tcp(API_PORT, groupPeer('director-balancer'), 'API server')]
     : apiClients(layout);
 
 /** The fields of an alias record that points at a role's load balancer. */
-export const aliasOf = (role: Balanced) => ({
+export const balancerAlias = (role: BalancedRole) => ({
   values: [output(balancerStep(role), 'dnsName')],
   aliasIn: output(balancerStep(role), 'hostedZoneId'),
 });

@@ -6,10 +6,10 @@ import { nodeName, type MachineRole } from '../../pki/facts.ts';
 import { output, type Output, type PlannedStep, type StepName } from '../../plan.ts';
 import { authoritiesFolder, authorityStep, profileStep, roleStep } from './access-steps.ts';
 import { machineConfig } from '../layout/machine-config.ts';
-import { directorNames, namingSteps } from '../dns/dns-steps.ts';
+import { directorRecordSteps, publicDnsStepIds } from '../dns/dns-steps.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import {
-  borderAddress,
+  borderAddressStep,
   privateRoute,
   PUBLIC_ROUTE,
   ROUTE_TABLES,
@@ -19,10 +19,10 @@ import {
 import { privateNameSteps } from '../dns/private-names.ts';
 import { pickInstanceOptions } from '../spec/instance-options.ts';
 import { rulesStep, securityGroupStep } from './rules.ts';
-import { slotSteps, takenFromSlot } from './slot-steps.ts';
+import { slotSteps, slotAttachments } from './slot-steps.ts';
 
 /** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
-export type UserDataOf = (config: MachineConfigInput) => string;
+export type RenderUserData = (config: MachineConfigInput) => string;
 
 export const instanceStep = (machine: string): StepName<'instance'> => `machines/${machine}/instance`;
 export const certificatesStep = (machine: string): StepName<'machine-certificates'> =>
@@ -38,14 +38,14 @@ const podRouteStep = (machine: string, table: string): StepName<'route'> =>
   `machines/${machine}/pod-route-${table}`;
 
 /** The steps of each machine: its instance and related resources, and last the admission of its node. */
-export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): PlannedStep[] =>
+export const machineSteps = (layout: ZoneLayout, userDataOf: RenderUserData): PlannedStep[] =>
   layout.machines.flatMap((machine) => [
     ...slotSteps(layout, machine),
     instance(layout, machine, userDataOf),
     ...(machine.role === 'border' ? [elasticIp(layout, machine)] : []),
     ...privateNameSteps(layout, machine, output(instanceStep(machine.name))),
     certificates(layout, machine),
-    ...directorNames(layout, machine, certificatesStep(machine.name)),
+    ...directorRecordSteps(layout, machine, certificatesStep(machine.name)),
     ...podRoutes(layout, machine),
     ...(machine.role === 'director' ? [] : [discovery(layout, machine)]),
     ...(machine.role === 'worker' ? [admission(layout, machine)] : []),
@@ -53,7 +53,7 @@ export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): Planne
 
 const nameOf = ({ domain }: ZoneLayout, { name }: MachinePlan): string => `${domain}-${name}`;
 
-function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserDataOf): PlannedStep {
+function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUserData): PlannedStep {
   const { name, role, subnet, privateIp, instanceType, rootVolume } = machine;
   return {
     step: instanceStep(name),
@@ -66,7 +66,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserData
       instanceType,
       root: { encrypted: true, volume: rootVolume },
       ...pickInstanceOptions(machine),
-      ...takenFromSlot(machine),
+      ...slotAttachments(machine),
       subnetId: output(subnetStep(subnet)),
       privateIp,
       securityGroupIds: [output(securityGroupStep(role))],
@@ -76,7 +76,11 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserData
       // Worker nodes forward the packets of their pods, so they need the check disabled.
       sourceDestCheck: role !== 'worker',
     },
-    after: [rulesStep(role), ...egressRoutes(machine), ...(role === 'border' ? namingSteps(layout) : [])],
+    after: [
+      rulesStep(role),
+      ...egressRoutes(machine),
+      ...(role === 'border' ? publicDnsStepIds(layout) : []),
+    ],
   };
 }
 
@@ -91,7 +95,7 @@ const elasticIp = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   role: machine.role,
   summary: `giving ${machine.name} its Elastic IP`,
   plan: {
-    allocationId: output(borderAddress(machine.slot)),
+    allocationId: output(borderAddressStep(machine.slot)),
     networkInterfaceId: output(instanceStep(machine.name), 'networkInterfaceId'),
   },
 });

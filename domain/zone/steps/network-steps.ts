@@ -1,22 +1,23 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { aclEntries } from '../spec/acl.ts';
-import { borderRanges, LETTERS, natIp } from '../layout/addresses.ts';
+import { borderRanges, AZ_LETTERS, natIp } from '../layout/addresses.ts';
 import { hasBalancers, machinesOf, type ZoneLayout } from '../layout/layout.ts';
 
-export type Letter = (typeof LETTERS)[number];
+export type AzLetter = (typeof AZ_LETTERS)[number];
 
 export const VPC: StepName<'vpc'> = 'network/vpc';
 const GATEWAY: StepName<'internet-gateway'> = 'network/internet-gateway';
 export const PUBLIC_ROUTE: StepName<'route'> = 'network/route-public-internet';
 export const privateRoute = (letter: string): StepName<'route'> => `network/route-private-${letter}-internet`;
 export const subnetStep = (name: string): StepName<'subnet'> => `network/subnet-${name}`;
-export const borderAddress = (slot: number): StepName<'elastic-ip'> => `network/elastic-ip-border-${slot}`;
+export const borderAddressStep = (slot: number): StepName<'elastic-ip'> =>
+  `network/elastic-ip-border-${slot}`;
 
-export const natAddress = (letter: string): StepName<'elastic-ip'> => `network/elastic-ip-nat-${letter}`;
+export const natAddressStep = (letter: string): StepName<'elastic-ip'> => `network/elastic-ip-nat-${letter}`;
 const natGateway = (letter: string): StepName<'nat-gateway'> => `network/nat-gateway-${letter}`;
 
 /** Route tables of the VPC: one for the public subnets, one for each private one. */
-export const ROUTE_TABLES = ['public', ...LETTERS.map((letter) => `private-${letter}`)];
+export const ROUTE_TABLES = ['public', ...AZ_LETTERS.map((letter) => `private-${letter}`)];
 export const routeTableStep = (table: string): StepName<'route-table'> => `network/route-table-${table}`;
 
 /** The VPC, gateways, subnets, Elastic IPs, route tables, default routes and S3 endpoint. */
@@ -59,14 +60,14 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     plan: {
       vpcId: output(VPC),
       region: layout.spec.region,
-      routeTableIds: LETTERS.map((letter) => output(routeTableStep(`private-${letter}`))),
+      routeTableIds: AZ_LETTERS.map((letter) => output(routeTableStep(`private-${letter}`))),
     },
   },
 ];
 
 export const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
   machinesOf(layout, 'border').map(({ name, slot }) => ({
-    step: borderAddress(slot),
+    step: borderAddressStep(slot),
     kind: 'elastic-ip',
     name: `${layout.domain}-${name}`,
     role: 'border',
@@ -78,7 +79,7 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
   const { acl } = spec.network;
   if (acl === undefined) return [];
   const own = [addresses.vpcCidr, addresses.podCidr];
-  const subnetIds = LETTERS.map((letter) => output(subnetStep(`public-${letter}`)));
+  const subnetIds = AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`)));
   const plan = {
     vpcId: output(VPC),
     subnetIds,
@@ -91,21 +92,21 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
 }
 
 /** Letters of the availability zones with a NAT gateway. */
-export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly Letter[] =>
-  spec.network.nat === 'single' ? ['a'] : LETTERS;
+export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] =>
+  spec.network.nat === 'single' ? ['a'] : AZ_LETTERS;
 
 /**
  * The letter of the NAT gateway that a private subnet uses.
  *
  * @param nats the letters of the zone's NAT gateways
  */
-export const gatewayFor = (letter: Letter, nats: readonly Letter[]): Letter =>
+export const natGatewayFor = (letter: AzLetter, nats: readonly AzLetter[]): AzLetter =>
   nats.includes(letter) ? letter : 'a';
 
 const natSteps = (layout: ZoneLayout): PlannedStep[] =>
   natLetters(layout).flatMap((letter): PlannedStep[] => [
     {
-      step: natAddress(letter),
+      step: natAddressStep(letter),
       kind: 'elastic-ip',
       name: `${layout.domain}-nat-${letter}`,
       summary: `allocating the Elastic IP of NAT gateway ${letter}`,
@@ -118,8 +119,8 @@ const natSteps = (layout: ZoneLayout): PlannedStep[] =>
       summary: `creating NAT gateway ${letter}`,
       plan: {
         subnetId: output(subnetStep(`public-${letter}`)),
-        allocationId: output(natAddress(letter)),
-        privateIp: natIp(layout.addresses, LETTERS.indexOf(letter)),
+        allocationId: output(natAddressStep(letter)),
+        privateIp: natIp(layout.addresses, AZ_LETTERS.indexOf(letter)),
       },
       // A NAT gateway fails if its VPC has no internet gateway yet.
       after: [GATEWAY],
@@ -138,9 +139,9 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
   return [
     table(
       'public',
-      LETTERS.map((letter) => `public-${letter}`),
+      AZ_LETTERS.map((letter) => `public-${letter}`),
     ),
-    ...LETTERS.map((letter) => table(`private-${letter}`, [`private-${letter}`])),
+    ...AZ_LETTERS.map((letter) => table(`private-${letter}`, [`private-${letter}`])),
     {
       step: PUBLIC_ROUTE,
       kind: 'route',
@@ -152,8 +153,8 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
         target: { internetGatewayId: output(GATEWAY) },
       },
     },
-    ...LETTERS.map((letter): PlannedStep => {
-      const nat = gatewayFor(letter, nats);
+    ...AZ_LETTERS.map((letter): PlannedStep => {
+      const nat = natGatewayFor(letter, nats);
       return {
         step: privateRoute(letter),
         kind: 'route',

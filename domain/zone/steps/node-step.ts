@@ -6,7 +6,7 @@ import { instanceStep, nodeNameOf, nodeStep } from './machine-steps.ts';
  * Adds a step that waits for the instance's Node object before admission. The step is undone last, after the instance is
  * terminated, because a running kubelet would register the Node again.
  */
-export function withNode(
+export function withNodeStep(
   layout: ZoneLayout,
   machine: MachinePlan,
   steps: readonly PlannedStep[],

@@ -11,17 +11,19 @@ export interface Rules {
   readonly egress: readonly Rule[];
 }
 
-export type Balanced = Exclude<MachineRole, 'worker'>;
+export type BalancedRole = Exclude<MachineRole, 'worker'>;
 /** The machine roles and load balancers that have a security group. */
-export type Grouped = MachineRole | `${Balanced}-balancer`;
+export type SecurityGroupOwner = MachineRole | `${BalancedRole}-balancer`;
 
-export const securityGroupStep = (role: Grouped): StepName<'security-group'> =>
+export const securityGroupStep = (role: SecurityGroupOwner): StepName<'security-group'> =>
   `network/security-group-${role}`;
-export const rulesStep = (role: Grouped): StepName<'security-group-rules'> =>
+export const rulesStep = (role: SecurityGroupOwner): StepName<'security-group-rules'> =>
   `network/security-group-rules-${role}`;
 
-export const WORLD: Peer = { cidr: '0.0.0.0/0' };
-export const group = (role: Grouped): Peer => ({ securityGroupId: output(securityGroupStep(role)) });
+export const ANYWHERE: Peer = { cidr: '0.0.0.0/0' };
+export const groupPeer = (role: SecurityGroupOwner): Peer => ({
+  securityGroupId: output(securityGroupStep(role)),
+});
 
 export const tcp = (port: number, peer: Peer, description: string): Rule => ({
   protocol: 'tcp',
@@ -34,10 +36,10 @@ export const udp = (port: number, peer: Peer, description: string): Rule => ({
   ...tcp(port, peer, description),
   protocol: 'udp',
 });
-export const everything = (peer: Peer, description: string): Rule => ({ protocol: '-1', peer, description });
+export const allTraffic = (peer: Peer, description: string): Rule => ({ protocol: '-1', peer, description });
 
 /** DNS needs both UDP and TCP. */
-export const names = (peer: Peer): Rule[] => [
+export const dnsRules = (peer: Peer): Rule[] => [
   udp(53, peer, 'names of the zone'),
   tcp(53, peer, 'names of the zone'),
 ];

@@ -3,20 +3,25 @@ import { LOGS_PORT } from '../../machines/kept-logs.ts';
 import { MONITORED_PORTS } from '../../machines/monitoring.ts';
 import { ROLES, type MachineRole } from '../../pki/facts.ts';
 import { output, type PlannedStep } from '../../plan.ts';
-import { isSame } from '../../same.ts';
-import { API_PORT as API, apiFromOutside, balancedIn, balancerRules } from './load-balancer-steps.ts';
+import { isEqualJson } from '../../same.ts';
+import {
+  API_PORT as API,
+  externalApiRules,
+  loadBalancedRoles,
+  balancerRules,
+} from './load-balancer-steps.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 import { VPC } from './network-steps.ts';
 import {
-  everything,
-  group,
-  names,
+  allTraffic,
+  groupPeer,
+  dnsRules,
   rulesStep,
   securityGroupStep,
   tcp,
   udp,
-  WORLD,
-  type Grouped,
+  ANYWHERE,
+  type SecurityGroupOwner,
   type Peer,
   type Rule,
   type Rules,
@@ -32,7 +37,7 @@ const SSH = 22;
 /** A security group with its rules for each machine role and load balancer. */
 export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
   ...ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
-  ...balancedIn(layout).flatMap((role) =>
+  ...loadBalancedRoles(layout).flatMap((role) =>
     groupSteps(layout, `${role}-balancer`, balancerRules(layout, role)),
   ),
 ];
@@ -51,35 +56,35 @@ const allowsSsh = ({ spec }: ZoneLayout): boolean => spec.border.sshFrom.length 
  * filter the VPC's resolver: https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html
  */
 const COMMON: readonly Rule[] = [
-  tcp(443, WORLD, 'AWS and downloads'),
-  tcp(80, WORLD, 'AWS and downloads without TLS'),
-  udp(123, WORLD, 'time'),
+  tcp(443, ANYWHERE, 'AWS and downloads'),
+  tcp(80, ANYWHERE, 'AWS and downloads without TLS'),
+  udp(123, ANYWHERE, 'time'),
 ];
 
 function borderRules(layout: ZoneLayout): Rules {
   const { spec } = layout;
   return {
     ingress: [
-      ...[...new Set(spec.border.publicPorts)].map((port) => tcp(port, WORLD, 'public')),
+      ...[...new Set(spec.border.publicPorts)].map((port) => tcp(port, ANYWHERE, 'public')),
       ...[...new Set(spec.border.sshFrom)].map((cidr) => tcp(SSH, { cidr }, 'ssh')),
-      ...(['director', 'worker'] as const).flatMap((role) => names(group(role))),
-      ...names(pods(layout)),
+      ...(['director', 'worker'] as const).flatMap((role) => dnsRules(groupPeer(role))),
+      ...dnsRules(pods(layout)),
       ...(spec.hosts ? [tcp(RELAY.port, { cidr: spec.hosts.cidr }, 'zone store, for hosts')] : []),
-      ...ROLES.flatMap((role) => logs(layout, group(role))),
+      ...ROLES.flatMap((role) => logs(layout, groupPeer(role))),
     ],
     egress: [
       ...COMMON,
       ...customPortEgress(layout),
-      tcp(API, group('director'), 'API server'),
-      tcp(ETCD_CLIENT, group('director'), 'health of etcd'),
-      tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
-      tcp(KUBELET, group('worker'), 'kubelet'),
-      tcp(10_256, group('worker'), 'health of kube-proxy'),
-      everything(pods(layout), 'pods'),
-      ...(['director', 'worker'] as const).flatMap((role) => monitored(layout, role, group(role))),
-      ...logs(layout, group('border')),
+      tcp(API, groupPeer('director'), 'API server'),
+      tcp(ETCD_CLIENT, groupPeer('director'), 'health of etcd'),
+      tcp(DISCOVERY_CLIENT, groupPeer('director'), 'discovery'),
+      tcp(KUBELET, groupPeer('worker'), 'kubelet'),
+      tcp(10_256, groupPeer('worker'), 'health of kube-proxy'),
+      allTraffic(pods(layout), 'pods'),
+      ...(['director', 'worker'] as const).flatMap((role) => monitored(layout, role, groupPeer(role))),
+      ...logs(layout, groupPeer('border')),
       ...(allowsSsh(layout)
-        ? (['director', 'worker'] as const).map((role) => tcp(SSH, group(role), 'ssh'))
+        ? (['director', 'worker'] as const).map((role) => tcp(SSH, groupPeer(role), 'ssh'))
         : []),
     ],
   };
@@ -94,39 +99,39 @@ function customPortEgress({ spec, facts }: ZoneLayout): Rule[] {
     // The border's Temporal worker polls this port.
     [Number(facts.temporal.address.split(':').at(-1)), 'Temporal'],
   ]);
-  return [...asked].flatMap(([port, what]) => ([80, 443].includes(port) ? [] : [tcp(port, WORLD, what)]));
+  return [...asked].flatMap(([port, what]) => ([80, 443].includes(port) ? [] : [tcp(port, ANYWHERE, what)]));
 }
 
 function directorRules(layout: ZoneLayout): Rules {
   const members = [
-    tcp(ETCD_CLIENT, group('director'), 'etcd clients'),
-    tcp(ETCD_PEER, group('director'), 'etcd peers'),
-    tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
-    tcp(DISCOVERY_PEER, group('director'), 'discovery peers'),
-    tcp(API, group('director'), 'API server'),
+    tcp(ETCD_CLIENT, groupPeer('director'), 'etcd clients'),
+    tcp(ETCD_PEER, groupPeer('director'), 'etcd peers'),
+    tcp(DISCOVERY_CLIENT, groupPeer('director'), 'discovery'),
+    tcp(DISCOVERY_PEER, groupPeer('director'), 'discovery peers'),
+    tcp(API, groupPeer('director'), 'API server'),
   ];
   return {
     ingress: [
       ...members,
-      tcp(API, group('border'), 'API server'),
-      tcp(API, group('worker'), 'API server'),
-      ...apiFromOutside(layout),
+      tcp(API, groupPeer('border'), 'API server'),
+      tcp(API, groupPeer('worker'), 'API server'),
+      ...externalApiRules(layout),
       // Pod traffic keeps its source address, which belongs to no security group.
       tcp(API, pods(layout), 'API server, from pods'),
-      tcp(ETCD_CLIENT, group('border'), 'health of etcd'),
-      tcp(DISCOVERY_CLIENT, group('border'), 'discovery: services'),
-      tcp(DISCOVERY_CLIENT, group('worker'), 'discovery: presence'),
+      tcp(ETCD_CLIENT, groupPeer('border'), 'health of etcd'),
+      tcp(DISCOVERY_CLIENT, groupPeer('border'), 'discovery: services'),
+      tcp(DISCOVERY_CLIENT, groupPeer('worker'), 'discovery: presence'),
       tcp(DISCOVERY_CLIENT, pods(layout), 'discovery: locks of services'),
-      ...(allowsSsh(layout) ? [tcp(SSH, group('border'), 'ssh')] : []),
-      ...monitored(layout, 'director', group('border')),
+      ...(allowsSsh(layout) ? [tcp(SSH, groupPeer('border'), 'ssh')] : []),
+      ...monitored(layout, 'director', groupPeer('border')),
     ],
     egress: [
       ...COMMON,
       ...members,
-      ...names(group('border')),
-      ...logs(layout, group('border')),
-      tcp(KUBELET, group('worker'), 'kubelet: exec and logs'),
-      everything(pods(layout), 'pods: webhooks and aggregated APIs'),
+      ...dnsRules(groupPeer('border')),
+      ...logs(layout, groupPeer('border')),
+      tcp(KUBELET, groupPeer('worker'), 'kubelet: exec and logs'),
+      allTraffic(pods(layout), 'pods: webhooks and aggregated APIs'),
     ],
   };
 }
@@ -134,27 +139,27 @@ function directorRules(layout: ZoneLayout): Rules {
 function workerRules(layout: ZoneLayout): Rules {
   return {
     ingress: [
-      tcp(KUBELET, group('director'), 'kubelet: exec and logs'),
-      everything(group('director'), 'pods, from API servers'),
+      tcp(KUBELET, groupPeer('director'), 'kubelet: exec and logs'),
+      allTraffic(groupPeer('director'), 'pods, from API servers'),
       // For traffic to pods, which a rule cannot tell from traffic to their node. It also covers the kubelet and SSH.
-      everything(group('border'), 'pods, from the router'),
-      everything(group('worker'), 'pods, from nodes'),
-      everything(pods(layout), 'pods, from pods'),
+      allTraffic(groupPeer('border'), 'pods, from the router'),
+      allTraffic(groupPeer('worker'), 'pods, from nodes'),
+      allTraffic(pods(layout), 'pods, from pods'),
     ],
     egress: [
       ...COMMON,
-      ...names(group('border')),
-      ...logs(layout, group('border')),
-      tcp(API, group('director'), 'API server'),
-      tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
-      everything(group('worker'), 'nodes'),
-      everything(pods(layout), 'pods'),
+      ...dnsRules(groupPeer('border')),
+      ...logs(layout, groupPeer('border')),
+      tcp(API, groupPeer('director'), 'API server'),
+      tcp(DISCOVERY_CLIENT, groupPeer('director'), 'discovery'),
+      allTraffic(groupPeer('worker'), 'nodes'),
+      allTraffic(pods(layout), 'pods'),
     ],
   };
 }
 
 /** Groups refer to each other, so their rules are a separate step. */
-function groupSteps({ domain }: ZoneLayout, role: Grouped, rules: Rules): PlannedStep[] {
+function groupSteps({ domain }: ZoneLayout, role: SecurityGroupOwner, rules: Rules): PlannedStep[] {
   const name = `${domain}-${role}`;
   return [
     {
@@ -181,11 +186,11 @@ function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules):
   if (hosts === undefined) return { ingress, egress };
   // EC2 rejects a duplicate rule even if its description differs.
   const isAmong = (rules: readonly Rule[], rule: Rule) =>
-    rules.some((one) => isSame({ ...one, description: rule.description }, rule));
+    rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
   const widened = (rules: readonly Rule[]) => [
     ...rules,
     ...rules
-      .filter(({ peer }) => isSame(peer, group('worker')))
+      .filter(({ peer }) => isEqualJson(peer, groupPeer('worker')))
       .map((rule) => ({ ...rule, peer: { cidr: hosts.cidr } }))
       .filter((rule) => !isAmong(rules, rule)),
   ];

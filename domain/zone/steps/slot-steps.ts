@@ -42,7 +42,7 @@ export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): Planned
 }
 
 /** The instance plan fields that attach the slot's volume and network interface, if it has them. */
-export const takenFromSlot = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
+export const slotAttachments = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
   dataVolume
     ? { volumeId: output(dataVolumeStep(name)) }
     : etcdVolume && {

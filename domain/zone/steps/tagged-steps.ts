@@ -4,7 +4,7 @@ import type { ZoneLayout } from '../layout/layout.ts';
 import { TAGGED_KINDS, type Tags } from '../spec/tags.ts';
 
 /** Adds the zone's tags to its steps. Tags are set at creation, because tag policies can reject untagged resources. */
-export const tagged = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
+export const withZoneTags = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.map((step) => {
     const tags = TAGGED_KINDS.includes(step.kind)
       ? { ...layout.spec.tags, ...forControllers(layout, step) }

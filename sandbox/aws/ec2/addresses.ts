@@ -4,15 +4,15 @@
  */
 import ipaddr from 'ipaddr.js';
 import { AwsError } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
-import { itemsOf, need, textOf } from '../proxy/xml.ts';
+import type { AwsWorld } from '../proxy/world.ts';
+import { itemsOf, textOrEmpty, textOf } from '../proxy/xml.ts';
 
 /** AWS reserves the first four addresses of a subnet and the last one. */
 const RESERVED_AT_START = 4;
 
 /** Returns the requested address, or the first free one if none is requested. @throws {AwsError} if unavailable */
 export async function claimAddress(
-  world: World,
+  world: AwsWorld,
   subnetId: string,
   wanted: string | undefined,
 ): Promise<string> {
@@ -45,7 +45,7 @@ export async function claimAddress(
 }
 
 /** @param only checks just this address, which is faster when the subnet has hundreds in use */
-async function takenAddresses(world: World, subnetId: string, only?: string): Promise<Set<string>> {
+async function takenAddresses(world: AwsWorld, subnetId: string, only?: string): Promise<Set<string>> {
   const found = await world.read('DescribeNetworkInterfaces', {
     'Filter.1.Name': 'subnet-id',
     'Filter.1.Value.1': subnetId,
@@ -61,7 +61,7 @@ async function takenAddresses(world: World, subnetId: string, only?: string): Pr
 }
 
 /** The first unused public address in the sandbox's block. */
-export async function freeElasticAddress(world: World): Promise<string> {
+export async function freeElasticAddress(world: AwsWorld): Promise<string> {
   const elastic = itemsOf(await world.read('DescribeAddresses'), 'addressesSet').map((each) =>
     textOf(each, 'publicIp'),
   );
@@ -86,14 +86,14 @@ const addressOf = (number: number): string =>
  * Picks an address for an interface that AWS places itself. AWS may pick any free, unreserved address, so the sandbox
  * deliberately picks one that a plan might want to use.
  */
-export async function anyAddress(world: World, SubnetId: string): Promise<string> {
+export async function autoAssignAddress(world: AwsWorld, SubnetId: string): Promise<string> {
   const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');
   const found = await world.read('GetSubnetCidrReservations', { SubnetId });
   const reserved = itemsOf(found, 'subnetIpv4CidrReservationSet').map((one) =>
-    ipaddr.IPv4.parseCIDR(need(one, 'cidr')),
+    ipaddr.IPv4.parseCIDR(textOrEmpty(one, 'cidr')),
   );
   const taken = await takenAddresses(world, SubnetId);
-  for (let number = numberOf(need(subnet!, 'cidrBlock').replace(/\/.*/, '')) + 10; ; number++) {
+  for (let number = numberOf(textOrEmpty(subnet!, 'cidrBlock').replace(/\/.*/, '')) + 10; ; number++) {
     const address = addressOf(number);
     if (!taken.has(address) && !reserved.some((range) => ipaddr.IPv4.parse(address).match(range)))
       return address;

@@ -1,9 +1,9 @@
 /** Runs the network load balancers that the emulator only records. Each has one node, in its first subnet. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalancedPort, BalancerNode, StartBalancer } from '../../balancer/model.ts';
-import { anyAddress, freeElasticAddress } from './addresses.ts';
-import type { World } from '../proxy/world.ts';
-import { itemsOf, need, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { BalancerListener, BalancerNode, StartBalancer } from '../../balancer/model.ts';
+import { autoAssignAddress, freeElasticAddress } from './addresses.ts';
+import type { AwsWorld } from '../proxy/world.ts';
+import { itemsOf, textOrEmpty, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 interface Balancer {
   readonly node: BalancerNode;
@@ -14,7 +14,7 @@ interface Balancer {
 }
 
 export class Balancers {
-  readonly #world: World;
+  readonly #world: AwsWorld;
   readonly #start: StartBalancer;
   /** Keyed by load balancer ARN. */
   readonly #all = new Map<string, Balancer>();
@@ -23,7 +23,7 @@ export class Balancers {
   /** The node and listener port that health-check each target group, by ARN. */
   readonly #served = new Map<string, { readonly node: BalancerNode; readonly port: number }>();
 
-  constructor(world: World, start: StartBalancer) {
+  constructor(world: AwsWorld, start: StartBalancer) {
     this.#world = world;
     this.#start = start;
   }
@@ -33,7 +33,7 @@ export class Balancers {
     set: string,
     params: Readonly<Record<string, string>> = {},
   ): Promise<XmlObject[]> {
-    return itemsOf(await this.#world.emulator.ask('elasticloadbalancing', action, params), set);
+    return itemsOf(await this.#world.emulator.query('elasticloadbalancing', action, params), set);
   }
 
   get addresses(): string[] {
@@ -45,14 +45,14 @@ export class Balancers {
 
   async add(created: XmlObject, SubnetId: string, groups: readonly string[]): Promise<void> {
     const world = this.#world;
-    const [arn, dnsName] = [need(created, 'LoadBalancerArn'), `${need(created, 'DNSName')}.`];
+    const [arn, dnsName] = [textOrEmpty(created, 'LoadBalancerArn'), `${textOrEmpty(created, 'DNSName')}.`];
     const nic = await world.emulator.ec2('CreateNetworkInterface', {
       SubnetId,
-      PrivateIpAddress: await anyAddress(world, SubnetId),
-      Description: `ELB net/${need(created, 'LoadBalancerName')}`,
+      PrivateIpAddress: await autoAssignAddress(world, SubnetId),
+      Description: `ELB net/${textOrEmpty(created, 'LoadBalancerName')}`,
       ...Object.fromEntries(groups.map((id, at) => [`SecurityGroupId.${at + 1}`, id])),
     });
-    const interfaceId = need(objectOf(nic, 'networkInterface'), 'networkInterfaceId');
+    const interfaceId = textOrEmpty(objectOf(nic, 'networkInterface'), 'networkInterfaceId');
     const publicIp = await freeElasticAddress(world);
     world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp, isOpen: groups.length === 0 });
     world.route53.store.balancers.set(dnsName, publicIp);
@@ -101,13 +101,13 @@ export class Balancers {
   #hostOf = (target: string): string => this.#world.instances.get(target)?.privateIp ?? target;
 
   /** Configures the nodes from the emulator's current listeners and target groups. */
-  async follow(): Promise<void> {
+  async sync(): Promise<void> {
     const groups = await this.list('DescribeTargetGroups', 'TargetGroups');
     for (const [LoadBalancerArn, { node }] of this.#all) {
       const listeners = await this.list('DescribeListeners', 'Listeners', { LoadBalancerArn });
-      const ports = listeners.map((listener): BalancedPort => {
+      const ports = listeners.map((listener): BalancerListener => {
         const [arn, port] = [
-          need(itemsOf(listener, 'DefaultActions')[0]!, 'TargetGroupArn'),
+          textOrEmpty(itemsOf(listener, 'DefaultActions')[0]!, 'TargetGroupArn'),
           Number(listener['Port']),
         ];
         const group = groups.find((one) => one['TargetGroupArn'] === arn) ?? {};

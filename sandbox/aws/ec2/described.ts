@@ -1,10 +1,17 @@
 /** Helpers shared by DescribeImages and DescribeSnapshots. */
-import { AwsError, ec2Answer, matchesPattern, type Answer, type Call, type Filter } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import {
+  AwsError,
+  ec2Response,
+  matchesPattern,
+  type AwsResponse,
+  type AwsCall,
+  type Filter,
+} from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 import { SOURCE_OWNER, type Tags } from './images.ts';
 
-export function ownedBy(world: World, ownerId: string, owners: readonly string[]): boolean {
+export function ownedBy(world: AwsWorld, ownerId: string, owners: readonly string[]): boolean {
   if (owners.length === 0) return true;
   const alias: Readonly<Record<string, string>> = {
     self: world.accountId,
@@ -15,7 +22,11 @@ export function ownedBy(world: World, ownerId: string, owners: readonly string[]
 }
 
 /** Whether a resource with these attributes and tags matches a Describe filter. */
-export function holds(filter: Filter, attributes: Readonly<Record<string, string>>, tags: Tags): boolean {
+export function matchesFilter(
+  filter: Filter,
+  attributes: Readonly<Record<string, string>>,
+  tags: Tags,
+): boolean {
   const { name, values } = filter;
   const matchesAny = (value: string | undefined): boolean =>
     value !== undefined && values.some((pattern) => matchesPattern(pattern, value));
@@ -26,11 +37,11 @@ export function holds(filter: Filter, attributes: Readonly<Record<string, string
 }
 
 /** Responds with the page selected by `NextToken` and `MaxResults`. */
-export function page(call: Call, set: string, items: readonly XmlObject[]): Answer {
+export function paginatedResponse(call: AwsCall, set: string, items: readonly XmlObject[]): AwsResponse {
   const start = Number(call.params.get('NextToken') ?? '0');
   const end = start + Number(call.params.get('MaxResults') ?? items.length);
   const more = end < items.length ? { nextToken: String(end) } : {};
-  return ec2Answer(call, { [set]: { item: items.slice(start, end) }, ...more });
+  return ec2Response(call, { [set]: { item: items.slice(start, end) }, ...more });
 }
 
 export const tagsXml = (tags: Tags): XmlObject => ({

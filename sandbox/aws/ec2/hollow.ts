@@ -5,7 +5,7 @@
 import type { MetadataSource, RoleCredentials } from '../../machines/model.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
 import { userDataOf } from '../rules/instance-attributes.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 
 /** The data that a real machine would read from the instance metadata service. */
 export interface HollowInstance {
@@ -14,7 +14,7 @@ export interface HollowInstance {
   readonly credentials: RoleCredentials | undefined;
 }
 
-export const hollowDoor = (world: World, metadata: MetadataSource) => ({
+export const createHollowControl = (world: AwsWorld, metadata: MetadataSource) => ({
   /** Makes new instances of this type hollow. Pass undefined to turn that off. */
   choose(instanceType: string | undefined): void {
     world.instances.hollowType = instanceType;
@@ -30,10 +30,10 @@ export const hollowDoor = (world: World, metadata: MetadataSource) => ({
     credentials: await metadata.credentials(id),
   }),
 });
-export type HollowDoor = ReturnType<typeof hollowDoor>;
+export type HollowControl = ReturnType<typeof createHollowControl>;
 
 /** Whether a call affects only hollow instances, in which case the network needs no update. */
-export function isOfHollow({ instances }: World, params: URLSearchParams): boolean {
+export function affectsOnlyHollowInstances({ instances }: AwsWorld, params: URLSearchParams): boolean {
   const values = new Set(params.values());
   const named = instances.all.filter(({ id, interfaceId }) => values.has(id) || values.has(interfaceId));
   return named.length === 0

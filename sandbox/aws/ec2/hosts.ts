@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 
 export const hostSchema = z.strictObject({
   interfaceId: z.string().regex(/^eni-[0-9a-f]+$/),
@@ -13,7 +13,7 @@ const idOf = (interfaceId: string): string => interfaceId.replace('eni-', 'host-
 
 /** Boots a host, which has no instance metadata or credentials. Returns its machine id. */
 export async function bootHost(
-  world: World,
+  world: AwsWorld,
   home: string,
   { interfaceId, address }: z.output<typeof hostSchema>,
 ): Promise<{ id: string }> {
@@ -35,7 +35,7 @@ export async function bootHost(
 }
 
 /** Stops and deletes all hosts. */
-export async function removeHosts({ mirror, machines, ec2Lock }: World): Promise<void> {
+export async function removeHosts({ mirror, machines, ec2Lock }: AwsWorld): Promise<void> {
   for (const [interfaceId, { instanceId, outside }] of mirror.guests) {
     if (outside === undefined) continue;
     await machines.stop(instanceId, 1);

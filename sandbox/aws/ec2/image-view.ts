@@ -2,37 +2,44 @@
  * Implements DescribeImages and DescribeImageAttribute.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeImages.html
  */
-import { AwsError, ec2Answer, filtersOf, listOf, type Answer, type Call } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import {
+  AwsError,
+  ec2Response,
+  filtersOf,
+  listParam,
+  type AwsResponse,
+  type AwsCall,
+} from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { holds, ownedBy, page, tagsXml } from './described.ts';
+import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './described.ts';
 import { ROOT_GIB, SOURCE_OWNER, type StoredImage } from './images.ts';
 
 export const imageState = (image: StoredImage): string =>
   image.availableAt > Date.now() ? 'pending' : 'available';
 
-export function describeImages(world: World, call: Call): Answer {
-  const ids = listOf(call.params, 'ImageId');
+export function describeImages(world: AwsWorld, call: AwsCall): AwsResponse {
+  const ids = listParam(call.params, 'ImageId');
   for (const id of ids) {
     if (world.images.image(id) === undefined)
       throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
   }
-  const owners = listOf(call.params, 'Owner');
+  const owners = listParam(call.params, 'Owner');
   const filters = filtersOf(call.params);
   const found = world.images.images.filter(
     (image) =>
       (ids.length === 0 || ids.includes(image.id)) &&
       ownedBy(world, image.ownerId, owners) &&
-      filters.every((filter) => holds(filter, filterAttributes(world, image), image.tags)),
+      filters.every((filter) => matchesFilter(filter, filterAttributes(world, image), image.tags)),
   );
-  return page(
+  return paginatedResponse(
     call,
     'imagesSet',
     found.map((image) => imageXml(world, image)),
   );
 }
 
-export function imageAttribute(world: World, call: Call): Answer {
+export function imageAttribute(world: AwsWorld, call: AwsCall): AwsResponse {
   const id = call.params.get('ImageId') ?? '';
   const image = world.images.image(id);
   if (image === undefined)
@@ -43,10 +50,10 @@ export function imageAttribute(world: World, call: Call): Answer {
     description: { value: image.description },
     launchPermission: { item: (image.launchPermissions ?? []).map((userId) => ({ userId })) },
   };
-  return ec2Answer(call, { imageId: id, [attribute]: values[attribute] ?? {} });
+  return ec2Response(call, { imageId: id, [attribute]: values[attribute] ?? {} });
 }
 
-function filterAttributes(world: World, image: StoredImage): Readonly<Record<string, string>> {
+function filterAttributes(world: AwsWorld, image: StoredImage): Readonly<Record<string, string>> {
   return {
     name: image.name,
     description: image.description,
@@ -70,7 +77,7 @@ function filterAttributes(world: World, image: StoredImage): Readonly<Record<str
   };
 }
 
-function imageXml(world: World, image: StoredImage): XmlObject {
+function imageXml(world: AwsWorld, image: StoredImage): XmlObject {
   const ebs = {
     snapshotId: image.snapshotId,
     volumeSize: ROOT_GIB,

@@ -49,7 +49,7 @@ export const USER_SHUTDOWN = {
   code: 'Client.UserInitiatedShutdown',
   message: 'Client.UserInitiatedShutdown: User initiated shutdown',
 };
-export const OWN_SHUTDOWN = {
+export const INSTANCE_INITIATED_SHUTDOWN = {
   code: 'Client.InstanceInitiatedShutdown',
   message: 'Client.InstanceInitiatedShutdown: Instance initiated shutdown',
 };
@@ -59,7 +59,7 @@ export const BOOT_FAILED = {
 };
 
 /** Records a state change and the reason that DescribeInstances will report. */
-export function changeState(
+export function changeInstanceState(
   record: InstanceRecord,
   state: InstanceState,
   reason: { readonly code: string; readonly message: string },

@@ -1,5 +1,5 @@
 /** Merges the proxy's lifecycle state into the emulator's description of an instance. */
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf, type XmlObject } from '../proxy/xml.ts';
 import { STATE_CODES, type InstanceRecord } from './instance-record.ts';
 
@@ -19,7 +19,7 @@ export function stateXml(record: Pick<InstanceRecord, 'state'>): XmlObject {
 }
 
 /** Corrects the emulator's description in place. */
-export function presentInstance(world: World, instance: XmlObject): void {
+export function correctInstanceDescription(world: AwsWorld, instance: XmlObject): void {
   const record = world.instances.get(String(instance['instanceId']));
   if (record === undefined) return;
   instance['imageId'] = record.imageId;
@@ -55,6 +55,6 @@ export function presentInstance(world: World, instance: XmlObject): void {
 }
 
 /** False once AWS would have stopped listing the terminated instance. */
-export function stillSeen(world: World, record: InstanceRecord): boolean {
+export function isInstanceListed(world: AwsWorld, record: InstanceRecord): boolean {
   return record.terminatedAt === undefined || Date.now() - record.terminatedAt < world.delays.terminatedMs;
 }

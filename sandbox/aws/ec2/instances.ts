@@ -10,15 +10,15 @@ import type { Emulator } from '../proxy/emulator.ts';
 import type { ImageStore } from './images.ts';
 import {
   BOOT_FAILED,
-  changeState,
-  OWN_SHUTDOWN,
+  changeInstanceState,
+  INSTANCE_INITIATED_SHUTDOWN,
   USER_SHUTDOWN,
   type InstanceRecord,
 } from './instance-record.ts';
 import type { NetworkMirror } from './network-mirror.ts';
 import { itemsOf, textOf } from '../proxy/xml.ts';
 
-export interface InstanceParts {
+export interface InstancesDependencies {
   readonly emulator: Emulator;
   readonly machines: Machines;
   readonly images: ImageStore;
@@ -28,13 +28,13 @@ export interface InstanceParts {
 }
 
 export class Instances {
-  readonly #parts: InstanceParts;
+  readonly #parts: InstancesDependencies;
   readonly #records = new Map<string, InstanceRecord>();
   readonly #order = new KeyedMutex();
   #closing = false;
   hollowType: string | undefined;
 
-  constructor(parts: InstanceParts) {
+  constructor(parts: InstancesDependencies) {
     this.#parts = parts;
     parts.machines.onExit((id, reason) => void this.#exited(id, reason));
   }
@@ -67,7 +67,7 @@ export class Instances {
 
   /** With `force`, cuts the power instead of shutting down cleanly. */
   stop(record: InstanceRecord, force: boolean): void {
-    changeState(record, 'stopping', USER_SHUTDOWN);
+    changeInstanceState(record, 'stopping', USER_SHUTDOWN);
     this.#enqueue(record, async () => {
       const { machines, haltSeconds } = this.#parts;
       await (force ? machines.powerCut(record.id) : machines.stop(record.id, haltSeconds));
@@ -76,7 +76,7 @@ export class Instances {
   }
 
   terminate(record: InstanceRecord, reason = USER_SHUTDOWN): void {
-    changeState(record, 'shutting-down', reason);
+    changeInstanceState(record, 'shutting-down', reason);
     this.#enqueue(record, () => this.#end(record));
   }
 
@@ -123,7 +123,7 @@ export class Instances {
         if (record.state === 'pending') record.state = 'running';
       } catch (error) {
         console.error(`Cannot boot ${record.id}`, error);
-        changeState(record, 'shutting-down', BOOT_FAILED);
+        changeInstanceState(record, 'shutting-down', BOOT_FAILED);
         await this.#end(record);
       }
     });
@@ -175,8 +175,8 @@ export class Instances {
     if (record.state !== 'running' && record.state !== 'pending') return;
     // `Machines` restarts a rebooted machine itself.
     if (reason === 'reboot') return;
-    if (record.shutdownBehavior === 'terminate') return this.terminate(record, OWN_SHUTDOWN);
-    changeState(record, 'stopping', OWN_SHUTDOWN);
+    if (record.shutdownBehavior === 'terminate') return this.terminate(record, INSTANCE_INITIATED_SHUTDOWN);
+    changeInstanceState(record, 'stopping', INSTANCE_INITIATED_SHUTDOWN);
     this.#enqueue(record, async () => {
       await this.#parts.emulator.ec2('StopInstances', { 'InstanceId.1': id });
       if (record.state === 'stopping') record.state = 'stopped';

@@ -1,7 +1,7 @@
 /** Supplies the instance metadata service with data from the proxy's records. */
-import type { InstanceFacts, MetadataSource, RoleCredentials } from '../../machines/model.ts';
+import type { InstanceMetadata, MetadataSource, RoleCredentials } from '../../machines/model.ts';
 import { AwsError } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { userDataOf } from '../rules/instance-attributes.ts';
 
@@ -11,19 +11,19 @@ const RENEWED_BEFORE_MS = 10 * 60_000;
 /** Cache lifetime. A booting machine sends dozens of requests in a row. */
 const CACHE_MS = 1000;
 
-export class FrontMetadata implements MetadataSource {
-  readonly #world: World;
+export class ProxyMetadataSource implements MetadataSource {
+  readonly #world: AwsWorld;
   readonly #facts = new Map<
     string,
-    { readonly at: number; readonly facts: Promise<InstanceFacts | undefined> }
+    { readonly at: number; readonly facts: Promise<InstanceMetadata | undefined> }
   >();
   readonly #sessions = new Map<string, { readonly roleId: string; readonly credentials: RoleCredentials }>();
 
-  constructor(world: World) {
+  constructor(world: AwsWorld) {
     this.#world = world;
   }
 
-  facts(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined> {
+  facts(vpcId: string, privateIp: string): Promise<InstanceMetadata | undefined> {
     const key = `${vpcId} ${privateIp}`;
     const known = this.#facts.get(key);
     if (known !== undefined && Date.now() - known.at < CACHE_MS) return known.facts;
@@ -45,7 +45,7 @@ export class FrontMetadata implements MetadataSource {
     return credentials;
   }
 
-  async #lookUp(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined> {
+  async #lookUp(vpcId: string, privateIp: string): Promise<InstanceMetadata | undefined> {
     const world = this.#world;
     const instance = await this.#describe({
       'Filter.1.Name': 'private-ip-address',
@@ -107,7 +107,7 @@ export class FrontMetadata implements MetadataSource {
     if (arn === undefined) return undefined;
     const InstanceProfileName = arn.split('/').at(-1) ?? '';
     try {
-      const found = await this.#world.emulator.ask('iam', 'GetInstanceProfile', { InstanceProfileName });
+      const found = await this.#world.emulator.query('iam', 'GetInstanceProfile', { InstanceProfileName });
       const profile = objectOf(found, 'InstanceProfile');
       const [role] = itemsOf(profile, 'Roles');
       if (role === undefined) return undefined;

@@ -4,21 +4,21 @@ import type { Emulator } from '../proxy/emulator.ts';
 import { itemsOf } from '../proxy/xml.ts';
 import type { InstanceRecord } from './instance-record.ts';
 import {
-  modelOf,
-  SOURCES,
-  type Guests,
+  buildNetworkModel,
+  NETWORK_SOURCES,
+  type NonInstanceInterfaces,
   type NatState,
   type NetworkRecords,
-  type Source,
+  type NetworkSource,
 } from './network-records.ts';
 
 /** Mutations that never affect the network. */
 const UNRELATED = /Tags$|Image|Snapshot|Volume|KeyPair|LaunchTemplate|^AllocateAddress$|^RebootInstances$/;
 
-const ALL = Object.keys(SOURCES) as Source[];
+const ALL = Object.keys(NETWORK_SOURCES) as NetworkSource[];
 
 /** The resource sets that each call can change. Calls not listed here reload all sets, which is slower. */
-const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly Source[]]> = [
+const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly NetworkSource[]]> = [
   [/SecurityGroup/, ['securityGroupInfo']],
   [/NetworkAcl/, ['networkAclSet']],
   [/InternetGateway$/, ['internetGatewaySet', 'routeTableSet']],
@@ -37,7 +37,7 @@ export class NetworkMirror {
   readonly #instances: () => readonly InstanceRecord[];
   readonly #records: NetworkRecords = {};
   #applied = '';
-  readonly guests: Guests = new Map();
+  readonly guests: NonInstanceInterfaces = new Map();
 
   constructor(
     emulator: Emulator,
@@ -52,25 +52,27 @@ export class NetworkMirror {
   }
 
   /** Updates the network after a call that may have changed it. */
-  async follow(action: string): Promise<void> {
+  async syncAfter(action: string): Promise<void> {
     if (UNRELATED.test(action)) return;
     await this.apply(CHANGED.find(([calls]) => calls.test(action))?.[1]);
   }
 
   /** Reloads the given resource sets and applies the resulting model to the network. */
-  async apply(changed: readonly Source[] = ALL): Promise<void> {
+  async apply(changed: readonly NetworkSource[] = ALL): Promise<void> {
     const machines = this.#instances().filter(({ isHollow, state }) => !isHollow && state !== 'terminated');
     const ids = machines.map(({ id }, at) => [`InstanceId.${at + 1}`, id] as const);
-    const read = async (source: Source): Promise<void> => {
+    const read = async (source: NetworkSource): Promise<void> => {
       // Without ids, the emulator returns only the first 100 instances ever launched.
       const only = source === 'reservationSet' ? ids : undefined;
       const found =
-        only?.length === 0 ? {} : await this.#emulator.ec2(SOURCES[source], Object.fromEntries(only ?? []));
+        only?.length === 0
+          ? {}
+          : await this.#emulator.ec2(NETWORK_SOURCES[source], Object.fromEntries(only ?? []));
       this.#records[source] = itemsOf(found, source);
     };
     await Promise.all(changed.map(read));
     const publicIpOf = (id: string) => machines.find((one) => one.id === id)?.publicIp;
-    const model = modelOf(this.#records, this.#natGateways, publicIpOf, this.guests);
+    const model = buildNetworkModel(this.#records, this.#natGateways, publicIpOf, this.guests);
     const text = JSON.stringify(model);
     if (text === this.#applied) return;
     this.#applied = '';

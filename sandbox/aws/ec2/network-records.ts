@@ -10,10 +10,10 @@ import type {
   SubnetModel,
   VpcModel,
 } from '../../network/model.ts';
-import { itemsOf, need, textOf, type XmlObject } from '../proxy/xml.ts';
+import { itemsOf, textOrEmpty, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** The model's inputs: each response field and the Describe call that returns it. */
-export const SOURCES = {
+export const NETWORK_SOURCES = {
   vpcSet: 'DescribeVpcs',
   internetGatewaySet: 'DescribeInternetGateways',
   subnetSet: 'DescribeSubnets',
@@ -25,10 +25,10 @@ export const SOURCES = {
   networkAclSet: 'DescribeNetworkAcls',
 } as const;
 
-export type Source = keyof typeof SOURCES;
+export type NetworkSource = keyof typeof NETWORK_SOURCES;
 
 /** The latest response from each source. */
-export type NetworkRecords = Partial<Record<Source, XmlObject[]>>;
+export type NetworkRecords = Partial<Record<NetworkSource, XmlObject[]>>;
 
 export interface NatState {
   /** Address in the gateway's subnet. The emulator's own choice may be outside it. */
@@ -40,13 +40,16 @@ export interface NatState {
 export type PublicIpOf = (instanceId: string) => string | undefined;
 
 /** Interface owners that are not instances (load balancers and non-EC2 hosts), by interface id. */
-export type Guests = Map<string, Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside' | 'isOpen'>>;
+export type NonInstanceInterfaces = Map<
+  string,
+  Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside' | 'isOpen'>
+>;
 
-export function modelOf(
+export function buildNetworkModel(
   records: Readonly<NetworkRecords>,
   natOf: (id: string) => NatState | undefined,
   publicIpOf: PublicIpOf,
-  guests: Guests,
+  guests: NonInstanceInterfaces,
 ): NetworkModel {
   const {
     vpcSet: vpcs = [],
@@ -78,19 +81,23 @@ export function modelOf(
 }
 
 function vpcModel(vpc: XmlObject, gateways: readonly XmlObject[]): VpcModel {
-  const id = need(vpc, 'vpcId');
+  const id = textOrEmpty(vpc, 'vpcId');
   const associated = itemsOf(vpc, 'cidrBlockAssociationSet')
     .filter((each) => (textOf(each, 'cidrBlockState', 'state') ?? 'associated') === 'associated')
     .flatMap((each) => textOf(each, 'cidrBlock') ?? []);
   const attached = gateways.some((gateway) =>
     itemsOf(gateway, 'attachmentSet').some((each) => each['vpcId'] === id),
   );
-  return { id, cidrs: [...new Set([need(vpc, 'cidrBlock'), ...associated])], internetGateway: attached };
+  return {
+    id,
+    cidrs: [...new Set([textOrEmpty(vpc, 'cidrBlock'), ...associated])],
+    internetGateway: attached,
+  };
 }
 
 function subnetModel(subnet: XmlObject, tables: readonly XmlObject[]): SubnetModel[] {
-  const id = need(subnet, 'subnetId');
-  const vpcId = need(subnet, 'vpcId');
+  const id = textOrEmpty(subnet, 'subnetId');
+  const vpcId = textOrEmpty(subnet, 'vpcId');
   const associations = (table: XmlObject): XmlObject[] => itemsOf(table, 'associationSet');
   const table =
     tables.find((each) => associations(each).some((one) => one['subnetId'] === id)) ??
@@ -98,30 +105,32 @@ function subnetModel(subnet: XmlObject, tables: readonly XmlObject[]): SubnetMod
       (each) => each['vpcId'] === vpcId && associations(each).some((one) => one['main'] === 'true'),
     );
   if (table === undefined) return [];
-  return [{ id, vpcId, cidr: need(subnet, 'cidrBlock'), routeTableId: need(table, 'routeTableId') }];
+  return [
+    { id, vpcId, cidr: textOrEmpty(subnet, 'cidrBlock'), routeTableId: textOrEmpty(table, 'routeTableId') },
+  ];
 }
 
 function interfaceModel(
   each: XmlObject,
   hopLimits: ReadonlyMap<string, number>,
   publicIpOf: PublicIpOf,
-  guests: Guests,
+  guests: NonInstanceInterfaces,
 ): InterfaceModel[] {
-  const guest = guests.get(need(each, 'networkInterfaceId'));
+  const guest = guests.get(textOrEmpty(each, 'networkInterfaceId'));
   const instanceId = guest?.instanceId ?? textOf(each, 'attachment', 'instanceId');
   const metadataHopLimit = guest ? 1 : hopLimits.get(instanceId ?? '');
   if (instanceId === undefined || metadataHopLimit === undefined) return [];
   const publicIp = textOf(each, 'association', 'publicIp') ?? publicIpOf(instanceId);
   const model = {
-    id: need(each, 'networkInterfaceId'),
+    id: textOrEmpty(each, 'networkInterfaceId'),
     instanceId,
-    vpcId: need(each, 'vpcId'),
-    subnetId: need(each, 'subnetId'),
-    privateIp: need(each, 'privateIpAddress'),
-    macAddress: need(each, 'macAddress'),
-    sourceDestCheck: need(each, 'sourceDestCheck') !== 'false',
+    vpcId: textOrEmpty(each, 'vpcId'),
+    subnetId: textOrEmpty(each, 'subnetId'),
+    privateIp: textOrEmpty(each, 'privateIpAddress'),
+    macAddress: textOrEmpty(each, 'macAddress'),
+    sourceDestCheck: textOrEmpty(each, 'sourceDestCheck') !== 'false',
     securityGroupIds: itemsOf(each, 'groupSet')
-      .map((group) => need(group, 'groupId'))
+      .map((group) => textOrEmpty(group, 'groupId'))
       .sort(),
     metadataHopLimit,
     ...guest,
@@ -130,12 +139,14 @@ function interfaceModel(
 }
 
 function natModel(nat: XmlObject, states: (id: string) => NatState | undefined): NatGatewayModel[] {
-  const id = need(nat, 'natGatewayId');
+  const id = textOrEmpty(nat, 'natGatewayId');
   const publicIp = textOf(itemsOf(nat, 'natGatewayAddressSet')[0], 'publicIp');
   const known = states(id);
   if (known === undefined || known.state === 'deleted' || publicIp === undefined) return [];
   const { privateIp, state } = known;
-  return [{ id, subnetId: need(nat, 'subnetId'), privateIp, publicIp, available: state === 'available' }];
+  return [
+    { id, subnetId: textOrEmpty(nat, 'subnetId'), privateIp, publicIp, available: state === 'available' },
+  ];
 }
 
 function routeTableModel(table: XmlObject): RouteTableModel {
@@ -144,7 +155,7 @@ function routeTableModel(table: XmlObject): RouteTableModel {
     const target = routeTarget(route);
     return destination === undefined || target === undefined ? [] : [{ destination, target }];
   });
-  return { id: need(table, 'routeTableId'), vpcId: need(table, 'vpcId'), routes };
+  return { id: textOrEmpty(table, 'routeTableId'), vpcId: textOrEmpty(table, 'vpcId'), routes };
 }
 
 function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
@@ -162,7 +173,7 @@ function securityGroupModel(group: XmlObject): SecurityGroupModel {
   const rules = (name: string): SecurityRuleModel[] =>
     itemsOf(group, name).flatMap((each) => ruleModels(each));
   const [ingress, egress] = [rules('ipPermissions'), rules('ipPermissionsEgress')];
-  return { id: need(group, 'groupId'), vpcId: need(group, 'vpcId'), ingress, egress };
+  return { id: textOrEmpty(group, 'groupId'), vpcId: textOrEmpty(group, 'vpcId'), ingress, egress };
 }
 
 const PROTOCOLS: Readonly<Record<string, SecurityRuleModel['protocol']>> = {
@@ -177,11 +188,11 @@ const PROTOCOLS: Readonly<Record<string, SecurityRuleModel['protocol']>> = {
 };
 
 function ruleModels(permission: XmlObject): SecurityRuleModel[] {
-  const protocol = PROTOCOLS[need(permission, 'ipProtocol')];
+  const protocol = PROTOCOLS[textOrEmpty(permission, 'ipProtocol')];
   if (protocol === undefined) return [];
   const peers: Array<SecurityRuleModel['peer']> = [
-    ...itemsOf(permission, 'ipRanges').map((range) => ({ cidr: need(range, 'cidrIp') })),
-    ...itemsOf(permission, 'groups').map((group) => ({ securityGroupId: need(group, 'groupId') })),
+    ...itemsOf(permission, 'ipRanges').map((range) => ({ cidr: textOrEmpty(range, 'cidrIp') })),
+    ...itemsOf(permission, 'groups').map((group) => ({ securityGroupId: textOrEmpty(group, 'groupId') })),
   ];
   const [from, to] = [textOf(permission, 'fromPort'), textOf(permission, 'toPort')];
   const ports = {
@@ -203,8 +214,8 @@ function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 
     return {
       egress: entry['egress'] === 'true',
       allows: entry['ruleAction'] === 'allow',
-      cidr: need(entry, 'cidrBlock'),
-      protocol: need(entry, 'protocol'),
+      cidr: textOrEmpty(entry, 'cidrBlock'),
+      protocol: textOrEmpty(entry, 'protocol'),
       ...(to === undefined ? {} : { ports: `${from ?? 0}-${to}` }),
     };
   });

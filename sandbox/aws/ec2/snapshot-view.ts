@@ -2,30 +2,30 @@
  * Implements DescribeSnapshots.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeSnapshots.html
  */
-import { AwsError, filtersOf, listOf, type Answer, type Call } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, filtersOf, listParam, type AwsResponse, type AwsCall } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { holds, ownedBy, page, tagsXml } from './described.ts';
+import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './described.ts';
 import { ROOT_GIB, type StoredSnapshot } from './images.ts';
 
 export const snapshotState = (snapshot: StoredSnapshot): string =>
   snapshot.completeAt > Date.now() ? 'pending' : 'completed';
 
-export function describeSnapshots(world: World, call: Call): Answer {
-  const ids = listOf(call.params, 'SnapshotId');
+export function describeSnapshots(world: AwsWorld, call: AwsCall): AwsResponse {
+  const ids = listParam(call.params, 'SnapshotId');
   for (const id of ids) {
     if (world.images.snapshot(id) === undefined)
       throw new AwsError('InvalidSnapshot.NotFound', `The snapshot '${id}' does not exist.`);
   }
-  const owners = listOf(call.params, 'Owner');
+  const owners = listParam(call.params, 'Owner');
   const filters = filtersOf(call.params);
   const found = world.images.snapshots.filter(
     (snapshot) =>
       (ids.length === 0 || ids.includes(snapshot.id)) &&
       ownedBy(world, snapshot.ownerId, owners) &&
-      filters.every((filter) => holds(filter, filterAttributes(snapshot), snapshot.tags)),
+      filters.every((filter) => matchesFilter(filter, filterAttributes(snapshot), snapshot.tags)),
   );
-  return page(
+  return paginatedResponse(
     call,
     'snapshotSet',
     found.map((snapshot) => snapshotXml(snapshot)),

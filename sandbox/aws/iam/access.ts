@@ -1,28 +1,28 @@
 /** Authorizes calls by evaluating the caller's IAM policies (stored in the emulator) and role trust policies. */
 import { balancerTags } from '../proxy/balancer-inventory.ts';
-import { AwsError, type Call, type Identity } from '../proxy/call.ts';
+import { AwsError, type AwsCall, type Identity } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { kindOfId, type Kind } from '../proxy/kinds.ts';
-import type { Account, Context, Need } from './permission.ts';
-import { needsOf } from './required-permissions.ts';
-import { evaluate, type PolicyStatement, type Verdict } from './policy.ts';
-import { parsePolicy, readRolePolicies, verdictOf, type RolePolicies } from './role-policies.ts';
-import type { World } from '../proxy/world.ts';
+import { kindOfId, type Ec2ResourceKind } from '../proxy/kinds.ts';
+import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
+import { requiredPermissions } from './required-permissions.ts';
+import { evaluatePolicies, type PolicyStatement, type PolicyDecision } from './policy.ts';
+import { parsePolicy, readRolePolicies, evaluateRolePolicies, type RolePolicies } from './role-policies.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf } from '../proxy/xml.ts';
 
 type Role = Extract<Identity, { readonly kind: 'role' }>;
 
-export interface AccessParts extends Account {
+export interface AuthorizerOptions extends EmulatedAccount {
   /** IAM propagation delay: how long a role's old policies stay in effect after a change. */
   readonly unseenMs: number;
-  readonly read: World['read'];
+  readonly read: AwsWorld['read'];
 }
 
-export class Access {
-  readonly #parts: AccessParts;
+export class Authorizer {
+  readonly #parts: AuthorizerOptions;
   readonly #policies = new Map<string, Promise<RolePolicies>>();
 
-  constructor(parts: AccessParts) {
+  constructor(parts: AuthorizerOptions) {
     this.#parts = parts;
   }
 
@@ -39,11 +39,11 @@ export class Access {
   }
 
   /** @throws {AwsError} if the caller's policies do not allow the call */
-  async authorise(call: Call): Promise<void> {
+  async authorise(call: AwsCall): Promise<void> {
     const { identity, service } = call;
     if (service === 'sts' && call.action === 'AssumeRole') return this.#authoriseAssumeRole(call);
     if (identity.kind === 'admin' || (service === 'sts' && call.action === 'GetCallerIdentity')) return;
-    const permissions = await needsOf(call, this.#parts);
+    const permissions = await requiredPermissions(call, this.#parts);
     const tagsMatter = JSON.stringify(await this.#policiesOf(identity.roleName)).includes('ResourceTag/');
     for (const permission of permissions) {
       const tags = tagsMatter ? await resourceTags(this.#parts, permission) : {};
@@ -52,7 +52,7 @@ export class Access {
   }
 
   /** A trust policy that names the caller is sufficient. One that names the account defers to the caller's policies. */
-  async #authoriseAssumeRole({ identity, params }: Call): Promise<void> {
+  async #authoriseAssumeRole({ identity, params }: AwsCall): Promise<void> {
     const { emulator, accountId } = this.#parts;
     const resource = params.get('RoleArn') ?? '';
     const role = identity.kind === 'role' ? [(await this.#policiesOf(identity.roleName)).arn] : [];
@@ -68,8 +68,8 @@ export class Access {
   async require(
     service: string,
     identity: Identity,
-    permissions: readonly Need[],
-    context: Context = {},
+    permissions: readonly RequiredPermission[],
+    context: ConditionKeys = {},
   ): Promise<void> {
     for (const permission of permissions) {
       const verdict = await this.verdict(identity, permission, context);
@@ -78,17 +78,28 @@ export class Access {
   }
 
   /** Evaluates a real request, adding the region and transport condition keys. */
-  verdict(identity: Identity, permission: Need, context: Context = {}): Promise<Verdict> {
+  verdict(
+    identity: Identity,
+    permission: RequiredPermission,
+    context: ConditionKeys = {},
+  ): Promise<PolicyDecision> {
     const request = { 'aws:RequestedRegion': this.#parts.region, 'aws:SecureTransport': 'false' };
     return this.simulate(identity, permission, { ...request, ...context });
   }
 
   /** Evaluates a request whose condition keys the caller supplies. */
-  async simulate(identity: Identity, permission: Need, context: Context): Promise<Verdict> {
+  async simulate(
+    identity: Identity,
+    permission: RequiredPermission,
+    context: ConditionKeys,
+  ): Promise<PolicyDecision> {
     if (identity.kind === 'admin') return 'allowed';
     const policies = await this.#policiesOf(identity.roleName);
     const caller = callerContext(identity, policies.arn, this.#parts.accountId);
-    return verdictOf(policies, { ...permission, context: { ...caller, ...context, ...permission.context } });
+    return evaluateRolePolicies(policies, {
+      ...permission,
+      context: { ...caller, ...context, ...permission.context },
+    });
   }
 
   #policiesOf(roleName: string): Promise<RolePolicies> {
@@ -106,7 +117,7 @@ export class Access {
 }
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html */
-const callerContext = ({ userId }: Role, arn: string, accountId: string): Context => ({
+const callerContext = ({ userId }: Role, arn: string, accountId: string): ConditionKeys => ({
   'aws:userid': userId,
   'aws:PrincipalArn': arn,
   'aws:PrincipalAccount': accountId,
@@ -117,8 +128,8 @@ const callerContext = ({ userId }: Role, arn: string, accountId: string): Contex
 function accessDeniedError(
   service: string,
   identity: Identity,
-  permission: Need,
-  verdict: Verdict,
+  permission: RequiredPermission,
+  verdict: PolicyDecision,
 ): AwsError {
   const why =
     verdict === 'denied'
@@ -142,9 +153,9 @@ function accessDeniedError(
  * https://github.com/aws/karpenter-provider-aws/issues/2100
  */
 async function resourceTags(
-  { read, emulator }: Pick<World, 'read' | 'emulator'>,
-  { action, resource }: Need,
-): Promise<Context> {
+  { read, emulator }: Pick<AwsWorld, 'read' | 'emulator'>,
+  { action, resource }: RequiredPermission,
+): Promise<ConditionKeys> {
   if (/^arn:aws:elasticloadbalancing:[^*]+$/.test(resource)) {
     const tags = Object.entries(await balancerTags(emulator, resource));
     return Object.fromEntries(tags.map(([key, value]) => [`aws:ResourceTag/${key}`, value]));
@@ -168,7 +179,11 @@ async function resourceTags(
   );
 }
 
-async function exists(read: World['read'], { describe, idField }: Kind, id: string): Promise<boolean> {
+async function exists(
+  read: AwsWorld['read'],
+  { describe, idField }: Ec2ResourceKind,
+  id: string,
+): Promise<boolean> {
   const parameter = idField.charAt(0).toUpperCase() + idField.slice(1);
   try {
     await read(describe, { [`${parameter}.1`]: id });
@@ -190,7 +205,7 @@ interface TrustStatement extends PolicyStatement {
  */
 async function trusts(emulator: Emulator, roleArn: string, principals: readonly string[]): Promise<boolean> {
   const RoleName = roleArn.split('/').at(-1) ?? '';
-  const role = await emulator.ask('iam', 'GetRole', { RoleName }).catch(() => ({}));
+  const role = await emulator.query('iam', 'GetRole', { RoleName }).catch(() => ({}));
   const { Statement = [] } = parsePolicy(textOf(role, 'Role', 'AssumeRolePolicyDocument'));
   const naming = [Statement].flat().filter(({ Principal }: TrustStatement) => {
     const named = Principal === '*' ? ['*'] : [Principal?.AWS ?? []].flat();
@@ -198,6 +213,7 @@ async function trusts(emulator: Emulator, roleArn: string, principals: readonly 
   });
   const request = { action: 'sts:AssumeRole', resource: roleArn, context: {} };
   return (
-    evaluate([{ Statement: naming.map((one) => ({ ...one, Resource: roleArn })) }], request) === 'allowed'
+    evaluatePolicies([{ Statement: naming.map((one) => ({ ...one, Resource: roleArn })) }], request) ===
+    'allowed'
   );
 }

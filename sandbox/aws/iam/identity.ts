@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { AwsError, type Identity } from '../proxy/call.ts';
-import { instantOf, signatureHolds, type SignableRequest, type SignatureClaim } from './signature.ts';
+import { parseAmzTime, isSignatureValid, type SignableRequest, type SignatureClaim } from './signature.ts';
 
 export interface SessionCredentials {
   readonly accessKeyId: string;
@@ -65,7 +65,7 @@ export class Identities {
       throw new AwsError(code, 'The security token included in the request is invalid.', 403);
     }
     rejectIfExpired(claim, key.expiration);
-    if (signatureHolds(claim, request, key.secret)) return key.identity;
+    if (isSignatureValid(claim, request, key.secret)) return key.identity;
     const message = 'The request signature we calculated does not match the signature you provided.';
     throw new AwsError(
       'SignatureDoesNotMatch',
@@ -85,7 +85,7 @@ function rejectIfExpired(claim: SignatureClaim, expiration: Date | undefined): v
       claim.service === 's3' ? 400 : 403,
     );
   }
-  const signed = instantOf(claim.time);
+  const signed = parseAmzTime(claim.time);
   if (claim.expires !== undefined) {
     if (now > signed + claim.expires * 1000) throw new AwsError('AccessDenied', 'Request has expired', 403);
     return;

@@ -29,9 +29,12 @@ export interface AccessRequest {
   readonly context: Readonly<Record<string, string | readonly string[]>>;
 }
 
-export type Verdict = 'allowed' | 'denied' | 'not allowed';
+export type PolicyDecision = 'allowed' | 'denied' | 'not allowed';
 
-export function evaluate(policies: readonly PolicyDocument[], request: AccessRequest): Verdict {
+export function evaluatePolicies(
+  policies: readonly PolicyDocument[],
+  request: AccessRequest,
+): PolicyDecision {
   const statements = policies.flatMap((policy) => toArray(policy.Statement));
   const matching = statements.filter((statement) => matches(statement, request));
   if (matching.some((statement) => statement.Effect === 'Deny')) return 'denied';

@@ -2,14 +2,17 @@
  * Maps an API call to the IAM actions, resources and condition keys that it requires.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/
  */
-import { structuresOf, type Call } from '../proxy/call.ts';
+import { structListParam, type AwsCall } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { kindOfId, KINDS } from '../proxy/kinds.ts';
-import type { Account, Context, Need } from './permission.ts';
+import { kindOfId, EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
+import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
 import { itemsOf, objectOf, textOf } from '../proxy/xml.ts';
 
 /** Returns all permissions that the call requires. */
-export async function needsOf(call: Call, account: Account): Promise<Need[]> {
+export async function requiredPermissions(
+  call: AwsCall,
+  account: EmulatedAccount,
+): Promise<RequiredPermission[]> {
   if (call.service === 'ec2') return ec2Permissions(call, account);
   if (call.service === 'iam') return iamPermissions(call, account);
   if (call.service === 'kms') return kmsPermissions(call, account);
@@ -36,8 +39,11 @@ const DESCRIBED: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Calls that ELB issues with the caller's permissions. Each load balancer is treated as the account's first. */
-function dependentPermissions({ action, params }: Call, { region, accountId }: Account): Need[] {
-  const permissions: Need[] = (DESCRIBED[action] ?? []).map((what) => ({
+function dependentPermissions(
+  { action, params }: AwsCall,
+  { region, accountId }: EmulatedAccount,
+): RequiredPermission[] {
+  const permissions: RequiredPermission[] = (DESCRIBED[action] ?? []).map((what) => ({
     action: `ec2:Describe${what}`,
     resource: '*',
   }));
@@ -57,7 +63,7 @@ function dependentPermissions({ action, params }: Call, { region, accountId }: A
 }
 
 /** Tagging on creation requires `AddTags` as well as the create action. */
-function elbPermissions(call: Call, account: Account): Need[] {
+function elbPermissions(call: AwsCall, account: EmulatedAccount): RequiredPermission[] {
   const [resource, context] = [elbResourceArn(call, account), tagContext(call.params)];
   const own = { action: `elasticloadbalancing:${call.action}`, resource, context };
   if (!call.action.startsWith('Create') || !('aws:TagKeys' in context)) return [own];
@@ -66,7 +72,7 @@ function elbPermissions(call: Call, account: Account): Need[] {
 }
 
 /** https://docs.aws.amazon.com/service-authorization/latest/reference/list_awselasticloadbalancingv2.html */
-function elbResourceArn({ action, params }: Call, { region, accountId }: Account): string {
+function elbResourceArn({ action, params }: AwsCall, { region, accountId }: EmulatedAccount): string {
   if (action.startsWith('Describe')) return '*';
   const type = action === 'CreateTargetGroup' ? 'targetgroup' : 'loadbalancer/net';
   const named = [...params.values()].find((value) => value.startsWith('arn:aws:elasticloadbalancing:'));
@@ -89,7 +95,7 @@ const TOUCHED: Readonly<Record<string, readonly string[]>> = {
   CreateNatGateway: ['natgateway'],
 };
 
-async function ec2Permissions(call: Call, account: Account): Promise<Need[]> {
+async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<RequiredPermission[]> {
   const action = `ec2:${call.action}`;
   if (/^(Describe|GetEbs)/.test(call.action)) return [{ action, resource: '*' }];
   const named = [...call.params.values()].flatMap((value) => {
@@ -111,7 +117,10 @@ async function ec2Permissions(call: Call, account: Account): Promise<Need[]> {
  * EC2 uses a volume's KMS key as the caller. AWS accepts the call and fails the volume or instance seconds later; the sandbox
  * refuses the call. https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
  */
-function volumeKeyPermissions({ params }: Call, { region, accountId }: Account): Need[] {
+function volumeKeyPermissions(
+  { params }: AwsCall,
+  { region, accountId }: EmulatedAccount,
+): RequiredPermission[] {
   const actions = [
     'CreateGrant',
     'Decrypt',
@@ -131,19 +140,19 @@ function touchedBy(action: string): readonly string[] {
   const type = action.replace(/^Create/, '').replaceAll(/(?<=[a-z])(?=[A-Z])/g, '-');
   return (
     TOUCHED[action] ??
-    KINDS.map(({ resourceType }) => resourceType).filter(
+    EC2_RESOURCE_KINDS.map(({ resourceType }) => resourceType).filter(
       (each) => action.startsWith('Create') && each === type.toLowerCase(),
     )
   );
 }
 
 /** Image and snapshot ARNs have no account id. */
-const arnOf = ({ region, accountId }: Account, type: string, id: string): string =>
+const arnOf = ({ region, accountId }: EmulatedAccount, type: string, id: string): string =>
   `arn:aws:ec2:${region}:${type === 'image' || type === 'snapshot' ? '' : accountId}:${type}/${id}`;
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/supported-iam-actions-tagging.html */
-function tagOnCreatePermissions(call: Call, account: Account): Need[] {
-  return structuresOf(call.params, 'TagSpecification').map((specification) => ({
+function tagOnCreatePermissions(call: AwsCall, account: EmulatedAccount): RequiredPermission[] {
+  return structListParam(call.params, 'TagSpecification').map((specification) => ({
     action: 'ec2:CreateTags',
     resource: arnOf(account, specification.get('ResourceType') ?? '', '*'),
     context: {
@@ -153,10 +162,10 @@ function tagOnCreatePermissions(call: Call, account: Account): Need[] {
   }));
 }
 
-const tagContext = (params: URLSearchParams): Context => keysAndTags([...params]);
+const tagContext = (params: URLSearchParams): ConditionKeys => keysAndTags([...params]);
 
 /** Builds the tag condition keys from parameters that end in `Tag.N.Key` and `Tag.N.Value`. */
-function keysAndTags(pairs: readonly (readonly [string, string])[]): Context {
+function keysAndTags(pairs: readonly (readonly [string, string])[]): ConditionKeys {
   const values = new Map(pairs);
   const keys = pairs.filter(([name]) => /(^|\.)Tag(s\.member)?\.\d+\.Key$/.test(name));
   if (keys.length === 0) return {};
@@ -168,12 +177,15 @@ function keysAndTags(pairs: readonly (readonly [string, string])[]): Context {
 }
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/id_roles_use_passrole.html */
-async function passRolePermissions({ params }: Call, { emulator }: Account): Promise<Need[]> {
+async function passRolePermissions(
+  { params }: AwsCall,
+  { emulator }: EmulatedAccount,
+): Promise<RequiredPermission[]> {
   const given = params.get('IamInstanceProfile.Name') ?? params.get('IamInstanceProfile.Arn');
   if (given === null) return [];
   const InstanceProfileName = given.split('/').at(-1) ?? '';
   // RunInstances reports a missing instance profile itself.
-  const found = await emulator.ask('iam', 'GetInstanceProfile', { InstanceProfileName }).catch(() => ({}));
+  const found = await emulator.query('iam', 'GetInstanceProfile', { InstanceProfileName }).catch(() => ({}));
   return itemsOf(objectOf(found, 'InstanceProfile'), 'Roles').map((role) => ({
     action: 'iam:PassRole',
     resource: textOf(role, 'Arn') ?? '*',
@@ -192,7 +204,10 @@ const ENTITIES = [
   { parameter: 'UserName', noun: 'User', type: 'user' },
 ] as const;
 
-async function iamPermissions(call: Call, { accountId, emulator }: Account): Promise<Need[]> {
+async function iamPermissions(
+  call: AwsCall,
+  { accountId, emulator }: EmulatedAccount,
+): Promise<RequiredPermission[]> {
   const { action: name, params } = call;
   const action = `iam:${name}`;
   const entity = ENTITIES.find(({ parameter }) => params.has(parameter));
@@ -204,9 +219,9 @@ async function iamPermissions(call: Call, { accountId, emulator }: Account): Pro
   const path = params.get('Path') ?? '/';
   const resource = known?.arn ?? `arn:aws:iam::${accountId}:${type}${path}${id}`;
   const boundary = params.get('PermissionsBoundary') ?? known?.boundary;
-  const context: Context = boundary === undefined ? {} : { 'iam:PermissionsBoundary': boundary };
-  const permissions: Need[] = [{ action, resource, context }];
-  if (structuresOf(params, 'Tags.member').length > 0 && name.startsWith('Create'))
+  const context: ConditionKeys = boundary === undefined ? {} : { 'iam:PermissionsBoundary': boundary };
+  const permissions: RequiredPermission[] = [{ action, resource, context }];
+  if (structListParam(params, 'Tags.member').length > 0 && name.startsWith('Create'))
     permissions.push({ action: `iam:Tag${noun}`, resource });
   if (name === 'AddRoleToInstanceProfile') {
     const role = await lookUp(emulator, 'Role', params.get('RoleName') ?? '');
@@ -228,7 +243,7 @@ async function lookUp(
   noun: string,
   name: string,
 ): Promise<{ readonly arn: string; readonly boundary?: string } | undefined> {
-  const found = await emulator.ask('iam', `Get${noun}`, { [`${noun}Name`]: name }).catch(() => undefined);
+  const found = await emulator.query('iam', `Get${noun}`, { [`${noun}Name`]: name }).catch(() => undefined);
   const arn = found && textOf(found, noun, 'Arn');
   if (arn === undefined) return undefined;
   const boundary = textOf(found, noun, 'PermissionsBoundary', 'PermissionsBoundaryArn');
@@ -256,7 +271,10 @@ interface Alias {
 /** The emulator's ciphertext starts with the key id, which has this length. */
 const ID_LENGTH = 36;
 
-async function kmsPermissions(call: Call, { region, accountId, emulator }: Account): Promise<Need[]> {
+async function kmsPermissions(
+  call: AwsCall,
+  { region, accountId, emulator }: EmulatedAccount,
+): Promise<RequiredPermission[]> {
   const action = `kms:${call.action}`;
   const input = JSON.parse(call.body.toString() || '{}') as Input;
   const arn = (path: string): string => `arn:aws:kms:${region}:${accountId}:${path}`;
@@ -264,7 +282,7 @@ async function kmsPermissions(call: Call, { region, accountId, emulator }: Accou
     const tagging = { action: 'kms:TagResource', resource: arn('key/*') };
     return [{ action, resource: '*' }, ...((input.Tags ?? []).length === 0 ? [] : [tagging])];
   }
-  const { Aliases } = await emulator.askKms<{ readonly Aliases: readonly Alias[] }>('ListAliases');
+  const { Aliases } = await emulator.kms<{ readonly Aliases: readonly Alias[] }>('ListAliases');
   const ciphertextKeyId = Buffer.from(input.CiphertextBlob ?? '', 'base64').toString('latin1', 0, ID_LENGTH);
   const given = (input.KeyId ?? input.TargetKeyId ?? ciphertextKeyId).replace(
     /^arn:.*?:(?:key\/)?(?=[^:]*$)/,

@@ -2,7 +2,7 @@
 import { AwsError } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
 import { isObject, itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
-import { evaluate, type AccessRequest, type PolicyDocument, type Verdict } from './policy.ts';
+import { evaluatePolicies, type AccessRequest, type PolicyDocument, type PolicyDecision } from './policy.ts';
 
 export interface RolePolicies {
   readonly arn: string;
@@ -12,21 +12,24 @@ export interface RolePolicies {
 }
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/access_policies_boundaries.html */
-export function verdictOf({ own, boundary }: RolePolicies, request: AccessRequest): Verdict {
-  const verdict = evaluate(own, request);
-  return verdict !== 'allowed' || boundary === undefined ? verdict : evaluate([boundary], request);
+export function evaluateRolePolicies(
+  { own, boundary }: RolePolicies,
+  request: AccessRequest,
+): PolicyDecision {
+  const verdict = evaluatePolicies(own, request);
+  return verdict !== 'allowed' || boundary === undefined ? verdict : evaluatePolicies([boundary], request);
 }
 
 /** @throws {AwsError} `NoSuchEntity` if the role does not exist */
 export async function readRolePolicies(emulator: Emulator, RoleName: string): Promise<RolePolicies> {
-  const role = await emulator.ask('iam', 'GetRole', { RoleName });
+  const role = await emulator.query('iam', 'GetRole', { RoleName });
   const boundary = textOf(role, 'Role', 'PermissionsBoundary', 'PermissionsBoundaryArn');
-  const inline = await emulator.ask('iam', 'ListRolePolicies', { RoleName });
-  const attached = await emulator.ask('iam', 'ListAttachedRolePolicies', { RoleName });
+  const inline = await emulator.query('iam', 'ListRolePolicies', { RoleName });
+  const attached = await emulator.query('iam', 'ListAttachedRolePolicies', { RoleName });
   const own = await Promise.all([
     ...namesOf(inline, 'PolicyNames').map(async (PolicyName) =>
       parsePolicy(
-        textOf(await emulator.ask('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument'),
+        textOf(await emulator.query('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument'),
       ),
     ),
     ...itemsOf(attached, 'AttachedPolicies').map(({ PolicyArn }) =>
@@ -44,9 +47,9 @@ export async function readRolePolicies(emulator: Emulator, RoleName: string): Pr
 /** Reads a managed policy. A deleted policy allows nothing. */
 async function readManagedPolicy(emulator: Emulator, PolicyArn: string): Promise<PolicyDocument> {
   try {
-    const policy = await emulator.ask('iam', 'GetPolicy', { PolicyArn });
+    const policy = await emulator.query('iam', 'GetPolicy', { PolicyArn });
     const VersionId = textOf(policy, 'Policy', 'DefaultVersionId') ?? 'v1';
-    const found = await emulator.ask('iam', 'GetPolicyVersion', { PolicyArn, VersionId });
+    const found = await emulator.query('iam', 'GetPolicyVersion', { PolicyArn, VersionId });
     return parsePolicy(textOf(found, 'PolicyVersion', 'Document'));
   } catch (error) {
     if (error instanceof AwsError && error.code === 'NoSuchEntity') return { Statement: [] };

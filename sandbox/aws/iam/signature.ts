@@ -31,7 +31,10 @@ export interface SignableRequest {
   readonly payloadHash: string;
 }
 
-export function readClaim(headers: IncomingHttpHeaders, query: URLSearchParams): SignatureClaim | undefined {
+export function parseSignature(
+  headers: IncomingHttpHeaders,
+  query: URLSearchParams,
+): SignatureClaim | undefined {
   const header = headers.authorization;
   if (header?.startsWith('AWS4-HMAC-SHA256') === true) {
     const part = (name: string): string => new RegExp(`${name}=([^,\\s]+)`).exec(header)?.[1] ?? '';
@@ -66,7 +69,7 @@ function claim(
 }
 
 /** Computes the request's signature, in hexadecimal. */
-export function signatureOf(claim: SignatureClaim, request: SignableRequest, secret: string): string {
+export function computeSignature(claim: SignatureClaim, request: SignableRequest, secret: string): string {
   const scope = `${claim.day}/${claim.region}/${claim.service}/aws4_request`;
   const canonical = canonicalRequest(claim, request);
   const text = ['AWS4-HMAC-SHA256', claim.time, scope, sha256(canonical)].join('\n');
@@ -75,8 +78,8 @@ export function signatureOf(claim: SignatureClaim, request: SignableRequest, sec
   return hmac(key, text).toString('hex');
 }
 
-export function signatureHolds(claim: SignatureClaim, request: SignableRequest, secret: string): boolean {
-  const expected = Buffer.from(signatureOf(claim, request, secret));
+export function isSignatureValid(claim: SignatureClaim, request: SignableRequest, secret: string): boolean {
+  const expected = Buffer.from(computeSignature(claim, request, secret));
   const actual = Buffer.from(claim.signature);
   return expected.length === actual.length && timingSafeEqual(expected, actual);
 }
@@ -124,7 +127,7 @@ const hmac = (key: string | Buffer, text: string): Buffer => createHmac('sha256'
 export const amzTime = (date: Date): string => date.toISOString().replaceAll(/[-:]|\.\d{3}/g, '');
 
 /** Parses an `x-amz-date` into epoch milliseconds. Returns NaN if it is malformed. */
-export function instantOf(time: string): number {
+export function parseAmzTime(time: string): number {
   const match = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(time);
   if (match === null) return Number.NaN;
   const [, year, month, day, hour, minute, second] = match;

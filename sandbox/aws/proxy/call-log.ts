@@ -29,7 +29,7 @@ const MAX_CALLS_IN_MEMORY = 20_000;
 /** Parameters whose values are redacted. */
 const SENSITIVE_PARAMETERS = /UserData|Password|Token$/;
 
-export const parametersOf = (params: URLSearchParams): Record<string, string> =>
+export const redactedParameters = (params: URLSearchParams): Record<string, string> =>
   Object.fromEntries(
     [...params].map(([name, value]) => [name, SENSITIVE_PARAMETERS.test(name) ? 'hidden' : value]),
   );

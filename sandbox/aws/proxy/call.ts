@@ -14,7 +14,7 @@ export type Identity =
       readonly sessionName: string;
     };
 
-export interface Call {
+export interface AwsCall {
   readonly id: string;
   /** Signing name: `ec2`, `iam`, `sts`, `route53`, `s3`, `kms` … */
   readonly service: string;
@@ -29,7 +29,7 @@ export interface Call {
   readonly identity: Identity;
 }
 
-export interface Answer {
+export interface AwsResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   /** The body of an XML response. Rules may edit it. */
@@ -50,20 +50,20 @@ export class AwsError extends Error {
   }
 }
 
-export type Next = (call: Call) => Promise<Answer>;
+export type NextHandler = (call: AwsCall) => Promise<AwsResponse>;
 
 /**
  * Middleware that adds an AWS behaviour that the emulator lacks. Before calling `next`, a rule may reject, rewrite or
  * handle the call. Afterwards, it may rewrite the response and update the proxy's state.
  */
-export interface Rule {
+export interface ProxyRule {
   readonly name: string;
   /** For example `ec2:RunInstances`. A trailing `*` is a wildcard. */
   readonly actions: readonly string[];
-  apply(call: Call, next: Next): Promise<Answer>;
+  apply(call: AwsCall, next: NextHandler): Promise<AwsResponse>;
 }
 
-export function applies(rule: Rule, call: Call): boolean {
+export function ruleApplies(rule: ProxyRule, call: AwsCall): boolean {
   const name = `${call.service}:${call.action}`;
   return rule.actions.some((each) =>
     each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name,
@@ -71,11 +71,11 @@ export function applies(rule: Rule, call: Call): boolean {
 }
 
 /** Whether the action is read-only. */
-export const isRead = (action: string): boolean =>
+export const isReadOnlyAction = (action: string): boolean =>
   /^(Describe|Get|List|Head|Search|Lookup|Simulate)/.test(action);
 
 /** Values of `Name.1`, `Name.2` … in order. */
-export function listOf(params: URLSearchParams, name: string): string[] {
+export function listParam(params: URLSearchParams, name: string): string[] {
   const values: Array<[number, string]> = [];
   for (const [key, value] of params) {
     const index = key.startsWith(`${name}.`) ? key.slice(name.length + 1) : '';
@@ -85,7 +85,7 @@ export function listOf(params: URLSearchParams, name: string): string[] {
 }
 
 /** Structures `Name.1.Key`, `Name.1.Other.Key` … in order, keyed by what follows the number. */
-export function structuresOf(params: URLSearchParams, name: string): Array<Map<string, string>> {
+export function structListParam(params: URLSearchParams, name: string): Array<Map<string, string>> {
   const found = new Map<number, Map<string, string>>();
   for (const [key, value] of params) {
     const match = key.startsWith(`${name}.`) ? /^(\d+)\.(.+)$/.exec(key.slice(name.length + 1)) : null;
@@ -104,7 +104,7 @@ export interface Filter {
 }
 
 export function filtersOf(params: URLSearchParams): Filter[] {
-  return structuresOf(params, 'Filter').map((filter) => ({
+  return structListParam(params, 'Filter').map((filter) => ({
     name: filter.get('Name') ?? '',
     values: [...filter].filter(([key]) => key.startsWith('Value.')).map(([, value]) => value),
   }));
@@ -127,7 +127,7 @@ export function setFilters(params: URLSearchParams, filters: readonly Filter[]):
 /** Tags of the `TagSpecification` for this type of resource. */
 export function tagSpecification(params: URLSearchParams, resourceType: string): Record<string, string> {
   const tags: Record<string, string> = {};
-  for (const specification of structuresOf(params, 'TagSpecification')) {
+  for (const specification of structListParam(params, 'TagSpecification')) {
     if (specification.get('ResourceType') !== resourceType) continue;
     for (let i = 1; specification.has(`Tag.${i}.Key`); i++) {
       tags[specification.get(`Tag.${i}.Key`)!] = specification.get(`Tag.${i}.Value`) ?? '';
@@ -139,7 +139,7 @@ export function tagSpecification(params: URLSearchParams, resourceType: string):
 const EC2_NAMESPACE = 'http://ec2.amazonaws.com/doc/2016-11-15/';
 
 /** Builds a successful response in EC2's format. */
-export function ec2Answer(call: Call, fields: XmlObject): Answer {
+export function ec2Response(call: AwsCall, fields: XmlObject): AwsResponse {
   const document = {
     name: `${call.action}Response`,
     fields: { '@xmlns': EC2_NAMESPACE, requestId: call.id, ...fields },
@@ -148,13 +148,13 @@ export function ec2Answer(call: Call, fields: XmlObject): Answer {
 }
 
 /** Ends an authorized EC2 dry run. EC2 validates little else in a dry run. @throws {AwsError} `DryRunOperation` */
-export function endDryRun({ service, params }: Call): void {
+export function endDryRun({ service, params }: AwsCall): void {
   if (service !== 'ec2' || params.get('DryRun') !== 'true') return;
   const message = 'Request would have succeeded, but DryRun flag is set.';
   throw new AwsError('DryRunOperation', message, 412);
 }
 
-export const succeeded = (answer: Answer): boolean => answer.status < 300;
+export const succeeded = (answer: AwsResponse): boolean => answer.status < 300;
 
 /** EC2 wildcard match: `*` matches any text and `?` any one character. */
 export function matchesPattern(pattern: string, value: string): boolean {

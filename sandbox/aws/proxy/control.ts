@@ -1,7 +1,7 @@
 /** The proxy's control API at `/_sandbox/…`: call log, inventory, faults and health. Only the host may call it. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { z, ZodError } from 'zod';
-import type { HollowDoor } from '../ec2/hollow.ts';
+import type { HollowControl } from '../ec2/hollow.ts';
 import { hostSchema } from '../ec2/hosts.ts';
 import type { CallLog } from './call-log.ts';
 import { faultSchema, type Faults } from './faults.ts';
@@ -9,7 +9,7 @@ import { readAll } from './forwarding.ts';
 import type { InventoryItem } from './inventory.ts';
 import type { Quotas } from './profiles.ts';
 
-export interface ControlParts {
+export interface ControlDependencies {
   readonly log: CallLog;
   readonly faults: Faults;
   readonly inventory: () => Promise<InventoryItem[]>;
@@ -23,7 +23,7 @@ export interface ControlParts {
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
   readonly bootHost: (host: z.output<typeof hostSchema>) => Promise<{ readonly id: string }>;
   readonly removeHosts: () => Promise<void>;
-  readonly hollow: HollowDoor;
+  readonly hollow: HollowControl;
   /** The account's service quotas. */
   readonly quotas: Quotas;
 }
@@ -38,7 +38,7 @@ const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
 
 const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
 
-type Handler = (parts: ControlParts, request: IncomingMessage, url: URL) => unknown;
+type Handler = (parts: ControlDependencies, request: IncomingMessage, url: URL) => unknown;
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
   'GET /_sandbox/health': async ({ health }) => {
@@ -82,8 +82,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export async function control(
-  parts: ControlParts,
+export async function handleControlRequest(
+  parts: ControlDependencies,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {

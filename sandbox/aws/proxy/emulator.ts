@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
 import { AwsError } from './call.ts';
-import type { Answer, Call } from './call.ts';
+import type { AwsResponse, AwsCall } from './call.ts';
 import { errorCodeOf } from './refusal.ts';
 import { parseXml } from './xml.ts';
 import type { XmlObject } from './xml.ts';
@@ -38,7 +38,7 @@ export class Emulator {
   }
 
   /** Forwards a call unchanged. */
-  async forward(call: Call): Promise<Answer> {
+  async forward(call: AwsCall): Promise<AwsResponse> {
     const headers: Record<string, string> = {};
     for (const [name, value] of Object.entries(call.headers)) {
       if (!DROPPED.has(name) && value !== undefined) headers[name] = String(value);
@@ -49,7 +49,7 @@ export class Emulator {
   }
 
   /** Sends a query protocol request and returns the response fields. @throws {AwsError} the emulator's error */
-  async ask(
+  async query(
     service: string,
     action: string,
     params: Readonly<Record<string, string>> = {},
@@ -67,11 +67,11 @@ export class Emulator {
   }
 
   ec2(action: string, params: Readonly<Record<string, string>> = {}): Promise<XmlObject> {
-    return this.ask('ec2', action, params);
+    return this.query('ec2', action, params);
   }
 
   /** Sends a request to KMS, which uses the JSON protocol. */
-  async askKms<T>(action: string, input: object = {}): Promise<T> {
+  async kms<T>(action: string, input: object = {}): Promise<T> {
     const headers = {
       'content-type': 'application/x-amz-json-1.1',
       'x-amz-target': `TrentService.${action}`,
@@ -97,7 +97,7 @@ export class Emulator {
     path: string,
     headers: Record<string, string>,
     body: string | Buffer,
-  ): Promise<Answer> {
+  ): Promise<AwsResponse> {
     const scope = `20260101/${this.#region}/${service}/aws4_request`;
     // The emulator does not verify signatures, but reads the service and region from this header.
     const authorization = `AWS4-HMAC-SHA256 Credential=front/${scope}, SignedHeaders=host, Signature=0`;
@@ -120,7 +120,7 @@ export class Emulator {
 const RETRY_TIMEOUT_MS = 60_000;
 
 /** No client retries the proxy's own requests. Losing one could leave an instance in `shutting-down` forever. */
-async function retryWhileUnreachable(send: () => Promise<Answer>): Promise<Answer> {
+async function retryWhileUnreachable(send: () => Promise<AwsResponse>): Promise<AwsResponse> {
   for (const end = Date.now() + RETRY_TIMEOUT_MS; ; await sleep(200)) {
     try {
       return await send();
@@ -135,7 +135,7 @@ function parseResponse(
   status: number,
   headers: Readonly<Record<string, string | string[] | undefined>>,
   body: Buffer,
-): Answer {
+): AwsResponse {
   const type = String(headers['content-type'] ?? '');
   const text = body.toString();
   if (status >= 300) {

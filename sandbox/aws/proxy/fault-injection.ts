@@ -6,9 +6,9 @@ import { throttleError } from './faults.ts';
 import type { FaultEffect } from './faults.ts';
 
 /** Thrown after a fault has dropped the connection, so no response can be sent. */
-export class NoAnswer extends Error {}
+export class ConnectionDroppedError extends Error {}
 
-export interface Struck<T> {
+export interface FaultedCall<T> {
   readonly service: string;
   readonly effects: readonly FaultEffect[];
   readonly socket: Socket;
@@ -19,8 +19,8 @@ export interface Struck<T> {
   readonly discard: (result: T) => Promise<void>;
 }
 
-/** @throws {NoAnswer} if a fault drops the connection; {AwsError} if a fault fails the call */
-export async function strike<T>(call: Struck<T>): Promise<T> {
+/** @throws {ConnectionDroppedError} if a fault drops the connection; {AwsError} if a fault fails the call */
+export async function runWithFaults<T>(call: FaultedCall<T>): Promise<T> {
   const { service, effects, socket, work } = call;
   for (const effect of effects) await before(service, effect, socket);
   const delayed = effects.find((effect) => effect.kind === 'delay-effect');
@@ -29,7 +29,7 @@ export async function strike<T>(call: Struck<T>): Promise<T> {
     socket.destroy();
     await sleep(delayed.ms);
     await call.discard(await work());
-    throw new NoAnswer();
+    throw new ConnectionDroppedError();
   }
   const result = await work();
   for (const effect of effects) {
@@ -62,5 +62,5 @@ async function holdThenDrop(socket: Socket, ms: number): Promise<never> {
   socket.once('close', () => closed.abort());
   if (!socket.destroyed) await sleep(ms, undefined, { signal: closed.signal }).catch(() => undefined);
   socket.destroy();
-  throw new NoAnswer();
+  throw new ConnectionDroppedError();
 }

@@ -1,7 +1,7 @@
 /** Faults that tests can inject: which calls each one matches, and what it does to them. */
 import { z } from 'zod';
 import { matchesPattern } from './call.ts';
-import { RequestBudgets } from './request-budget.ts';
+import { TokenBuckets } from './request-budget.ts';
 
 const effectSchema = z.discriminatedUnion('kind', [
   z.strictObject({
@@ -48,7 +48,7 @@ export type FaultEffect = Fault['effect'];
 
 interface ActiveFault extends Fault {
   readonly id: string;
-  readonly budgets: RequestBudgets;
+  readonly budgets: TokenBuckets;
   seen: number;
   struck: number;
 }
@@ -59,7 +59,7 @@ export class Faults {
 
   add(fault: Fault): string {
     const id = `fault-${this.#next++}`;
-    this.#armed.push({ ...fault, id, budgets: new RequestBudgets(), seen: 0, struck: 0 });
+    this.#armed.push({ ...fault, id, budgets: new TokenBuckets(), seen: 0, struck: 0 });
     return id;
   }
 
@@ -72,7 +72,7 @@ export class Faults {
   }
 
   /** Returns the fault effects that apply to this call, and updates the match counters. */
-  strike(service: string, action: string, param: (name: string) => string | undefined): FaultEffect[] {
+  match(service: string, action: string, param: (name: string) => string | undefined): FaultEffect[] {
     const effects: FaultEffect[] = [];
     for (const fault of this.#armed) {
       const { match } = fault;
@@ -84,7 +84,8 @@ export class Faults {
       fault.seen += 1;
       if (fault.seen < match.nth || fault.struck >= (match.times ?? Number.POSITIVE_INFINITY)) continue;
       const { effect, budgets } = fault;
-      if (effect.kind === 'throttle' && effect.budget && !budgets.isSpent(action, effect.budget)) continue;
+      if (effect.kind === 'throttle' && effect.budget && !budgets.shouldThrottle(action, effect.budget))
+        continue;
       fault.struck += 1;
       effects.push(effect);
     }

@@ -3,13 +3,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { SignatureClaim } from '../iam/signature.ts';
 import { routeAction } from '../route53/actions.ts';
 import type { LoggedCall } from './call-log.ts';
-import { AwsError, type Answer, type Call, type Identity } from './call.ts';
-import { NoAnswer } from './fault-injection.ts';
-import { renderRefusal } from './refusal.ts';
+import { AwsError, type AwsResponse, type AwsCall, type Identity } from './call.ts';
+import { ConnectionDroppedError } from './fault-injection.ts';
+import { renderAwsError } from './refusal.ts';
 import { renderXml } from './xml.ts';
 
 /** State of an in-flight request, filled in as it is handled. */
-export interface Passage {
+export interface RequestState {
   readonly id: string;
   readonly path: string;
   readonly query: URLSearchParams;
@@ -24,11 +24,11 @@ export interface Passage {
 }
 
 export function readCall(
-  state: Passage,
+  state: RequestState,
   claim: SignatureClaim,
   request: IncomingMessage,
   body: Buffer,
-): Omit<Call, 'identity'> {
+): Omit<AwsCall, 'identity'> {
   const form = String(request.headers['content-type'] ?? '').startsWith('application/x-www-form-urlencoded');
   const params = form ? new URLSearchParams(body.toString()) : new URLSearchParams();
   const method = request.method ?? 'GET';
@@ -43,7 +43,7 @@ export function readCall(
   return { id, service: claim.service, action, method, path, query, headers: request.headers, body, params };
 }
 
-export function send(answer: Answer, call: Pick<Call, 'id'>, response: ServerResponse): void {
+export function sendResponse(answer: AwsResponse, call: Pick<AwsCall, 'id'>, response: ServerResponse): void {
   const { 'content-type': type, ...headers } = answer.headers;
   const body = answer.document === undefined ? answer.body : renderXml(answer.document);
   const contentType = answer.document === undefined ? type : 'text/xml;charset=UTF-8';
@@ -54,8 +54,8 @@ export function send(answer: Answer, call: Pick<Call, 'id'>, response: ServerRes
   response.writeHead(answer.status, { ...headers, ...own }).end(body);
 }
 
-export function refuse(state: Passage, error: unknown, response: ServerResponse): void {
-  if (error instanceof NoAnswer) return;
+export function sendError(state: RequestState, error: unknown, response: ServerResponse): void {
+  if (error instanceof ConnectionDroppedError) return;
   const awsError =
     error instanceof AwsError
       ? error
@@ -68,7 +68,7 @@ export function refuse(state: Passage, error: unknown, response: ServerResponse)
     response.destroy();
     return;
   }
-  const { status, headers, body } = renderRefusal(state.service, awsError, state.id);
+  const { status, headers, body } = renderAwsError(state.service, awsError, state.id);
   response.writeHead(status, headers).end(response.req.method === 'HEAD' ? undefined : body);
 }
 
@@ -87,7 +87,7 @@ export async function readAll(stream: IncomingMessage): Promise<Buffer> {
 }
 
 /** Builds the log entry for a finished request. */
-export const logged = (state: Passage): Omit<LoggedCall, 'sequence'> => ({
+export const toLogEntry = (state: RequestState): Omit<LoggedCall, 'sequence'> => ({
   at: new Date(state.startedAt).toISOString(),
   service: state.service,
   action: state.action,

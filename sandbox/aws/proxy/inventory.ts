@@ -2,10 +2,10 @@
 import { allPages } from '../../../domain/pages.ts';
 import { listBalancers } from './balancer-inventory.ts';
 import type { Emulator } from './emulator.ts';
-import { KINDS, type Kind } from './kinds.ts';
-import { checksOf } from '../route53/health-checks.ts';
+import { EC2_RESOURCE_KINDS, type Ec2ResourceKind } from './kinds.ts';
+import { activeHealthChecks } from '../route53/health-checks.ts';
 import type { S3Server } from '../s3/server.ts';
-import type { World } from './world.ts';
+import type { AwsWorld } from './world.ts';
 import { itemsOf, objectOf, parseXml, textOf, type XmlObject } from './xml.ts';
 
 export interface InventoryItem {
@@ -20,9 +20,9 @@ export interface InventoryItem {
   readonly count?: number;
 }
 
-export async function takeInventory(world: World, s3: S3Server): Promise<InventoryItem[]> {
+export async function listAllResources(world: AwsWorld, s3: S3Server): Promise<InventoryItem[]> {
   const parts = await Promise.all([
-    ...KINDS.map((kind) => listKind(world, kind)),
+    ...EC2_RESOURCE_KINDS.map((kind) => listKind(world, kind)),
     listIam(world),
     listBalancers(world.emulator),
     listKeys(world.emulator),
@@ -32,7 +32,7 @@ export async function takeInventory(world: World, s3: S3Server): Promise<Invento
   return parts.flat();
 }
 
-async function listKind(world: World, kind: Kind): Promise<InventoryItem[]> {
+async function listKind(world: AwsWorld, kind: Ec2ResourceKind): Promise<InventoryItem[]> {
   const items = await allPages<XmlObject, string>(async (NextToken) => {
     const fields = await world.read(kind.describe, NextToken === undefined ? {} : { NextToken });
     const sets = kind.describe === 'DescribeInstances' ? itemsOf(fields, 'reservationSet') : [fields];
@@ -63,7 +63,7 @@ async function listKind(world: World, kind: Kind): Promise<InventoryItem[]> {
 }
 
 /** Whether a resource is created and deleted with its VPC, NAT gateway or instance, or belongs to another account. */
-function isImplicit(world: World, { resourceType }: Kind, item: XmlObject): boolean {
+function isImplicit(world: AwsWorld, { resourceType }: Ec2ResourceKind, item: XmlObject): boolean {
   if (resourceType === 'security-group') return item['groupName'] === 'default';
   if (resourceType === 'network-acl') return item['default'] === 'true';
   if (resourceType === 'route-table')
@@ -89,14 +89,14 @@ const tagsOf = (tags: readonly XmlObject[]): Record<string, string> =>
     ]),
   );
 
-async function listIam(world: World): Promise<InventoryItem[]> {
-  const roles = itemsOf(await world.emulator.ask('iam', 'ListRoles'), 'Roles');
-  const profiles = itemsOf(await world.emulator.ask('iam', 'ListInstanceProfiles'), 'InstanceProfiles');
+async function listIam(world: AwsWorld): Promise<InventoryItem[]> {
+  const roles = itemsOf(await world.emulator.query('iam', 'ListRoles'), 'Roles');
+  const profiles = itemsOf(await world.emulator.query('iam', 'ListInstanceProfiles'), 'InstanceProfiles');
   return [
     ...(await Promise.all(
       roles.map(async (role) => {
         const RoleName = textOf(role, 'RoleName') ?? '';
-        const tags = tagsOf(itemsOf(await world.emulator.ask('iam', 'ListRoleTags', { RoleName }), 'Tags'));
+        const tags = tagsOf(itemsOf(await world.emulator.query('iam', 'ListRoleTags', { RoleName }), 'Tags'));
         return { kind: 'role', id: RoleName, tags };
       }),
     )),
@@ -107,7 +107,7 @@ async function listIam(world: World): Promise<InventoryItem[]> {
   ];
 }
 
-function listZones({ route53: { store } }: World): InventoryItem[] {
+function listZones({ route53: { store } }: AwsWorld): InventoryItem[] {
   const zones = [...store.zones.values()];
   const sets = [...store.sets.values()].filter((set) => set.reusable);
   return [
@@ -117,7 +117,7 @@ function listZones({ route53: { store } }: World): InventoryItem[] {
         .filter(({ name, type }) => name !== zone.name || (type !== 'NS' && type !== 'SOA'))
         .map(({ name, type }) => ({ kind: 'record', id: `${name} ${type}`, parent: zone.id, tags: {} })),
     ),
-    ...checksOf(store).map(({ id, tags }) => ({ kind: 'health-check', id, tags })),
+    ...activeHealthChecks(store).map(({ id, tags }) => ({ kind: 'health-check', id, tags })),
     ...sets.map((set) => ({ kind: 'delegation-set', id: set.id, tags: {} })),
   ];
 }
@@ -125,7 +125,7 @@ function listZones({ route53: { store } }: World): InventoryItem[] {
 /** Lists buckets, with object counts grouped by the first two key segments. */
 async function listObjects(s3: S3Server): Promise<InventoryItem[]> {
   const get = async (path: string, query = new URLSearchParams()): Promise<XmlObject> => {
-    const answer = await s3.ask({ method: 'GET', path, query, headers: {} });
+    const answer = await s3.sendBuffered({ method: 'GET', path, query, headers: {} });
     return parseXml(answer.body.toString()).fields;
   };
   const found: InventoryItem[] = [];
@@ -160,7 +160,7 @@ interface Key {
 
 /** Lists enabled customer-managed keys, which are billed. A key without an alias is unused and is listed by its id. */
 async function listKeys(emulator: Emulator) {
-  const ask = <T>(action: string, input?: object) => emulator.askKms<T>(action, input);
+  const ask = <T>(action: string, input?: object) => emulator.kms<T>(action, input);
   const [{ Keys }, { Aliases }] = await Promise.all([
     ask<{ readonly Keys: readonly Pick<Key, 'KeyId'>[] }>('ListKeys'),
     ask<{ readonly Aliases: readonly { AliasName: string; TargetKeyId?: string }[] }>('ListAliases'),

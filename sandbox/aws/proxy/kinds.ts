@@ -1,5 +1,5 @@
 /** An EC2 resource type: its id prefix, the call and fields that list it, and its not-found error code. */
-export interface Kind {
+export interface Ec2ResourceKind {
   readonly prefix: string;
   /** As in ARNs and tag specifications. */
   readonly resourceType: string;
@@ -11,7 +11,7 @@ export interface Kind {
   readonly parentField?: string;
 }
 
-export const KINDS: readonly Kind[] = [
+export const EC2_RESOURCE_KINDS: readonly Ec2ResourceKind[] = [
   kind(
     'i-',
     'instance',
@@ -108,8 +108,10 @@ export const KINDS: readonly Kind[] = [
 ];
 
 /** The resource type of an id, or undefined if the text is not an EC2 id. */
-export function kindOfId(id: string): Kind | undefined {
-  return KINDS.find(({ prefix }) => id.startsWith(prefix) && /^[0-9a-f]{8,}$/.test(id.slice(prefix.length)));
+export function kindOfId(id: string): Ec2ResourceKind | undefined {
+  return EC2_RESOURCE_KINDS.find(
+    ({ prefix }) => id.startsWith(prefix) && /^[0-9a-f]{8,}$/.test(id.slice(prefix.length)),
+  );
 }
 
 function kind(
@@ -120,7 +122,7 @@ function kind(
   idField: string,
   notFound: string,
   parentField?: string,
-): Kind {
+): Ec2ResourceKind {
   const known = { prefix, resourceType, describe, set, idField, notFound };
   return parentField === undefined ? known : { ...known, parentField };
 }

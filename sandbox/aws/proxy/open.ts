@@ -4,35 +4,35 @@ import pLimit from 'p-limit';
 import type { StartBalancer } from '../../balancer/model.ts';
 import type { Machines, MetadataSource } from '../../machines/model.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
-import { hollowDoor } from '../ec2/hollow.ts';
+import { createHollowControl } from '../ec2/hollow.ts';
 import { bootHost, removeHosts } from '../ec2/hosts.ts';
 import { ImageStore, type StoredImage } from '../ec2/images.ts';
 import { Instances } from '../ec2/instances.ts';
-import { FrontMetadata } from '../ec2/metadata-source.ts';
+import { ProxyMetadataSource } from '../ec2/metadata-source.ts';
 import { NatGateways } from '../ec2/nat-gateways.ts';
 import { NetworkMirror } from '../ec2/network-mirror.ts';
-import { Access } from '../iam/access.ts';
+import { Authorizer } from '../iam/access.ts';
 import { Identities } from '../iam/identity.ts';
 import { Route53 } from '../route53/service.ts';
-import { cloudFormation } from '../rules/cloudformation.ts';
+import { cloudFormationRule } from '../rules/cloudformation.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
-import { rulesOf } from '../rules/index.ts';
-import { simulations } from '../rules/simulations.ts';
+import { createRules } from '../rules/index.ts';
+import { policySimulationRule } from '../rules/simulations.ts';
 import { S3Server } from '../s3/server.ts';
 import { BucketSettings } from '../s3/settings.ts';
 import { CallLog } from './call-log.ts';
-import type { Rule } from './call.ts';
-import { control, type ControlParts } from './control.ts';
+import type { ProxyRule } from './call.ts';
+import { handleControlRequest, type ControlDependencies } from './control.ts';
 import { Emulator } from './emulator.ts';
 import { Faults } from './faults.ts';
-import { takeInventory } from './inventory.ts';
-import type { Profile } from './profiles.ts';
-import { Front } from './server.ts';
+import { listAllResources } from './inventory.ts';
+import type { AwsProfile } from './profiles.ts';
+import { AwsProxyServer } from './server.ts';
 import { StaleReads } from './stale-reads.ts';
-import type { World } from './world.ts';
+import type { AwsWorld } from './world.ts';
 import { itemsOf, textOf } from './xml.ts';
 
-export interface FrontOptions {
+export interface AwsProxyOptions {
   readonly home: string;
   readonly region: string;
   readonly accountId: string;
@@ -43,18 +43,18 @@ export interface FrontOptions {
   readonly network: Network;
   readonly machines: Machines;
   readonly startBalancer: StartBalancer;
-  readonly profile: Profile;
+  readonly profile: AwsProfile;
   /** An extra outermost rule, which sees responses exactly as clients receive them. */
-  readonly watch?: Rule;
+  readonly watch?: ProxyRule;
   /** Includes request parameters in the call log. */
   readonly logsParameters?: boolean;
 }
 
-export interface OpenFront {
+export interface AwsProxy {
   readonly metadata: MetadataSource;
   readonly route53: Route53;
   readonly faults: Faults;
-  readonly world: World;
+  readonly world: AwsWorld;
   /** Starts listening and returns the bound port. */
   listen(host: string, port: number): Promise<number>;
   registerSourceImage(name: string, folder: string): StoredImage;
@@ -64,7 +64,7 @@ export interface OpenFront {
 }
 
 /** Resets the emulator and creates the proxy. */
-export async function openFront(options: FrontOptions): Promise<OpenFront> {
+export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> {
   const { region, accountId, home, addresses } = options;
   const emulator = new Emulator(options.motoUrl, region, accountId);
   await emulator.reset();
@@ -77,23 +77,23 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   const world = createWorld(options, emulator, identities, (action, params) =>
     proxy.read('ec2', action, params),
   );
-  const access = new Access({ ...world, unseenMs: world.delays.policyMs });
-  const metadata = new FrontMetadata(world);
+  const access = new Authorizer({ ...world, unseenMs: world.delays.policyMs });
+  const metadata = new ProxyMetadataSource(world);
   let register = (_domain: string): Promise<void> => Promise.resolve();
-  const controlParts: ControlParts = {
+  const controlParts: ControlDependencies = {
     log,
     faults,
     computer: addresses.computer,
     quotas: world.quotas,
-    inventory: () => takeInventory(world, server),
+    inventory: () => listAllResources(world, server),
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
     bootHost: (host) => bootHost(world, home, host),
-    hollow: hollowDoor(world, metadata),
+    hollow: createHollowControl(world, metadata),
     removeHosts: () => removeHosts(world),
     registerDomain: (domain: string) => register(domain),
   };
-  const proxy: Front = new Front({
+  const proxy: AwsProxyServer = new AwsProxyServer({
     world,
     identities,
     access,
@@ -102,12 +102,12 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     log,
     rules: [
       options.watch ?? [],
-      simulations(world, access),
-      cloudFormation({ region, credentials: options.admin }),
-      rulesOf(world),
+      policySimulationRule(world, access),
+      cloudFormationRule({ region, credentials: options.admin }),
+      createRules(world),
     ].flat(),
     s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
-    control: (request, response) => control(controlParts, request, response),
+    control: (request, response) => handleControlRequest(controlParts, request, response),
   });
   await removeDefaultVpcs(emulator);
   await world.mirror.apply();
@@ -130,11 +130,11 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
 }
 
 function createWorld(
-  options: FrontOptions,
+  options: AwsProxyOptions,
   emulator: Emulator,
   identities: Identities,
-  read: World['read'],
-): World {
+  read: AwsWorld['read'],
+): AwsWorld {
   const { region, accountId, addresses, network, machines, startBalancer } = options;
   const { profile } = options;
   const { delays } = profile;
@@ -172,7 +172,7 @@ function createWorld(
   };
 }
 
-async function setLink(world: World, instanceId: string, up: boolean): Promise<void> {
+async function setLink(world: AwsWorld, instanceId: string, up: boolean): Promise<void> {
   const record = requireInstance(world, instanceId);
   if (!record.isHollow) await world.network.setLink(record.interfaceId, up);
   record.isCutOff = !up;

@@ -1,7 +1,7 @@
 /** The delays, quotas and rate limits of the simulated account, selected by `zonewright sandbox up --aws <profile>`. */
 
 /** Simulated AWS delays for operations that the sandbox could finish instantly. */
-export interface Delays {
+export interface AwsDelays {
   readonly natMs: number;
   readonly imageMs: number;
   readonly changeMs: number;
@@ -29,10 +29,10 @@ export interface Quotas {
 }
 
 /** A quota at or above this value is treated as unlimited, and usage is not counted. */
-export const MANY = 10_000;
+export const UNLIMITED_QUOTA = 10_000;
 
-export interface Profile {
-  readonly delays: Delays;
+export interface AwsProfile {
+  readonly delays: AwsDelays;
   /** How long Temporal workers wait for a resource that may still appear. Longer than the worst read lag. */
   readonly windowMs: number;
   readonly quotas: Quotas;
@@ -48,7 +48,7 @@ export interface Profile {
   readonly notOffered: Readonly<Record<string, RegExp>>;
 }
 
-const usual: Profile = {
+const usual: AwsProfile = {
   delays: {
     natMs: 2_000,
     imageMs: 1_500,
@@ -88,23 +88,26 @@ const hostile = {
   requestRates: 1,
   closedZones: 'a',
   notOffered: { b: /^m6i\./ },
-} satisfies Profile;
+} satisfies AwsProfile;
 
 /**
  * Divides a profile's AWS delays and zonewright's wait window by `times`, so a wait that is too short stays too short.
  * The time that machines get to halt is not scaled.
  */
-export function faster({ delays, unseenSeconds, requestRates, ...profile }: Profile, times: number): Profile {
+export function speedUpProfile(
+  { delays, unseenSeconds, requestRates, ...profile }: AwsProfile,
+  times: number,
+): AwsProfile {
   const { haltSeconds, ...ofAws } = delays;
   const shorter = Object.entries(ofAws).map(([name, ms]) => [name, ms / times] as const);
   return {
     ...profile,
     windowMs: profile.windowMs / times,
-    delays: { ...(Object.fromEntries(shorter) as Omit<Delays, 'haltSeconds'>), haltSeconds },
+    delays: { ...(Object.fromEntries(shorter) as Omit<AwsDelays, 'haltSeconds'>), haltSeconds },
     ...(unseenSeconds && { unseenSeconds: [unseenSeconds[0] / times, unseenSeconds[1] / times] }),
     ...(requestRates && { requestRates: requestRates * times }),
   };
 }
 
-export const PROFILES = { usual, hostile } as const satisfies Record<string, Profile>;
+export const PROFILES = { usual, hostile } as const satisfies Record<string, AwsProfile>;
 export type ProfileName = keyof typeof PROFILES;

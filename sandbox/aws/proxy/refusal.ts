@@ -3,7 +3,7 @@ import type { AwsError } from './call.ts';
 import { renderXml } from './xml.ts';
 import type { XmlDocument } from './xml.ts';
 
-export interface Rendered {
+export interface RenderedError {
   readonly status: number;
   readonly headers: Record<string, string>;
   readonly body: string;
@@ -20,7 +20,7 @@ const JSON_SERVICES = new Set([
 ]);
 
 /** Renders the error in the service's protocol. */
-export function renderRefusal(service: string, error: AwsError, requestId: string): Rendered {
+export function renderAwsError(service: string, error: AwsError, requestId: string): RenderedError {
   if (JSON_SERVICES.has(service)) {
     const body = JSON.stringify({ __type: error.code, message: error.message });
     const headers = { 'content-type': 'application/x-amz-json-1.1', 'x-amzn-errortype': error.code };

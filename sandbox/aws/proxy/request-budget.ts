@@ -1,5 +1,5 @@
 /** A token bucket: burst size and refill rate. */
-export interface Budget {
+export interface TokenBucketLimits {
   readonly capacity: number;
   readonly perSecond: number;
 }
@@ -8,11 +8,11 @@ export interface Budget {
  * Keeps one token bucket per API action, as EC2 does.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  */
-export class RequestBudgets {
+export class TokenBuckets {
   readonly #left = new Map<string, { tokens: number; at: number }>();
 
   /** Takes a token for one request. Returns true if none was left, so the request must be throttled. */
-  isSpent(api: string, { capacity, perSecond }: Budget): boolean {
+  shouldThrottle(api: string, { capacity, perSecond }: TokenBucketLimits): boolean {
     const now = Date.now();
     const { tokens, at } = this.#left.get(api) ?? { tokens: capacity, at: now };
     const available = Math.min(capacity, tokens + ((now - at) / 1_000) * perSecond);

@@ -1,51 +1,51 @@
 /** The proxy's HTTP server. Authenticates and authorizes each request, runs the rules, responds and logs the call. */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { isOfHollow } from '../ec2/hollow.ts';
-import type { Access } from '../iam/access.ts';
+import { affectsOnlyHollowInstances } from '../ec2/hollow.ts';
+import type { Authorizer } from '../iam/access.ts';
 import type { Identities } from '../iam/identity.ts';
-import { readClaim, sha256 } from '../iam/signature.ts';
-import { answerS3, type S3Parts } from '../s3/proxy.ts';
-import { parametersOf, type CallLog } from './call-log.ts';
+import { parseSignature, sha256 } from '../iam/signature.ts';
+import { handleS3Request, type S3ProxyDependencies } from '../s3/proxy.ts';
+import { redactedParameters, type CallLog } from './call-log.ts';
 import {
-  applies,
+  ruleApplies,
   AwsError,
   endDryRun,
-  isRead,
-  type Answer,
-  type Call,
+  isReadOnlyAction,
+  type AwsResponse,
+  type AwsCall,
   type Identity,
-  type Next,
-  type Rule,
+  type NextHandler,
+  type ProxyRule,
 } from './call.ts';
-import { strike } from './fault-injection.ts';
+import { runWithFaults } from './fault-injection.ts';
 import type { Faults } from './faults.ts';
-import { logged, readAll, readCall, refuse, send, type Passage } from './forwarding.ts';
+import { toLogEntry, readAll, readCall, sendError, sendResponse, type RequestState } from './forwarding.ts';
 import type { StaleReads } from './stale-reads.ts';
-import type { World } from './world.ts';
+import type { AwsWorld } from './world.ts';
 import type { XmlObject } from './xml.ts';
 
 /** The identity of the proxy's own reads. */
 const INTERNAL: Identity = { kind: 'admin', arn: 'internal', userId: 'internal' };
 
-export interface FrontParts {
-  readonly world: World;
+export interface AwsProxyDependencies {
+  readonly world: AwsWorld;
   readonly identities: Identities;
-  readonly access: Access;
+  readonly access: Authorizer;
   readonly faults: Faults;
   readonly stale: StaleReads;
   readonly log: CallLog;
-  readonly s3: S3Parts;
-  readonly rules: readonly Rule[];
+  readonly s3: S3ProxyDependencies;
+  readonly rules: readonly ProxyRule[];
   /** Handles `/_sandbox/…`. */
   readonly control: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 }
 
-export class Front {
-  readonly #parts: FrontParts;
+export class AwsProxyServer {
+  readonly #parts: AwsProxyDependencies;
   readonly #servers: Server[] = [];
 
-  constructor(parts: FrontParts) {
+  constructor(parts: AwsProxyDependencies) {
     this.#parts = parts;
   }
 
@@ -99,7 +99,7 @@ export class Front {
     const path = cut === -1 ? url : url.slice(0, cut);
     if (path.startsWith('/_sandbox')) return this.#parts.control(request, response);
     const query = new URLSearchParams(cut === -1 ? '' : url.slice(cut + 1).replaceAll('+', '%2B'));
-    const state: Passage = {
+    const state: RequestState = {
       id: randomUUID(),
       path,
       query,
@@ -112,24 +112,24 @@ export class Front {
     try {
       await this.#respond(state, request, response);
     } catch (error) {
-      refuse(state, error, response);
+      sendError(state, error, response);
     }
-    this.#parts.log.add(logged(state));
+    this.#parts.log.add(toLogEntry(state));
   }
 
-  async #respond(state: Passage, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const claim = readClaim(request.headers, state.query);
+  async #respond(state: RequestState, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const claim = parseSignature(request.headers, state.query);
     if (claim === undefined) {
       state.service = state.path.length > 1 ? 's3' : 'ec2';
       const code = state.service === 's3' ? 'AccessDenied' : 'MissingAuthenticationToken';
       throw new AwsError(code, 'Request is missing Authentication Token', 403);
     }
     state.service = claim.service;
-    if (claim.service === 's3') return answerS3(this.#parts.s3, state, claim, request, response);
+    if (claim.service === 's3') return handleS3Request(this.#parts.s3, state, claim, request, response);
     const body = await readAll(request);
     const call = readCall(state, claim, request, body);
     state.action = call.action;
-    if (this.#parts.log.hasParameters) state.parameters = parametersOf(call.params);
+    if (this.#parts.log.hasParameters) state.parameters = redactedParameters(call.params);
     const identity = this.#parts.identities.verify(claim, {
       method: call.method,
       path: state.path,
@@ -138,11 +138,11 @@ export class Front {
       payloadHash: sha256(body),
     });
     state.identity = identity;
-    const effects = this.#parts.faults.strike(call.service, call.action, (name) =>
+    const effects = this.#parts.faults.match(call.service, call.action, (name) =>
       name === 'path' ? call.path : name === 'body' ? body.toString() : (call.params.get(name) ?? undefined),
     );
     state.fault = effects[0]?.kind;
-    const answer = await strike({
+    const answer = await runWithFaults({
       service: call.service,
       effects,
       socket: request.socket,
@@ -158,27 +158,28 @@ export class Front {
       discard: async () => undefined,
     });
     state.status = answer.status;
-    send(answer, call, response);
+    sendResponse(answer, call, response);
   }
 
-  async #perform(call: Call): Promise<Answer> {
+  async #perform(call: AwsCall): Promise<AwsResponse> {
     const { world, access, stale } = this.#parts;
     await access.authorise(call);
     endDryRun(call);
     const inner = this.#chain(call);
-    const chain: Next = applies(stale, call) ? (passed) => stale.apply(passed, inner) : inner;
-    if (isRead(call.action)) return chain(call);
+    const chain: NextHandler = ruleApplies(stale, call) ? (passed) => stale.apply(passed, inner) : inner;
+    if (isReadOnlyAction(call.action)) return chain(call);
     if (call.service === 'iam') return access.change(call.params.get('RoleName'), () => chain(call));
     if (call.service !== 'ec2') return chain(call);
-    const syncNetwork = async () => isOfHollow(world, call.params) || world.mirror.follow(call.action);
+    const syncNetwork = async () =>
+      affectsOnlyHollowInstances(world, call.params) || world.mirror.syncAfter(call.action);
     return world.ec2Lock(() => chain(call).finally(syncNetwork));
   }
 
-  #chain(call: Call): Next {
+  #chain(call: AwsCall): NextHandler {
     const { world, rules } = this.#parts;
     return rules
-      .filter((rule) => applies(rule, call))
-      .reduceRight<Next>(
+      .filter((rule) => ruleApplies(rule, call))
+      .reduceRight<NextHandler>(
         (next, rule) => (passed) => rule.apply(passed, next),
         (passed) => world.emulator.forward(passed),
       );

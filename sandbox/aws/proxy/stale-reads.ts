@@ -2,10 +2,10 @@
  * Simulates eventual consistency by briefly hiding new resources from reads, either for all calls or as an injected fault.
  * https://docs.aws.amazon.com/ec2/latest/devguide/eventual-consistency.html
  */
-import { AwsError, isRead } from './call.ts';
-import type { Answer, Call, Next, Rule } from './call.ts';
-import { kindOfId, KINDS } from './kinds.ts';
-import type { Profile } from './profiles.ts';
+import { AwsError, isReadOnlyAction } from './call.ts';
+import type { AwsResponse, AwsCall, NextHandler, ProxyRule } from './call.ts';
+import { kindOfId, EC2_RESOURCE_KINDS } from './kinds.ts';
+import type { AwsProfile } from './profiles.ts';
 import { isObject, itemsOf } from './xml.ts';
 import type { XmlObject, XmlValue } from './xml.ts';
 
@@ -13,18 +13,18 @@ import type { XmlObject, XmlValue } from './xml.ts';
 const CREATES = /^(Create|Run|Allocate|Copy|Register)/;
 const NAMES = ['RoleName', 'InstanceProfileName', 'PolicyName'];
 
-export class StaleReads implements Rule {
+export class StaleReads implements ProxyRule {
   readonly name = 'stale-reads';
   readonly actions = ['ec2:*', 'iam:*', 'route53:*'];
   readonly #hidden = new Map<string, number>();
-  readonly #always: Profile['unseenSeconds'];
+  readonly #always: AwsProfile['unseenSeconds'];
 
-  constructor(always: Profile['unseenSeconds']) {
+  constructor(always: AwsProfile['unseenSeconds']) {
     this.#always = always;
   }
 
   /** Hides the resources that this call created. */
-  hide(call: Call, response: Answer, seconds: number): void {
+  hide(call: AwsCall, response: AwsResponse, seconds: number): void {
     const given = new Set(call.params.values());
     const until = Date.now() + seconds * 1000;
     for (const id of idsIn(response.document?.fields)) if (!given.has(id)) this.#hidden.set(id, until);
@@ -35,8 +35,8 @@ export class StaleReads implements Rule {
     }
   }
 
-  async apply(call: Call, next: Next): Promise<Answer> {
-    if (!isRead(call.action)) return this.#change(call, next);
+  async apply(call: AwsCall, next: NextHandler): Promise<AwsResponse> {
+    if (!isReadOnlyAction(call.action)) return this.#change(call, next);
     if (this.#hidden.size === 0) return next(call);
     for (const value of [...call.params.values(), ...call.path.split('/')]) this.#refuseHidden(call, value);
     const response = await next(call);
@@ -45,7 +45,7 @@ export class StaleReads implements Rule {
     return response;
   }
 
-  async #change(call: Call, next: Next): Promise<Answer> {
+  async #change(call: AwsCall, next: NextHandler): Promise<AwsResponse> {
     const response = await next(call);
     const [least, most] = this.#always ?? [];
     if (least === undefined || most === undefined) return response;
@@ -59,7 +59,7 @@ export class StaleReads implements Rule {
     return until !== undefined && until > Date.now();
   }
 
-  #refuseHidden(call: Call, value: string): void {
+  #refuseHidden(call: AwsCall, value: string): void {
     if (!this.#isHidden(value)) return;
     if (call.service === 'iam')
       throw new AwsError('NoSuchEntity', `The entity with name ${value} cannot be found.`, 404);
@@ -71,7 +71,7 @@ export class StaleReads implements Rule {
   }
 
   #filter(fields: XmlObject): void {
-    for (const { set, idField } of KINDS) {
+    for (const { set, idField } of EC2_RESOURCE_KINDS) {
       if (isObject(fields[set]))
         fields[set] = { item: itemsOf(fields, set).filter((item) => !this.#isHidden(item[idField])) };
     }

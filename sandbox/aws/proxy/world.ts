@@ -8,17 +8,17 @@ import type { ImageStore } from '../ec2/images.ts';
 import type { Instances } from '../ec2/instances.ts';
 import type { NatGateways } from '../ec2/nat-gateways.ts';
 import type { NetworkMirror } from '../ec2/network-mirror.ts';
-import type { Delays, Profile, Quotas } from './profiles.ts';
+import type { AwsDelays, AwsProfile, Quotas } from './profiles.ts';
 import type { Route53 } from '../route53/service.ts';
 import type { XmlObject } from './xml.ts';
 import type { StartBalancer } from '../../balancer/model.ts';
 
-export interface World {
+export interface AwsWorld {
   readonly region: string;
   readonly accountId: string;
   readonly addresses: SandboxAddresses;
-  readonly profile: Profile;
-  readonly delays: Delays;
+  readonly profile: AwsProfile;
+  readonly delays: AwsDelays;
   readonly quotas: Quotas;
   readonly emulator: Emulator;
   readonly identities: Identities;

@@ -74,4 +74,4 @@ export function objectOf(fields: XmlObject | undefined, name: string): XmlObject
 }
 
 /** Like `textOf`, for a field that should always be present. Returns an empty string if it is not. */
-export const need = (fields: XmlObject, name: string): string => textOf(fields, name) ?? '';
+export const textOrEmpty = (fields: XmlObject, name: string): string => textOf(fields, name) ?? '';

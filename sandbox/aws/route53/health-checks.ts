@@ -3,21 +3,21 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHealthCheck.html
  */
 import { connect } from 'node:net';
-import { AwsError, type Answer } from '../proxy/call.ts';
+import { AwsError, type AwsResponse } from '../proxy/call.ts';
 import { objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
-import { normalName } from './records.ts';
-import { respond } from './render.ts';
-import type { Request } from './request.ts';
-import { newId, type HealthCheck, type ZoneStore } from './store.ts';
+import { normalizeDnsName } from './records.ts';
+import { route53Response } from './render.ts';
+import type { Route53Request } from './request.ts';
+import { newId, type HealthCheck, type Route53Store } from './store.ts';
 
 const CONNECT_MS = 4_000;
 
-export function createHealthCheck(store: ZoneStore, { call, fields }: Request): Answer {
+export function createHealthCheck(store: Route53Store, { call, fields }: Route53Request): AwsResponse {
   const callerReference = textOf(fields, 'CallerReference') ?? '';
   const config = objectOf(fields, 'HealthCheckConfig');
   const wanted = {
     callerReference,
-    domain: normalName(textOf(config, 'FullyQualifiedDomainName') ?? ''),
+    domain: normalizeDnsName(textOf(config, 'FullyQualifiedDomainName') ?? ''),
     port: Number(textOf(config, 'Port')),
     intervalSeconds: Number(textOf(config, 'RequestInterval') ?? 30),
     threshold: Number(textOf(config, 'FailureThreshold') ?? 3),
@@ -43,7 +43,7 @@ export function createHealthCheck(store: ZoneStore, { call, fields }: Request): 
     against: 0,
   };
   store.healthChecks.set(callerReference, created);
-  return { ...respond(call, { HealthCheck: checkXml(created) }), status: existing ? 200 : 201 };
+  return { ...route53Response(call, { HealthCheck: checkXml(created) }), status: existing ? 200 : 201 };
 }
 
 const text = ({
@@ -54,25 +54,25 @@ const text = ({
 }: Pick<HealthCheck, 'domain' | 'port' | 'intervalSeconds' | 'threshold'>) =>
   [domain, port, intervalSeconds, threshold].join(' ');
 
-export function deleteHealthCheck(store: ZoneStore, { call, id }: Request): Answer {
-  store.healthChecks.set(checkOf(store, id).callerReference, null);
-  return respond(call, {});
+export function deleteHealthCheck(store: Route53Store, { call, id }: Route53Request): AwsResponse {
+  store.healthChecks.set(requireHealthCheck(store, id).callerReference, null);
+  return route53Response(call, {});
 }
 
-export const listHealthChecks = (store: ZoneStore, { call }: Request): Answer =>
-  respond(call, {
-    HealthChecks: { HealthCheck: checksOf(store).map(checkXml) },
+export const listHealthChecks = (store: Route53Store, { call }: Route53Request): AwsResponse =>
+  route53Response(call, {
+    HealthChecks: { HealthCheck: activeHealthChecks(store).map(checkXml) },
     Marker: '',
     IsTruncated: 'false',
     MaxItems: '100',
   });
 
-export const checksOf = ({ healthChecks }: ZoneStore): HealthCheck[] =>
+export const activeHealthChecks = ({ healthChecks }: Route53Store): HealthCheck[] =>
   [...healthChecks.values()].filter((check) => check !== null);
 
 /** @throws {AwsError} `NoSuchHealthCheck` */
-export function checkOf(store: ZoneStore, id: string): HealthCheck {
-  const found = checksOf(store).find((check) => check.id === id);
+export function requireHealthCheck(store: Route53Store, id: string): HealthCheck {
+  const found = activeHealthChecks(store).find((check) => check.id === id);
   if (found) return found;
   throw new AwsError('NoSuchHealthCheck', `No health check exists with the specified ID: ${id}`, 404);
 }
@@ -91,7 +91,7 @@ const checkXml = (check: HealthCheck): XmlObject => ({
 });
 
 /** Probes the endpoint once, at the first A record of its name. @returns whether its health state changed */
-export async function probe(store: ZoneStore, check: HealthCheck): Promise<boolean> {
+export async function probeHealthCheck(store: Route53Store, check: HealthCheck): Promise<boolean> {
   const records = store.served().flatMap((zone) => zone.records);
   const [address] = records.find(({ name, type }) => name === check.domain && type === 'A')?.values ?? [];
   const isUp = address !== undefined && (await acceptsConnection(address, check.port));

@@ -1,14 +1,17 @@
 /** Creates and deletes hosted zones and delegation sets. */
-import { AwsError, type Answer } from '../proxy/call.ts';
+import { AwsError, type AwsResponse } from '../proxy/call.ts';
 import { objectOf, textOf } from '../proxy/xml.ts';
-import { normalName } from './records.ts';
-import { changeXml, delegationSetXml, respond, zoneXml } from './render.ts';
-import type { Request } from './request.ts';
-import { apexRecords, newId, type DelegationSet, type HostedZone, type ZoneStore } from './store.ts';
+import { normalizeDnsName } from './records.ts';
+import { changeXml, delegationSetXml, route53Response, zoneXml } from './render.ts';
+import type { Route53Request } from './request.ts';
+import { apexRecords, newId, type DelegationSet, type HostedZone, type Route53Store } from './store.ts';
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html */
-export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: Request): Answer {
-  const name = normalName(textOf(fields, 'Name') ?? '');
+export function createHostedZone(
+  store: Route53Store,
+  { call, fields, changeMs }: Route53Request,
+): AwsResponse {
+  const name = normalizeDnsName(textOf(fields, 'Name') ?? '');
   const callerReference = textOf(fields, 'CallerReference') ?? '';
   if (!/^([a-z0-9_-]{1,63}\.)+$/.test(name))
     throw new AwsError('InvalidDomainName', `The domain name "${name}" is not valid`);
@@ -20,7 +23,7 @@ export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: R
   const reusable = textOf(fields, 'DelegationSetId')?.split('/').at(-1);
   const set = reusable === undefined ? undefined : store.set(reusable);
   if (set !== undefined) refuseConflict(store, name, set);
-  const delegationSet = set ?? store.openSet(undefined);
+  const delegationSet = set ?? store.createDelegationSet(undefined);
   const zone: HostedZone = {
     id: newId('Z'),
     name,
@@ -33,7 +36,7 @@ export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: R
     records: apexRecords(name, delegationSet),
   };
   store.zones.set(zone.id, zone);
-  const answer = respond(call, {
+  const answer = route53Response(call, {
     HostedZone: zoneXml(zone),
     ChangeInfo: changeXml(store.submitChange(''), changeMs),
     ...(vpcId === undefined ? { DelegationSet: delegationSetXml(delegationSet) } : {}),
@@ -43,7 +46,7 @@ export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: R
 }
 
 /** Hosted zones that share a delegation set must not have the same name or be subdomains of each other. */
-function refuseConflict(store: ZoneStore, name: string, set: DelegationSet): void {
+function refuseConflict(store: Route53Store, name: string, set: DelegationSet): void {
   const inside = (inner: string, outer: string): boolean => inner === outer || inner.endsWith(`.${outer}`);
   const conflict = [...store.zones.values()].find(
     (zone) => zone.delegationSet.id === set.id && (inside(zone.name, name) || inside(name, zone.name)),
@@ -54,7 +57,7 @@ function refuseConflict(store: ZoneStore, name: string, set: DelegationSet): voi
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_DeleteHostedZone.html */
-export function deleteHostedZone(store: ZoneStore, { call, id, changeMs }: Request): Answer {
+export function deleteHostedZone(store: Route53Store, { call, id, changeMs }: Route53Request): AwsResponse {
   const zone = store.zone(id);
   const own = zone.records.filter(
     ({ name, type }) => name === zone.name && (type === 'NS' || type === 'SOA'),
@@ -67,19 +70,20 @@ export function deleteHostedZone(store: ZoneStore, { call, id, changeMs }: Reque
   }
   store.zones.delete(id);
   if (!zone.delegationSet.reusable) store.sets.delete(zone.delegationSet.id);
-  return respond(call, { ChangeInfo: changeXml(store.submitChange(''), changeMs) });
+  return route53Response(call, { ChangeInfo: changeXml(store.submitChange(''), changeMs) });
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateReusableDelegationSet.html */
-export function createDelegationSet(store: ZoneStore, { call, fields }: Request): Answer {
+export function createDelegationSet(store: Route53Store, { call, fields }: Route53Request): AwsResponse {
   const callerReference = textOf(fields, 'CallerReference') ?? '';
   if ([...store.sets.values()].some((set) => set.callerReference === callerReference)) {
     const message = `A delegation set with the same owner and caller reference combination has already been created: ${callerReference}`;
     throw new AwsError('DelegationSetAlreadyCreated', message);
   }
   const zoneId = textOf(fields, 'HostedZoneId')?.split('/').at(-1);
-  const set = zoneId === undefined ? store.openSet(callerReference) : reuse(store, zoneId, callerReference);
-  const answer = respond(call, { DelegationSet: delegationSetXml(set) });
+  const set =
+    zoneId === undefined ? store.createDelegationSet(callerReference) : reuse(store, zoneId, callerReference);
+  const answer = route53Response(call, { DelegationSet: delegationSetXml(set) });
   return {
     ...answer,
     status: 201,
@@ -88,7 +92,7 @@ export function createDelegationSet(store: ZoneStore, { call, fields }: Request)
 }
 
 /** Makes the name servers of an existing zone reusable. */
-function reuse(store: ZoneStore, zoneId: string, callerReference: string): DelegationSet {
+function reuse(store: Route53Store, zoneId: string, callerReference: string): DelegationSet {
   const { delegationSet } = store.zone(zoneId);
   if (delegationSet.reusable) {
     throw new AwsError(
@@ -100,7 +104,7 @@ function reuse(store: ZoneStore, zoneId: string, callerReference: string): Deleg
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_DeleteReusableDelegationSet.html */
-export function deleteDelegationSet(store: ZoneStore, { call, id }: Request): Answer {
+export function deleteDelegationSet(store: Route53Store, { call, id }: Route53Request): AwsResponse {
   const set = store.set(id);
   if ([...store.zones.values()].some((zone) => zone.delegationSet === set)) {
     throw new AwsError(
@@ -109,5 +113,5 @@ export function deleteDelegationSet(store: ZoneStore, { call, id }: Request): An
     );
   }
   store.sets.delete(id);
-  return respond(call, {});
+  return route53Response(call, {});
 }

@@ -15,12 +15,12 @@ export interface RecordChange {
 const TYPES = new Set(['A', 'AAAA', 'CNAME', 'NS', 'TXT', 'SRV', 'CAA', 'SOA', 'MX', 'PTR']);
 
 /** Normalizes a name as Route 53 does: lower case, a trailing dot, and `*` escaped. */
-export function normalName(name: string): string {
+export function normalizeDnsName(name: string): string {
   const lower = name.toLowerCase().replaceAll('*', String.raw`\052`);
   return lower.endsWith('.') ? lower : `${lower}.`;
 }
 
-export function readChanges(fields: XmlObject): RecordChange[] {
+export function parseChangeBatch(fields: XmlObject): RecordChange[] {
   const changes = itemsOf(objectOf(objectOf(fields, 'ChangeBatch'), 'Changes'), 'Change');
   if (changes.length === 0) throw new AwsError('InvalidInput', 'A change batch needs at least one change');
   const read = changes.map((change) => ({
@@ -42,7 +42,7 @@ function checkBatchSize(changes: readonly RecordChange[]): void {
 }
 
 function readRecord(fields: XmlObject): RecordSet {
-  const name = normalName(textOf(fields, 'Name') ?? '');
+  const name = normalizeDnsName(textOf(fields, 'Name') ?? '');
   const type = textOf(fields, 'Type') ?? '';
   const identifier = textOf(fields, 'SetIdentifier');
   const weight = textOf(fields, 'Weight');
@@ -77,7 +77,7 @@ function readRecord(fields: XmlObject): RecordSet {
       : {
           alias: {
             zoneId: textOf(target, 'HostedZoneId') ?? '',
-            name: normalName(textOf(target, 'DNSName') ?? ''),
+            name: normalizeDnsName(textOf(target, 'DNSName') ?? ''),
             evaluateHealth: textOf(target, 'EvaluateTargetHealth') === 'true',
           },
         }),
@@ -85,7 +85,7 @@ function readRecord(fields: XmlObject): RecordSet {
 }
 
 /** Returns the hosted zone's records after the changes. @throws {AwsError} `InvalidChangeBatch`, listing every problem */
-export function changed(zone: HostedZone, changes: readonly RecordChange[]): readonly RecordSet[] {
+export function applyRecordChanges(zone: HostedZone, changes: readonly RecordChange[]): readonly RecordSet[] {
   const records = new Map(zone.records.map((record) => [keyOf(record), record]));
   const problems: string[] = [];
   for (const { action, record } of changes) {
@@ -95,7 +95,7 @@ export function changed(zone: HostedZone, changes: readonly RecordChange[]): rea
     else records.set(keyOf(record), record);
   }
   if (problems.length > 0) throw new AwsError('InvalidChangeBatch', `[${problems.join(', ')}]`);
-  return [...records.values()].sort(byName);
+  return [...records.values()].sort(compareRecordSets);
 }
 
 const keyOf = ({ name, type, weighted }: RecordSet): string =>
@@ -158,18 +158,18 @@ function sameRecord(a: RecordSet, b: RecordSet): boolean {
 const reversed = (name: string): string => name.split('.').reverse().join('.');
 
 /** Route 53's sort order: by labels from right to left, then by type, then by set identifier. */
-export function byName(a: RecordSet, b: RecordSet): number {
+export function compareRecordSets(a: RecordSet, b: RecordSet): number {
   const [x, y] = [a, b].map((each) => keyOf({ ...each, name: reversed(each.name) })) as [string, string];
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
 /** Whether the record sorts at or after the start position of a list request. */
-export function notBefore(record: RecordSet, query: URLSearchParams): boolean {
+export function isAtOrAfterListStart(record: RecordSet, query: URLSearchParams): boolean {
   const name = query.get('name');
   if (name === null) return true;
   const weighted = { identifier: query.get('identifier') ?? '', weight: 0 };
-  const start = { name: normalName(name), type: query.get('type') ?? '', values: [], weighted };
-  return byName(record, start) >= 0;
+  const start = { name: normalizeDnsName(name), type: query.get('type') ?? '', values: [], weighted };
+  return compareRecordSets(record, start) >= 0;
 }
 
 /** Returns the reason why Route 53 would reject the record's values, or undefined if they are valid. */

@@ -1,11 +1,11 @@
 /** Builds Route 53's XML responses. */
-import type { Answer, Call } from '../proxy/call.ts';
+import type { AwsResponse, AwsCall } from '../proxy/call.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 import type { Change, DelegationSet, HostedZone, RecordSet } from './store.ts';
 
 const NAMESPACE = 'https://route53.amazonaws.com/doc/2013-04-01/';
 
-export function respond(call: Call, fields: XmlObject): Answer {
+export function route53Response(call: AwsCall, fields: XmlObject): AwsResponse {
   const document = { name: `${call.action}Response`, fields: { '@xmlns': NAMESPACE, ...fields } };
   return { status: 200, headers: {}, document };
 }

@@ -1,9 +1,9 @@
-import type { Call } from '../proxy/call.ts';
+import type { AwsCall } from '../proxy/call.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
 /** A parsed Route 53 request. */
-export interface Request {
-  readonly call: Call;
+export interface Route53Request {
+  readonly call: AwsCall;
   /** Last id in the path. */
   readonly id: string;
   /** Content of the body's root element. */

@@ -4,29 +4,34 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/Welcome.html
  */
 import type { SandboxAddresses } from '../../network/model.ts';
-import type { Answer, Call, Next, Rule } from '../proxy/call.ts';
-import { checkOf, createHealthCheck, deleteHealthCheck, listHealthChecks } from './health-checks.ts';
+import type { AwsResponse, AwsCall, NextHandler, ProxyRule } from '../proxy/call.ts';
+import {
+  requireHealthCheck,
+  createHealthCheck,
+  deleteHealthCheck,
+  listHealthChecks,
+} from './health-checks.ts';
 import { createDelegationSet, createHostedZone, deleteDelegationSet, deleteHostedZone } from './lifecycle.ts';
-import { changed, notBefore, readChanges } from './records.ts';
-import { changeXml, delegationSetXml, recordXml, respond, zoneXml } from './render.ts';
-import type { Request } from './request.ts';
-import { ZoneStore } from './store.ts';
+import { applyRecordChanges, isAtOrAfterListStart, parseChangeBatch } from './records.ts';
+import { changeXml, delegationSetXml, recordXml, route53Response, zoneXml } from './render.ts';
+import type { Route53Request } from './request.ts';
+import { Route53Store } from './store.ts';
 import { itemsOf, objectOf, parseXml, textOf } from '../proxy/xml.ts';
 
-type Handler = (store: ZoneStore, request: Request) => Answer;
+type Handler = (store: Route53Store, request: Route53Request) => AwsResponse;
 
 /** Actions that change the data served by the name servers. */
 const CHANGES = new Set(['CreateHostedZone', 'DeleteHostedZone', 'ChangeResourceRecordSets']);
 
-export class Route53 implements Rule {
+export class Route53 implements ProxyRule {
   readonly name = 'route53';
   readonly actions = ['route53:*'];
-  readonly store: ZoneStore;
+  readonly store: Route53Store;
   readonly #changeMs: number;
   readonly #listeners: Array<() => void> = [];
 
   constructor(addresses: SandboxAddresses, changeMs: number) {
-    this.store = new ZoneStore(addresses);
+    this.store = new Route53Store(addresses);
     this.#changeMs = changeMs;
   }
 
@@ -35,7 +40,7 @@ export class Route53 implements Rule {
     this.#listeners.push(listener);
   }
 
-  async apply(call: Call, next: Next): Promise<Answer> {
+  async apply(call: AwsCall, next: NextHandler): Promise<AwsResponse> {
     const handler = HANDLERS[call.action];
     if (handler === undefined) return next(call);
     const id = /\/(?:hostedzone|change|delegationset|healthcheck)\/([^/]+)/.exec(call.path)?.[1] ?? '';
@@ -59,31 +64,32 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const vpc =
       zone.vpc === undefined ? {} : { VPCs: { VPC: [{ VPCRegion: zone.vpc.region, VPCId: zone.vpc.id }] } };
     const servers = zone.vpc === undefined ? { DelegationSet: delegationSetXml(zone.delegationSet) } : {};
-    return respond(call, { HostedZone: zoneXml(zone), ...servers, ...vpc });
+    return route53Response(call, { HostedZone: zoneXml(zone), ...servers, ...vpc });
   },
-  GetHostedZoneCount: (store, { call }) => respond(call, { HostedZoneCount: String(store.zones.size) }),
+  GetHostedZoneCount: (store, { call }) =>
+    route53Response(call, { HostedZoneCount: String(store.zones.size) }),
   ListHostedZones: listHostedZones,
   ListHostedZonesByName: listHostedZones,
   UpdateHostedZoneComment: (store, { call, id, fields }) => {
     const zone = store.zone(id);
     zone.comment = textOf(fields, 'Comment') ?? '';
-    return respond(call, { HostedZone: zoneXml(zone) });
+    return route53Response(call, { HostedZone: zoneXml(zone) });
   },
   ChangeResourceRecordSets: (store, { call, id, fields, changeMs }) => {
     const zone = store.zone(id);
-    zone.records = changed(zone, readChanges(fields));
+    zone.records = applyRecordChanges(zone, parseChangeBatch(fields));
     zone.serial += 1;
     const change = store.submitChange(textOf(objectOf(fields, 'ChangeBatch'), 'Comment') ?? '');
-    return respond(call, { ChangeInfo: changeXml(change, changeMs) });
+    return route53Response(call, { ChangeInfo: changeXml(change, changeMs) });
   },
   ListResourceRecordSets: listRecords,
   GetChange: (store, { call, id, changeMs }) =>
-    respond(call, { ChangeInfo: changeXml(store.change(id), changeMs) }),
+    route53Response(call, { ChangeInfo: changeXml(store.change(id), changeMs) }),
   GetReusableDelegationSet: (store, { call, id }) =>
-    respond(call, { DelegationSet: delegationSetXml(store.set(id)) }),
+    route53Response(call, { DelegationSet: delegationSetXml(store.set(id)) }),
   ListReusableDelegationSets: (store, { call }) => {
     const sets = [...store.sets.values()].filter((set) => set.reusable);
-    return respond(call, {
+    return route53Response(call, {
       DelegationSets: { DelegationSet: sets.map((set) => delegationSetXml(set)) },
       Marker: '',
       IsTruncated: 'false',
@@ -96,21 +102,21 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
       all[textOf(tag, 'Key') ?? ''] = textOf(tag, 'Value') ?? '';
     const removed = objectOf(fields, 'RemoveTagKeys')['Key'];
     for (const key of Array.isArray(removed) ? removed : [removed]) delete all[String(key)];
-    return respond(call, {});
+    return route53Response(call, {});
   },
   ListTagsForResource: (store, { call, id }) => {
     const tags = Object.entries(taggedBy(store, call, id).tags).map(([Key, Value]) => ({ Key, Value }));
-    return respond(call, {
+    return route53Response(call, {
       ResourceTagSet: { ResourceType: typeIn(call), ResourceId: id, Tags: { Tag: tags } },
     });
   },
 };
 
-const typeIn = ({ path }: Call): string => (path.includes('/healthcheck/') ? 'healthcheck' : 'hostedzone');
-const taggedBy = (store: ZoneStore, call: Call, id: string) =>
-  typeIn(call) === 'healthcheck' ? checkOf(store, id) : store.zone(id);
+const typeIn = ({ path }: AwsCall): string => (path.includes('/healthcheck/') ? 'healthcheck' : 'hostedzone');
+const taggedBy = (store: Route53Store, call: AwsCall, id: string) =>
+  typeIn(call) === 'healthcheck' ? requireHealthCheck(store, id) : store.zone(id);
 
-function listHostedZones(store: ZoneStore, { call }: Request): Answer {
+function listHostedZones(store: Route53Store, { call }: Route53Request): AwsResponse {
   const { query } = call;
   const maxItems = Number(query.get('maxitems') ?? '100');
   const byName = call.action === 'ListHostedZonesByName';
@@ -138,7 +144,7 @@ function listHostedZones(store: ZoneStore, { call }: Request): Answer {
         ...(rest && { NextDNSName: rest.name, NextHostedZoneId: rest.id }),
       }
     : { Marker: marker ?? '', ...(rest && { NextMarker: rest.id }) };
-  return respond(call, {
+  return route53Response(call, {
     HostedZones: { HostedZone: zones.slice(0, maxItems).map((zone) => zoneXml(zone)) },
     IsTruncated: String(rest !== undefined),
     MaxItems: String(maxItems),
@@ -146,12 +152,12 @@ function listHostedZones(store: ZoneStore, { call }: Request): Answer {
   });
 }
 
-function listRecords(store: ZoneStore, { call, id }: Request): Answer {
+function listRecords(store: Route53Store, { call, id }: Route53Request): AwsResponse {
   const { query } = call;
   const maxItems = Math.min(Number(query.get('maxitems') ?? '300'), 300);
-  const records = store.zone(id).records.filter((each) => notBefore(each, query));
+  const records = store.zone(id).records.filter((each) => isAtOrAfterListStart(each, query));
   const rest = records[maxItems];
-  return respond(call, {
+  return route53Response(call, {
     ResourceRecordSets: { ResourceRecordSet: records.slice(0, maxItems).map((record) => recordXml(record)) },
     IsTruncated: String(rest !== undefined),
     MaxItems: String(maxItems),

@@ -65,7 +65,7 @@ const TOP_LEVELS = ['com', 'net', 'org', 'co.uk'];
 /** A /24 holds 64 groups of four addresses. The first group is not used. */
 const MAX_SETS = 63;
 
-export class ZoneStore {
+export class Route53Store {
   readonly zones = new Map<string, HostedZone>();
   readonly sets = new Map<string, DelegationSet>();
   readonly changes = new Map<string, Change>();
@@ -80,7 +80,7 @@ export class ZoneStore {
   }
 
   /** Creates a delegation set with four dedicated name servers. */
-  openSet(callerReference: string | undefined): DelegationSet {
+  createDelegationSet(callerReference: string | undefined): DelegationSet {
     const taken = new Set([...this.sets.values()].map((set) => set.addresses[0]));
     const prefix = this.#addresses.nameServerCidr.replace(/\.\d+\/\d+$/, '');
     for (let index = 1; index <= MAX_SETS; index++) {

@@ -3,9 +3,9 @@
  * token with different parameters, or for a terminated instance, is an error.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
-import { AwsError, succeeded, type Answer, type Call, type Rule } from '../proxy/call.ts';
+import { AwsError, succeeded, type AwsResponse, type AwsCall, type ProxyRule } from '../proxy/call.ts';
 import { kindOfId } from '../proxy/kinds.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** For each action, the response field that holds the created resource and the field that holds its id. */
@@ -23,10 +23,10 @@ const CREATED: Readonly<Record<string, { readonly field: string | undefined; rea
 interface Remembered {
   readonly fingerprint: string;
   readonly ids: readonly string[];
-  readonly answer: Answer;
+  readonly answer: AwsResponse;
 }
 
-export function clientTokens(world: World): Rule {
+export function clientTokensRule(world: AwsWorld): ProxyRule {
   const remembered = new Map<string, Remembered>();
   return {
     name: 'client-tokens',
@@ -48,7 +48,7 @@ export function clientTokens(world: World): Rule {
 }
 
 /** A RunInstances token is scoped to the availability zone, if the request implies one. */
-async function zoneOf(world: World, call: Call): Promise<string> {
+async function zoneOf(world: AwsWorld, call: AwsCall): Promise<string> {
   if (call.action !== 'RunInstances') return '';
   const subnetId = call.params.get('SubnetId') ?? call.params.get('NetworkInterface.1.SubnetId');
   if (subnetId === null) return call.params.get('Placement.AvailabilityZone') ?? '';
@@ -56,19 +56,24 @@ async function zoneOf(world: World, call: Call): Promise<string> {
   return textOf(itemsOf(subnets, 'subnetSet')[0], 'availabilityZone') ?? '';
 }
 
-function fingerprintOf(call: Call): string {
+function fingerprintOf(call: AwsCall): string {
   const pairs = [...call.params].filter(([name]) => !['ClientToken', 'Version', 'DryRun'].includes(name));
   return JSON.stringify(pairs.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-function idsOf(call: Call, answer: Answer): string[] {
+function idsOf(call: AwsCall, answer: AwsResponse): string[] {
   const { field, id } = CREATED[call.action]!;
   const fields = answer.document?.fields ?? {};
   const created = field === undefined ? [fields] : itemsOf(fields, field);
   return created.flatMap((each) => textOf(each, id) ?? []);
 }
 
-async function repeat(world: World, call: Call, known: Remembered, fingerprint: string): Promise<Answer> {
+async function repeat(
+  world: AwsWorld,
+  call: AwsCall,
+  known: Remembered,
+  fingerprint: string,
+): Promise<AwsResponse> {
   if (known.fingerprint !== fingerprint) {
     const message =
       'The client token you have provided is associated with a resource with different parameters.';
@@ -90,7 +95,7 @@ async function repeat(world: World, call: Call, known: Remembered, fingerprint: 
     : { ...known.answer, document: { name, fields: { ...known.answer.document?.fields, ...now } } };
 }
 
-function refuseTerminated(world: World, ids: readonly string[]): void {
+function refuseTerminated(world: AwsWorld, ids: readonly string[]): void {
   for (const id of ids) {
     const state = world.instances.get(id)?.state;
     if (state !== 'terminated' && state !== 'shutting-down') continue;
@@ -99,7 +104,7 @@ function refuseTerminated(world: World, ids: readonly string[]): void {
   }
 }
 
-function currentResponseFields(call: Call, described: XmlObject, set: string): XmlObject | undefined {
+function currentResponseFields(call: AwsCall, described: XmlObject, set: string): XmlObject | undefined {
   const { field } = CREATED[call.action]!;
   if (call.action === 'RunInstances') {
     const instances = itemsOf(described, 'reservationSet').flatMap((each) => itemsOf(each, 'instancesSet'));

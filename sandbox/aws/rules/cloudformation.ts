@@ -5,8 +5,8 @@
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
  */
 import { randomUUID } from 'node:crypto';
-import { AwsError, structuresOf, type Call, type Rule } from '../proxy/call.ts';
-import { STACK_RESOURCES, type Created, type StackConnection } from './stack-resources.ts';
+import { AwsError, structListParam, type AwsCall, type ProxyRule } from '../proxy/call.ts';
+import { STACK_RESOURCES, type CreatedStackResource, type StackConnection } from './stack-resources.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
 interface ChangeSet {
@@ -26,7 +26,7 @@ interface Stack {
 
 type Account = Omit<StackConnection, 'endpoint'>;
 
-export function cloudFormation(account: Account): Rule {
+export function cloudFormationRule(account: Account): ProxyRule {
   const service = new CloudFormation(account);
   return {
     name: 'cloudformation',
@@ -48,7 +48,7 @@ class CloudFormation {
     this.#account = account;
   }
 
-  async answer({ action, params, headers }: Call): Promise<XmlObject> {
+  async answer({ action, params, headers }: AwsCall): Promise<XmlObject> {
     const name = params.get('StackName') ?? '';
     const id = params.get('ChangeSetName') ?? '';
     switch (action) {
@@ -84,7 +84,7 @@ class CloudFormation {
   #createChangeSet(stack: string, params: URLSearchParams): XmlObject {
     if (params.get('ChangeSetType') === 'CREATE')
       this.#stacks.set(stack, { status: 'REVIEW_IN_PROGRESS', resources: [], outputs: [], events: [] });
-    const given = structuresOf(params, 'Parameters.member').filter((one) => one.has('ParameterValue'));
+    const given = structListParam(params, 'Parameters.member').filter((one) => one.has('ParameterValue'));
     const parameters = Object.fromEntries(
       given.map((one) => [one.get('ParameterKey') ?? '', one.get('ParameterValue') ?? '']),
     );
@@ -169,7 +169,7 @@ class StackCreation {
   readonly #template: Template;
   readonly #parameters: Readonly<Record<string, string>>;
   readonly #connection: StackConnection;
-  readonly #created = new Map<string, Created>();
+  readonly #created = new Map<string, CreatedStackResource>();
 
   constructor(template: Template, parameters: Readonly<Record<string, string>>, connection: StackConnection) {
     this.#template = template;
@@ -177,7 +177,7 @@ class StackCreation {
     this.#connection = connection;
   }
 
-  async create(name: string): Promise<Created> {
+  async create(name: string): Promise<CreatedStackResource> {
     const known = this.#created.get(name);
     if (known !== undefined) return known;
     const { Type = '', Properties } = this.#template.Resources[name] ?? {};

@@ -2,11 +2,11 @@
  * Returns the machine's console output.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html
  */
-import { ec2Answer, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { ec2Response, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function consoleOutput(world: World): Rule {
+export function consoleOutputRule(world: AwsWorld): ProxyRule {
   return {
     name: 'console-output',
     actions: ['ec2:GetConsoleOutput'],
@@ -14,7 +14,7 @@ export function consoleOutput(world: World): Rule {
       const record = requireInstance(world, call.params.get('InstanceId') ?? '');
       const text = await world.instances.console(record);
       const output = Buffer.from(text).toString('base64');
-      return ec2Answer(call, { instanceId: record.id, timestamp: new Date().toISOString(), output });
+      return ec2Response(call, { instanceId: record.id, timestamp: new Date().toISOString(), output });
     },
   };
 }

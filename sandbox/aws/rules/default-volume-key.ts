@@ -2,18 +2,18 @@
  * The account's default KMS key for EBS, which the emulator cannot report.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetEbsDefaultKmsKeyId.html
  */
-import { ec2Answer, type Rule } from '../proxy/call.ts';
+import { ec2Response, type ProxyRule } from '../proxy/call.ts';
 
 const AWS_MANAGED = 'alias/aws/ebs';
 
-export function defaultVolumeKey(): Rule {
+export function defaultVolumeKeyRule(): ProxyRule {
   let kmsKeyId = AWS_MANAGED;
   return {
     name: 'default-volume-key',
     actions: ['Get', 'Modify', 'Reset'].map((verb) => `ec2:${verb}EbsDefaultKmsKeyId`),
     async apply(call) {
       if (!call.action.startsWith('Get')) kmsKeyId = call.params.get('KmsKeyId') ?? AWS_MANAGED;
-      return ec2Answer(call, { kmsKeyId });
+      return ec2Response(call, { kmsKeyId });
     },
   };
 }

@@ -2,14 +2,14 @@
  * Rejects the deletion of resources that are still in use.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html: DependencyViolation
  */
-import { AwsError, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 interface Deletion {
   readonly parameter: string;
   /** Returns the error message if something blocks the deletion. */
-  readonly blocker: (world: World, id: string) => Promise<string | undefined>;
+  readonly blocker: (world: AwsWorld, id: string) => Promise<string | undefined>;
 }
 
 const DELETIONS: Readonly<Record<string, Deletion>> = {
@@ -50,7 +50,7 @@ const DELETIONS: Readonly<Record<string, Deletion>> = {
   },
 };
 
-export function dependencies(world: World): Rule {
+export function dependenciesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'dependencies',
     actions: Object.keys(DELETIONS).map((action) => `ec2:${action}`),
@@ -64,7 +64,7 @@ export function dependencies(world: World): Rule {
   };
 }
 
-async function vpcBlocker(world: World, id: string): Promise<string | undefined> {
+async function vpcBlocker(world: AwsWorld, id: string): Promise<string | undefined> {
   const [subnets, gateways, interfaces, groups, tables, endpoints, acls] = await Promise.all([
     find(world, 'DescribeSubnets', 'subnetSet', 'vpc-id', id),
     find(world, 'DescribeInternetGateways', 'internetGatewaySet', 'attachment.vpc-id', id),
@@ -86,7 +86,7 @@ async function vpcBlocker(world: World, id: string): Promise<string | undefined>
 const isMain = (table: XmlObject): boolean =>
   itemsOf(table, 'associationSet').some((each) => each['main'] === 'true');
 
-async function groupBlocker(world: World, id: string): Promise<string | undefined> {
+async function groupBlocker(world: AwsWorld, id: string): Promise<string | undefined> {
   const [group] = itemsOf(
     await world.read('DescribeSecurityGroups', { 'GroupId.1': id }),
     'securityGroupInfo',
@@ -117,7 +117,7 @@ function refersTo(group: XmlObject, id: string): boolean {
 }
 
 async function find(
-  world: World,
+  world: AwsWorld,
   action: string,
   set: string,
   filter: string,

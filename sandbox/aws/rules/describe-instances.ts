@@ -3,18 +3,18 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html
  */
 import { STATE_CODES, type InstanceRecord } from '../ec2/instance-record.ts';
-import { presentInstance, stateXml, stillSeen } from '../ec2/instance-view.ts';
+import { correctInstanceDescription, stateXml, isInstanceListed } from '../ec2/instance-view.ts';
 import {
   AwsError,
   filtersOf,
-  listOf,
+  listParam,
   matchesPattern,
   setFilters,
-  type Call,
+  type AwsCall,
   type Filter,
-  type Rule,
+  type ProxyRule,
 } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf } from '../proxy/xml.ts';
 
 /** Filters that the proxy evaluates itself, because the emulator's values are wrong. */
@@ -33,12 +33,12 @@ const LIVE_ONLY_FILTERS = /^(vpc-id|subnet-id|private-ip-address|network-interfa
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
 const UNREACHABLE = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
 
-export function describeInstances(world: World): Rule {
+export function describeInstancesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'describe-instances',
     actions: ['ec2:DescribeInstances', 'ec2:DescribeInstanceStatus'],
     async apply(call, next) {
-      for (const id of listOf(call.params, 'InstanceId')) requireInstance(world, id);
+      for (const id of listParam(call.params, 'InstanceId')) requireInstance(world, id);
       const { own, living } = takeFilters(call);
       const all = call.params.get('IncludeAllInstances') === 'true';
       if (call.action === 'DescribeInstanceStatus') call.params.set('IncludeAllInstances', 'true');
@@ -46,7 +46,7 @@ export function describeInstances(world: World): Rule {
       const fields = answer.document?.fields ?? {};
       const wanted = (id: unknown): boolean => {
         const record = world.instances.get(String(id));
-        if (record === undefined || !stillSeen(world, record)) return false;
+        if (record === undefined || !isInstanceListed(world, record)) return false;
         return (
           own.every((filter) => matchesOwnFilter(filter, record)) &&
           !(living && record.state === 'terminated')
@@ -68,7 +68,7 @@ export function describeInstances(world: World): Rule {
       const reservations = itemsOf(fields, 'reservationSet');
       for (const reservation of reservations) {
         const instances = itemsOf(reservation, 'instancesSet').filter((each) => wanted(each['instanceId']));
-        for (const instance of instances) presentInstance(world, instance);
+        for (const instance of instances) correctInstanceDescription(world, instance);
         reservation['instancesSet'] = { item: instances };
       }
       const shown = reservations.filter((each) => itemsOf(each, 'instancesSet').length > 0);
@@ -79,13 +79,13 @@ export function describeInstances(world: World): Rule {
 }
 
 /** Looks up an instance. @throws {AwsError} if it does not exist or is no longer listed */
-export function requireInstance(world: World, id: string): InstanceRecord {
+export function requireInstance(world: AwsWorld, id: string): InstanceRecord {
   const record = world.instances.get(id);
-  if (record !== undefined && stillSeen(world, record)) return record;
+  if (record !== undefined && isInstanceListed(world, record)) return record;
   throw new AwsError('InvalidInstanceID.NotFound', `The instance ID '${id}' does not exist`);
 }
 
-function takeFilters(call: Call): { own: Filter[]; living: boolean } {
+function takeFilters(call: AwsCall): { own: Filter[]; living: boolean } {
   const filters = filtersOf(call.params);
   const own = filters.filter(({ name }) => name in OWN_FILTERS);
   if (own.length > 0)

@@ -2,10 +2,10 @@
  * Simulates IAM's eventual consistency: a role that was just removed from its instance profile still counts as in use.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_DeleteRole.html: DeleteConflict
  */
-import { AwsError, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 
-export function detachedRoles({ delays }: World): Rule {
+export function detachedRolesRule({ delays }: AwsWorld): ProxyRule {
   const until = new Map<string, number>();
   return {
     name: 'detached-roles',

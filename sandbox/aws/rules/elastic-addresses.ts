@@ -5,12 +5,19 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ReleaseAddress.html
  */
 import { freeElasticAddress } from '../ec2/addresses.ts';
-import { AwsError, ec2Answer, type Answer, type Call, type Next, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import {
+  AwsError,
+  ec2Response,
+  type AwsResponse,
+  type AwsCall,
+  type NextHandler,
+  type ProxyRule,
+} from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-type Handler = (world: World, call: Call, next: Next) => Promise<Answer>;
+type Handler = (world: AwsWorld, call: AwsCall, next: NextHandler) => Promise<AwsResponse>;
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
   AllocateAddress: async (world, call, next) => {
@@ -31,7 +38,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function elasticAddresses(world: World): Rule {
+export function elasticAddressesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'elastic-addresses',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -40,13 +47,13 @@ export function elasticAddresses(world: World): Rule {
 }
 
 /** Disassociates first, or the emulator would keep the address's old association and the interface's old address. */
-async function associate(world: World, call: Call, next: Next): Promise<Answer> {
+async function associate(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const { params } = call;
   const address = await requireAddress(world, call);
   const interfaceId = targetInterface(world, params);
   const associationId = textOf(address, 'associationId');
   if (associationId !== undefined && address['networkInterfaceId'] === interfaceId) {
-    return ec2Answer(call, { return: 'true', associationId });
+    return ec2Response(call, { return: 'true', associationId });
   }
   if (associationId !== undefined && params.get('AllowReassociation') === 'false') {
     const message = `resource ${textOf(address, 'allocationId')} is already associated with associate-id ${associationId}`;
@@ -67,7 +74,7 @@ async function associate(world: World, call: Call, next: Next): Promise<Answer> 
   return next(call);
 }
 
-function targetInterface(world: World, params: URLSearchParams): string {
+function targetInterface(world: AwsWorld, params: URLSearchParams): string {
   const interfaceId = params.get('NetworkInterfaceId');
   const record =
     interfaceId === null
@@ -78,7 +85,7 @@ function targetInterface(world: World, params: URLSearchParams): string {
   throw new AwsError('InvalidInstanceID', message);
 }
 
-async function requireAddress(world: World, { params }: Call): Promise<XmlObject> {
+async function requireAddress(world: AwsWorld, { params }: AwsCall): Promise<XmlObject> {
   const id = params.get('AllocationId');
   const wanted: Record<string, string> =
     id === null ? { 'PublicIp.1': params.get('PublicIp') ?? '' } : { 'AllocationId.1': id };

@@ -3,11 +3,11 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
-import type { Answer, Call, Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsResponse, AwsCall, ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { textOf, type XmlObject } from '../proxy/xml.ts';
 
-export function identities(world: World): Rule {
+export function stsRule(world: AwsWorld): ProxyRule {
   return {
     name: 'identities',
     actions: ['sts:GetCallerIdentity', 'sts:AssumeRole'],
@@ -21,11 +21,11 @@ export function identities(world: World): Rule {
   };
 }
 
-async function assumeRole(world: World, call: Call): Promise<Answer> {
+async function assumeRole(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
   const roleArn = call.params.get('RoleArn') ?? '';
   const sessionName = call.params.get('RoleSessionName') ?? '';
   const roleName = roleArn.split('/').at(-1) ?? '';
-  const found = await world.emulator.ask('iam', 'GetRole', { RoleName: roleName });
+  const found = await world.emulator.query('iam', 'GetRole', { RoleName: roleName });
   const id = textOf(found, 'Role', 'RoleId') ?? '';
   const seconds = Number(call.params.get('DurationSeconds') ?? '3600');
   const { accessKeyId, secretAccessKey, token, expiration } = world.identities.openSession(
@@ -45,7 +45,7 @@ async function assumeRole(world: World, call: Call): Promise<Answer> {
   });
 }
 
-function stsResponse(call: Call, result: XmlObject): Answer {
+function stsResponse(call: AwsCall, result: XmlObject): AwsResponse {
   const fields = {
     '@xmlns': 'https://sts.amazonaws.com/doc/2011-06-15/',
     [`${call.action}Result`]: result,

@@ -5,21 +5,21 @@
 import {
   AwsError,
   deleteParams,
-  ec2Answer,
+  ec2Response,
   filtersOf,
-  listOf,
+  listParam,
   matchesPattern,
-  structuresOf,
-  type Answer,
-  type Call,
-  type Next,
-  type Rule,
+  structListParam,
+  type AwsResponse,
+  type AwsCall,
+  type NextHandler,
+  type ProxyRule,
 } from '../proxy/call.ts';
 import { kindOfId } from '../proxy/kinds.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, type XmlObject } from '../proxy/xml.ts';
 
-export function imageTags(world: World): Rule {
+export function imageTagsRule(world: AwsWorld): ProxyRule {
   return {
     name: 'image-tags',
     actions: ['ec2:CreateTags', 'ec2:DeleteTags', 'ec2:DescribeTags'],
@@ -28,8 +28,8 @@ export function imageTags(world: World): Rule {
   };
 }
 
-async function change(world: World, call: Call, next: Next): Promise<Answer> {
-  const ids = listOf(call.params, 'ResourceId');
+async function change(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
+  const ids = listParam(call.params, 'ResourceId');
   const own = ids.filter((id) => /^(ami|snap)-/.test(id));
   if (own.length === 0) return next(call);
   const tagged = own.map((id) => {
@@ -38,7 +38,7 @@ async function change(world: World, call: Call, next: Next): Promise<Answer> {
     throw new AwsError(kindOfId(id)?.notFound ?? 'InvalidID', `The ID '${id}' does not exist`);
   });
   for (const resource of tagged) {
-    for (const tag of structuresOf(call.params, 'Tag')) {
+    for (const tag of structListParam(call.params, 'Tag')) {
       const key = tag.get('Key') ?? '';
       const value = tag.get('Value');
       if (call.action === 'CreateTags') resource.tags[key] = value ?? '';
@@ -48,13 +48,13 @@ async function change(world: World, call: Call, next: Next): Promise<Answer> {
   }
   world.images.save();
   const others = ids.filter((id) => !own.includes(id));
-  if (others.length === 0) return ec2Answer(call, { return: 'true' });
+  if (others.length === 0) return ec2Response(call, { return: 'true' });
   deleteParams(call.params, 'ResourceId');
   others.forEach((id, i) => call.params.set(`ResourceId.${i + 1}`, id));
   return next(call);
 }
 
-async function describe(world: World, call: Call, next: Next): Promise<Answer> {
+async function describe(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const filters = filtersOf(call.params);
   const answer = await next(call);
   const own: XmlObject[] = [];

@@ -7,13 +7,28 @@
  */
 import { describeImages, imageAttribute, imageState } from '../ec2/image-view.ts';
 import { newId, ROOT_DEVICE } from '../ec2/images.ts';
-import { freeName, newImage, newSnapshot, ownImage, requireImage } from '../ec2/new-image.ts';
-import { AwsError, ec2Answer, structuresOf, type Answer, type Call, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import {
+  requireUnusedImageName,
+  newImage,
+  newSnapshot,
+  requireOwnedImage,
+  requireImage,
+} from '../ec2/new-image.ts';
+import {
+  AwsError,
+  ec2Response,
+  structListParam,
+  type AwsResponse,
+  type AwsCall,
+  type ProxyRule,
+} from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-const HANDLERS: Readonly<Record<string, (world: World, call: Call) => Promise<Answer> | Answer>> = {
+const HANDLERS: Readonly<
+  Record<string, (world: AwsWorld, call: AwsCall) => Promise<AwsResponse> | AwsResponse>
+> = {
   CreateImage: createImage,
   RegisterImage: registerImage,
   CopyImage: copyImage,
@@ -23,7 +38,7 @@ const HANDLERS: Readonly<Record<string, (world: World, call: Call) => Promise<An
   ModifyImageAttribute: modifyImageAttribute,
 };
 
-export function images(world: World): Rule {
+export function imagesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'images',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -31,9 +46,9 @@ export function images(world: World): Rule {
   };
 }
 
-async function createImage(world: World, call: Call): Promise<Answer> {
+async function createImage(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
   const record = requireInstance(world, call.params.get('InstanceId') ?? '');
-  const name = freeName(world, call);
+  const name = requireUnusedImageName(world, call);
   if (record.state !== 'stopped' && record.state !== 'running') {
     throw new AwsError(
       'IncorrectState',
@@ -59,12 +74,14 @@ async function createImage(world: World, call: Call): Promise<Answer> {
   });
   const image = newImage(world, call, snapshot, { id, name });
   world.images.addImage({ ...image, sourceInstanceId: record.id, sourceImageId: record.imageId });
-  return ec2Answer(call, { imageId: id });
+  return ec2Response(call, { imageId: id });
 }
 
-function registerImage(world: World, call: Call): Answer {
-  const name = freeName(world, call);
-  const mapping = structuresOf(call.params, 'BlockDeviceMapping').find((each) => each.has('Ebs.SnapshotId'));
+function registerImage(world: AwsWorld, call: AwsCall): AwsResponse {
+  const name = requireUnusedImageName(world, call);
+  const mapping = structListParam(call.params, 'BlockDeviceMapping').find((each) =>
+    each.has('Ebs.SnapshotId'),
+  );
   const snapshotId = mapping?.get('Ebs.SnapshotId') ?? '';
   const snapshot = world.images.snapshot(snapshotId);
   if (snapshot === undefined)
@@ -79,12 +96,12 @@ function registerImage(world: World, call: Call): Answer {
   const rootDeviceName = call.params.get('RootDeviceName') ?? ROOT_DEVICE;
   const imdsSupport = call.params.get('ImdsSupport');
   world.images.addImage({ ...image, rootDeviceName, ...(imdsSupport === null ? {} : { imdsSupport }) });
-  return ec2Answer(call, { imageId: image.id });
+  return ec2Response(call, { imageId: image.id });
 }
 
-function copyImage(world: World, call: Call): Answer {
+function copyImage(world: AwsWorld, call: AwsCall): AwsResponse {
   const source = requireImage(world, call.params.get('SourceImageId') ?? '');
-  const name = freeName(world, call);
+  const name = requireUnusedImageName(world, call);
   const id = newId('ami-');
   const kmsKeyId = call.params.get('KmsKeyId');
   const snapshot = newSnapshot(world, call, {
@@ -105,19 +122,19 @@ function copyImage(world: World, call: Call): Answer {
     rootDeviceName: source.rootDeviceName,
     sourceImageId: source.id,
   });
-  return ec2Answer(call, { imageId: id });
+  return ec2Response(call, { imageId: id });
 }
 
-async function deregisterImage(world: World, call: Call): Promise<Answer> {
-  const image = ownImage(world, call.params.get('ImageId') ?? '');
+async function deregisterImage(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+  const image = requireOwnedImage(world, call.params.get('ImageId') ?? '');
   world.images.removeImage(image.id);
   if (call.params.get('DeleteAssociatedSnapshots') === 'true') world.images.removeSnapshot(image.snapshotId);
   await world.images.removeUnused(world.instances.layersInUse());
-  return ec2Answer(call, { return: 'true' });
+  return ec2Response(call, { return: 'true' });
 }
 
-function modifyImageAttribute(world: World, call: Call): Answer {
-  const image = ownImage(world, call.params.get('ImageId') ?? '');
+function modifyImageAttribute(world: AwsWorld, call: AwsCall): AwsResponse {
+  const image = requireOwnedImage(world, call.params.get('ImageId') ?? '');
   if (imageState(image) === 'pending') {
     const message = `The AMI ID '${image.id}' is currently pending and may not be used for this operation`;
     throw new AwsError('InvalidAMIID.Unavailable', message);
@@ -128,10 +145,11 @@ function modifyImageAttribute(world: World, call: Call): Answer {
     (params.get('Attribute') === 'imdsSupport' ? params.get('Value') : null);
   if (imds !== null) image.imdsSupport = imds;
   const permissions = new Set(image.launchPermissions);
-  for (const each of structuresOf(params, 'LaunchPermission.Add')) permissions.add(each.get('UserId') ?? '');
-  for (const each of structuresOf(params, 'LaunchPermission.Remove'))
+  for (const each of structListParam(params, 'LaunchPermission.Add'))
+    permissions.add(each.get('UserId') ?? '');
+  for (const each of structListParam(params, 'LaunchPermission.Remove'))
     permissions.delete(each.get('UserId') ?? '');
   image.launchPermissions = [...permissions];
   world.images.save();
-  return ec2Answer(call, { return: 'true' });
+  return ec2Response(call, { return: 'true' });
 }

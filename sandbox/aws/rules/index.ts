@@ -1,59 +1,59 @@
 /** All rules, outermost first. A call passes down the list, and its response passes back up. */
-import type { Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
-import { clientTokens } from './client-tokens.ts';
-import { consoleOutput } from './console-output.ts';
-import { defaultVolumeKey } from './default-volume-key.ts';
-import { dependencies } from './dependencies.ts';
-import { detachedRoles } from './detached-roles.ts';
-import { describeInstances } from './describe-instances.ts';
-import { elasticAddresses } from './elastic-addresses.ts';
-import { identities } from './identities.ts';
-import { imageTags } from './image-tags.ts';
-import { images } from './images.ts';
-import { instanceAttributes } from './instance-attributes.ts';
-import { instanceProfiles } from './instance-profiles.ts';
-import { instanceStates } from './instance-states.ts';
-import { loadBalancers } from './load-balancers.ts';
-import { natGateways } from './nat-gateways.ts';
-import { networkInterfaces } from './network-interfaces.ts';
-import { offerings } from './offerings.ts';
-import { quotas } from './quotas.ts';
-import { requestRates } from './request-rates.ts';
-import { runInstances } from './run-instances.ts';
-import { serviceQuotas } from './service-quotas.ts';
-import { securityGroupRules } from './security-group-rules.ts';
-import { snapshots } from './snapshots.ts';
-import { subnets } from './subnets.ts';
-import { volumes } from './volumes.ts';
-import { vpcEndpoints } from './vpc-endpoints.ts';
+import type { ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
+import { clientTokensRule } from './client-tokens.ts';
+import { consoleOutputRule } from './console-output.ts';
+import { defaultVolumeKeyRule } from './default-volume-key.ts';
+import { dependenciesRule } from './dependencies.ts';
+import { detachedRolesRule } from './detached-roles.ts';
+import { describeInstancesRule } from './describe-instances.ts';
+import { elasticAddressesRule } from './elastic-addresses.ts';
+import { stsRule } from './identities.ts';
+import { imageTagsRule } from './image-tags.ts';
+import { imagesRule } from './images.ts';
+import { instanceAttributesRule } from './instance-attributes.ts';
+import { instanceProfilesRule } from './instance-profiles.ts';
+import { instanceStatesRule } from './instance-states.ts';
+import { loadBalancersRule } from './load-balancers.ts';
+import { natGatewaysRule } from './nat-gateways.ts';
+import { networkInterfacesRule } from './network-interfaces.ts';
+import { offeringsRule } from './offerings.ts';
+import { quotasRule } from './quotas.ts';
+import { requestRatesRule } from './request-rates.ts';
+import { runInstancesRule } from './run-instances.ts';
+import { serviceQuotasRule } from './service-quotas.ts';
+import { securityGroupsRule } from './security-group-rules.ts';
+import { snapshotsRule } from './snapshots.ts';
+import { subnetsRule } from './subnets.ts';
+import { volumesRule } from './volumes.ts';
+import { vpcEndpointsRule } from './vpc-endpoints.ts';
 
-export const rulesOf = (world: World): Rule[] => [
-  requestRates(world),
-  identities(world),
-  detachedRoles(world),
-  offerings(world),
-  quotas(world),
-  serviceQuotas(world),
+export const createRules = (world: AwsWorld): ProxyRule[] => [
+  requestRatesRule(world),
+  stsRule(world),
+  detachedRolesRule(world),
+  offeringsRule(world),
+  quotasRule(world),
+  serviceQuotasRule(world),
   world.route53,
-  clientTokens(world),
-  instanceProfiles(world),
-  runInstances(world),
-  describeInstances(world),
-  instanceStates(world),
-  instanceAttributes(world),
-  consoleOutput(world),
-  images(world),
-  snapshots(world),
-  imageTags(world),
-  natGateways(world),
-  loadBalancers(world),
-  elasticAddresses(world),
-  networkInterfaces(world),
-  dependencies(world),
-  securityGroupRules(world),
-  subnets(world),
-  vpcEndpoints(world),
-  volumes(world),
-  defaultVolumeKey(),
+  clientTokensRule(world),
+  instanceProfilesRule(world),
+  runInstancesRule(world),
+  describeInstancesRule(world),
+  instanceStatesRule(world),
+  instanceAttributesRule(world),
+  consoleOutputRule(world),
+  imagesRule(world),
+  snapshotsRule(world),
+  imageTagsRule(world),
+  natGatewaysRule(world),
+  loadBalancersRule(world),
+  elasticAddressesRule(world),
+  networkInterfacesRule(world),
+  dependenciesRule(world),
+  securityGroupsRule(world),
+  subnetsRule(world),
+  vpcEndpointsRule(world),
+  volumesRule(world),
+  defaultVolumeKeyRule(),
 ];

@@ -2,12 +2,12 @@
  * Keeps instance attributes in sync with their copies on the primary network interface and in the proxy's record.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyInstanceAttribute.html
  */
-import { AwsError, ec2Answer, listOf, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, ec2Response, listParam, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { textOf } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function instanceAttributes(world: World): Rule {
+export function instanceAttributesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'instance-attributes',
     actions: ['ec2:ModifyInstanceAttribute', 'ec2:DescribeInstanceAttribute'],
@@ -30,12 +30,12 @@ export function instanceAttributes(world: World): Rule {
           'SourceDestCheck.Value': check,
         });
       }
-      const groups = listOf(params, 'GroupId');
+      const groups = listParam(params, 'GroupId');
       if (groups.length > 0) {
         const ids = Object.fromEntries(groups.map((id, i) => [`SecurityGroupId.${i + 1}`, id]));
         const NetworkInterfaceId = record.interfaceId;
         await world.emulator.ec2('ModifyNetworkInterfaceAttribute', { NetworkInterfaceId, ...ids });
-        return ec2Answer(call, { return: 'true' });
+        return ec2Response(call, { return: 'true' });
       }
       const behavior = params.get('InstanceInitiatedShutdownBehavior.Value');
       if (behavior === null) return next(call);
@@ -48,7 +48,7 @@ export function instanceAttributes(world: World): Rule {
 }
 
 /** The raw user data of an instance, decoded. */
-export async function userDataOf(world: World, instanceId: string): Promise<Uint8Array | undefined> {
+export async function userDataOf(world: AwsWorld, instanceId: string): Promise<Uint8Array | undefined> {
   const found = await world.emulator.ec2('DescribeInstanceAttribute', {
     InstanceId: instanceId,
     Attribute: 'userData',

@@ -2,11 +2,11 @@
  * Simulates IAM's eventual consistency: RunInstances briefly rejects an instance profile that is new or just got its role.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_general.html#troubleshoot_general_eventual-consistency
  */
-import { AwsError, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf } from '../proxy/xml.ts';
 
-export function instanceProfiles(world: World): Rule {
+export function instanceProfilesRule(world: AwsWorld): ProxyRule {
   const changedAt = new Map<string, number>();
   return {
     name: 'instance-profiles',
@@ -27,9 +27,9 @@ export function instanceProfiles(world: World): Rule {
   };
 }
 
-async function hasRole(world: World, name: string): Promise<boolean> {
+async function hasRole(world: AwsWorld, name: string): Promise<boolean> {
   try {
-    const found = await world.emulator.ask('iam', 'GetInstanceProfile', { InstanceProfileName: name });
+    const found = await world.emulator.query('iam', 'GetInstanceProfile', { InstanceProfileName: name });
     return itemsOf(objectOf(found, 'InstanceProfile'), 'Roles').length > 0;
   } catch (error) {
     if (error instanceof AwsError && error.code === 'NoSuchEntity') return false;

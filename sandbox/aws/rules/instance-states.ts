@@ -4,8 +4,8 @@
  */
 import type { InstanceRecord, InstanceState } from '../ec2/instance-record.ts';
 import { stateXml } from '../ec2/instance-view.ts';
-import { AwsError, ec2Answer, listOf, type Call, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, ec2Response, listParam, type AwsCall, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { textOf } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
@@ -14,7 +14,7 @@ interface Transition {
   /** States in which the call is a no-op. */
   readonly idle: readonly InstanceState[];
   readonly verb: string;
-  readonly run: (world: World, record: InstanceRecord, call: Call) => Promise<void> | void;
+  readonly run: (world: AwsWorld, record: InstanceRecord, call: AwsCall) => Promise<void> | void;
 }
 
 const TRANSITIONS: Readonly<Record<string, Transition>> = {
@@ -50,13 +50,13 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
   },
 };
 
-export function instanceStates(world: World): Rule {
+export function instanceStatesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'instance-states',
     actions: Object.keys(TRANSITIONS).map((action) => `ec2:${action}`),
     async apply(call) {
       const transition = TRANSITIONS[call.action]!;
-      const records = listOf(call.params, 'InstanceId').map((id) => requireInstance(world, id));
+      const records = listParam(call.params, 'InstanceId').map((id) => requireInstance(world, id));
       if (records.length === 0)
         throw new AwsError('MissingParameter', 'The request must contain the parameter InstanceId');
       for (const record of records) await checkTransition(world, call, transition, record);
@@ -66,7 +66,7 @@ export function instanceStates(world: World): Rule {
         if (transition.from.includes(record.state)) await transition.run(world, record, call);
         items.push({ instanceId: record.id, currentState: stateXml(record), previousState });
       }
-      return ec2Answer(
+      return ec2Response(
         call,
         call.action === 'RebootInstances' ? { return: 'true' } : { instancesSet: { item: items } },
       );
@@ -75,8 +75,8 @@ export function instanceStates(world: World): Rule {
 }
 
 async function checkTransition(
-  world: World,
-  call: Call,
+  world: AwsWorld,
+  call: AwsCall,
   transition: Transition,
   record: InstanceRecord,
 ): Promise<void> {

@@ -5,31 +5,31 @@
 import { Balancers } from '../ec2/balancers.ts';
 import {
   AwsError,
-  isRead,
-  listOf,
-  structuresOf,
-  type Answer,
-  type Call,
-  type Next,
-  type Rule,
+  isReadOnlyAction,
+  listParam,
+  structListParam,
+  type AwsResponse,
+  type AwsCall,
+  type NextHandler,
+  type ProxyRule,
 } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
-import { itemsOf, need, objectOf } from '../proxy/xml.ts';
-import { withoutInternet } from './nat-gateways.ts';
+import type { AwsWorld } from '../proxy/world.ts';
+import { itemsOf, textOrEmpty, objectOf } from '../proxy/xml.ts';
+import { missingInternetGatewayFailure } from './nat-gateways.ts';
 
-export function loadBalancers(world: World): Rule {
+export function loadBalancersRule(world: AwsWorld): ProxyRule {
   const balancers = new Balancers(world, world.startBalancer);
   return {
     name: 'load-balancers',
     actions: ['elasticloadbalancing:*', 'ec2:DescribeAddresses'],
     async apply(call, next) {
       if (call.service === 'ec2') return withManagedAddresses(balancers, call, await next(call));
-      const answer = isRead(call.action)
+      const answer = isReadOnlyAction(call.action)
         ? await next(call)
         : await world.ec2Lock(() => change(world, balancers, call, next));
       const result = resultOf(call, answer);
       for (const one of itemsOf(result, 'LoadBalancers'))
-        one['State'] = { Code: balancers.stateOf(need(one, 'LoadBalancerArn')) };
+        one['State'] = { Code: balancers.stateOf(textOrEmpty(one, 'LoadBalancerArn')) };
       if (call.action === 'DescribeTargetHealth') {
         const member = balancers
           .healthOf(call.params.get('TargetGroupArn') ?? '')
@@ -46,7 +46,11 @@ export function loadBalancers(world: World): Rule {
  * filters that zonewright uses.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Address.html
  */
-function withManagedAddresses(balancers: Balancers, { params, identity }: Call, answer: Answer): Answer {
+function withManagedAddresses(
+  balancers: Balancers,
+  { params, identity }: AwsCall,
+  answer: AwsResponse,
+): AwsResponse {
   const isFiltered = [...params.keys()].some((key) => /^(Filter|AllocationId|PublicIp)\./.test(key));
   // Internal reads skip these addresses, because they do not count towards the Elastic IP quota.
   if (isFiltered || identity.arn === 'internal' || answer.document === undefined) return answer;
@@ -56,9 +60,15 @@ function withManagedAddresses(balancers: Balancers, { params, identity }: Call, 
   return answer;
 }
 
-const resultOf = ({ action }: Call, { document }: Answer) => objectOf(document?.fields, `${action}Result`);
+const resultOf = ({ action }: AwsCall, { document }: AwsResponse) =>
+  objectOf(document?.fields, `${action}Result`);
 
-async function change(world: World, balancers: Balancers, call: Call, next: Next): Promise<Answer> {
+async function change(
+  world: AwsWorld,
+  balancers: Balancers,
+  call: AwsCall,
+  next: NextHandler,
+): Promise<AwsResponse> {
   const { action, params } = call;
   if (action === 'CreateLoadBalancer') return create(world, balancers, call, next);
   const answer = await next(call);
@@ -67,26 +77,34 @@ async function change(world: World, balancers: Balancers, call: Call, next: Next
       .remove(params.get('LoadBalancerArn') ?? '')
       .catch((error: unknown) => console.error('Cannot remove a load balancer', error));
   if (action.endsWith('Targets')) {
-    const addresses = structuresOf(params, 'Targets.member').map((target) => target.get('Id') ?? '');
+    const addresses = structListParam(params, 'Targets.member').map((target) => target.get('Id') ?? '');
     balancers.setTargets(params.get('TargetGroupArn') ?? '', addresses, action === 'RegisterTargets');
   }
-  await balancers.follow();
+  await balancers.sync();
   return answer;
 }
 
-async function create(world: World, balancers: Balancers, call: Call, next: Next): Promise<Answer> {
+async function create(
+  world: AwsWorld,
+  balancers: Balancers,
+  call: AwsCall,
+  next: NextHandler,
+): Promise<AwsResponse> {
   const { params } = call;
-  const [subnetId = params.get('SubnetMappings.member.1.SubnetId') ?? ''] = listOf(params, 'Subnets.member');
+  const [subnetId = params.get('SubnetMappings.member.1.SubnetId') ?? ''] = listParam(
+    params,
+    'Subnets.member',
+  );
   const all = await balancers.list('DescribeLoadBalancers', 'LoadBalancers');
   if (all.some((one) => one['LoadBalancerName'] === params.get('Name')))
     throw new AwsError('DuplicateLoadBalancerName', 'A load balancer with the same name exists');
-  const failure = await withoutInternet(world, subnetId);
+  const failure = await missingInternetGatewayFailure(world, subnetId);
   if (failure !== undefined) throw new AwsError('InvalidSubnet', failure.message);
   const answer = await next(call);
   await balancers.add(
     itemsOf(resultOf(call, answer), 'LoadBalancers')[0]!,
     subnetId,
-    listOf(params, 'SecurityGroups.member'),
+    listParam(params, 'SecurityGroups.member'),
   );
   return answer;
 }

@@ -3,25 +3,25 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNatGateway.html
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
-import { anyAddress, claimAddress } from '../ec2/addresses.ts';
+import { autoAssignAddress, claimAddress } from '../ec2/addresses.ts';
 import type { NatRecord } from '../ec2/nat-gateways.ts';
 import {
   AwsError,
   filtersOf,
   matchesPattern,
   setFilters,
-  type Answer,
-  type Call,
-  type Next,
-  type Rule,
+  type AwsResponse,
+  type AwsCall,
+  type NextHandler,
+  type ProxyRule,
 } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** AWS shows a deleted gateway for about an hour. */
 const DELETED_SEEN_MS = 60 * 60_000;
 
-export function natGateways(world: World): Rule {
+export function natGatewaysRule(world: AwsWorld): ProxyRule {
   return {
     name: 'nat-gateways',
     actions: ['ec2:CreateNatGateway', 'ec2:DeleteNatGateway', 'ec2:DescribeNatGateways'],
@@ -63,7 +63,7 @@ function matchesTagFilter(
   return tag !== undefined && values.some((value) => matchesPattern(value, textOf(tag, 'value') ?? ''));
 }
 
-function rejectMissingIds(call: Call, listed: readonly XmlObject[]): void {
+function rejectMissingIds(call: AwsCall, listed: readonly XmlObject[]): void {
   for (const [key, id] of call.params) {
     if (!/^NatGatewayId\.\d+$/.test(key) || listed.some((nat) => nat['natGatewayId'] === id)) continue;
     const filtered = [...call.params.keys()].some((name) => name.startsWith('Filter.'));
@@ -71,7 +71,7 @@ function rejectMissingIds(call: Call, listed: readonly XmlObject[]): void {
   }
 }
 
-function correctDescription(world: World, nat: XmlObject): void {
+function correctDescription(world: AwsWorld, nat: XmlObject): void {
   const record = world.natGateways.get(String(nat['natGatewayId']));
   if (record === undefined) return;
   nat['state'] = record.state;
@@ -80,13 +80,13 @@ function correctDescription(world: World, nat: XmlObject): void {
   nat['failureMessage'] = record.failure.message;
 }
 
-async function create(world: World, call: Call, next: Next): Promise<Answer> {
+async function create(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const subnetId = call.params.get('SubnetId') ?? '';
   const allocationId = call.params.get('AllocationId') ?? '';
   const privateIp = await claimAddress(
     world,
     subnetId,
-    call.params.get('PrivateIpAddress') ?? (await anyAddress(world, subnetId)),
+    call.params.get('PrivateIpAddress') ?? (await autoAssignAddress(world, subnetId)),
   );
   const addresses = await world.read('DescribeAddresses', { 'AllocationId.1': allocationId });
   if (textOf(itemsOf(addresses, 'addressesSet')[0], 'associationId') !== undefined) {
@@ -95,7 +95,7 @@ async function create(world: World, call: Call, next: Next): Promise<Answer> {
       `Elastic IP address [${allocationId}] is already associated`,
     );
   }
-  const failure = await withoutInternet(world, subnetId);
+  const failure = await missingInternetGatewayFailure(world, subnetId);
   const answer = await next(call);
   const nat = objectOf(answer.document?.fields, 'natGateway');
   const [address] = itemsOf(nat, 'natGatewayAddressSet');
@@ -117,7 +117,10 @@ async function create(world: World, call: Call, next: Next): Promise<Answer> {
   return { ...answer, document: { ...document, fields: world.natGateways.correct(document.fields) } };
 }
 
-export async function withoutInternet(world: World, subnetId: string): Promise<NatRecord['failure']> {
+export async function missingInternetGatewayFailure(
+  world: AwsWorld,
+  subnetId: string,
+): Promise<NatRecord['failure']> {
   const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
   const vpcId = textOf(subnet, 'vpcId') ?? '';
   const gateways = await world.read('DescribeInternetGateways', {
@@ -128,7 +131,7 @@ export async function withoutInternet(world: World, subnetId: string): Promise<N
   return { code: 'Gateway.NotAttached', message: `Network ${vpcId} has no Internet gateway attached` };
 }
 
-async function remove(world: World, call: Call): Promise<Answer> {
+async function remove(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
   const id = call.params.get('NatGatewayId') ?? '';
   const record = world.natGateways.get(id);
   if (record === undefined) throw new AwsError('NatGatewayNotFound', `NAT gateway ${id} was not found`);
@@ -150,7 +153,7 @@ async function remove(world: World, call: Call): Promise<Answer> {
 }
 
 /** Disassociates the gateway's Elastic IP and deletes its network interface. */
-async function release(world: World, record: NatRecord): Promise<void> {
+async function release(world: AwsWorld, record: NatRecord): Promise<void> {
   const found = await world.emulator.ec2('DescribeAddresses', {
     'Filter.1.Name': 'network-interface-id',
     'Filter.1.Value.1': record.interfaceId,
@@ -166,7 +169,7 @@ async function release(world: World, record: NatRecord): Promise<void> {
     });
 }
 
-function afterDelay(world: World, change: () => Promise<void>): void {
+function afterDelay(world: AwsWorld, change: () => Promise<void>): void {
   const timer = setTimeout(() => {
     const changing = world.ec2Lock(async () => {
       await change();

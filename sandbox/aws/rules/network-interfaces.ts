@@ -4,11 +4,11 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteNetworkInterface.html
  */
 import { claimAddress } from '../ec2/addresses.ts';
-import { AwsError, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
-export function networkInterfaces(world: World): Rule {
+export function networkInterfacesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'network-interfaces',
     actions: ['ec2:CreateNetworkInterface', 'ec2:DeleteNetworkInterface', 'ec2:DescribeNetworkInterfaces'],
@@ -35,7 +35,7 @@ export function networkInterfaces(world: World): Rule {
   };
 }
 
-function correctDescription(world: World, each: XmlObject): void {
+function correctDescription(world: AwsWorld, each: XmlObject): void {
   const id = textOf(each, 'networkInterfaceId') ?? '';
   const nat = world.natGateways.all.find(({ interfaceId }) => interfaceId === id);
   if (nat !== undefined) {

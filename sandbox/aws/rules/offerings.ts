@@ -2,11 +2,11 @@
  * Hides the availability zones and instance type offerings that the profile marks as unavailable.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceTypeOfferings.html
  */
-import { AwsError, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf } from '../proxy/xml.ts';
 
-export function offerings({ profile, region }: World): Rule {
+export function offeringsRule({ profile, region }: AwsWorld): ProxyRule {
   const isClosed = (zone: string): boolean =>
     zone.startsWith(region) && profile.closedZones.includes(zone.at(-1) ?? '-');
   return {

@@ -2,14 +2,14 @@
  * Enforces the quotas on VPCs, Elastic IPs and routes. The RunInstances rule enforces the vCPU quota.
  * https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html
  */
-import { AwsError, type Rule } from '../proxy/call.ts';
-import { MANY, type Quotas } from '../proxy/profiles.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf } from '../proxy/xml.ts';
 
 interface Counted {
   readonly quota: keyof Quotas;
-  readonly listExisting: (world: World, params: URLSearchParams) => Promise<readonly unknown[]>;
+  readonly listExisting: (world: AwsWorld, params: URLSearchParams) => Promise<readonly unknown[]>;
   readonly code: string;
   readonly things: string;
 }
@@ -40,13 +40,13 @@ const COUNTED: Readonly<Record<string, Counted>> = {
   },
 };
 
-export function quotas(world: World): Rule {
+export function quotasRule(world: AwsWorld): ProxyRule {
   return {
     name: 'quotas',
     actions: Object.keys(COUNTED).map((action) => `ec2:${action}`),
     async apply(call, next) {
       const { quota, listExisting, code, things } = COUNTED[call.action]!;
-      if (world.quotas[quota] >= MANY) return next(call);
+      if (world.quotas[quota] >= UNLIMITED_QUOTA) return next(call);
       if ((await listExisting(world, call.params)).length < world.quotas[quota]) return next(call);
       throw new AwsError(code, `The maximum number of ${things} has been reached.`);
     },

@@ -3,18 +3,18 @@
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html#limits-api-requests
  */
-import { AwsError, isRead, type Rule } from '../proxy/call.ts';
+import { AwsError, isReadOnlyAction, type ProxyRule } from '../proxy/call.ts';
 import { throttleError } from '../proxy/faults.ts';
-import { RequestBudgets, type Budget } from '../proxy/request-budget.ts';
-import type { World } from '../proxy/world.ts';
+import { TokenBuckets, type TokenBucketLimits } from '../proxy/request-budget.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 
-const ROUTE53: Budget = { capacity: 5, perSecond: 5 };
-const READS: Budget = { capacity: 100, perSecond: 20 };
-const MUTATIONS: Budget = { capacity: 50, perSecond: 5 };
-const LAUNCHES: Budget = { capacity: 5, perSecond: 2 };
+const ROUTE53: TokenBucketLimits = { capacity: 5, perSecond: 5 };
+const READS: TokenBucketLimits = { capacity: 100, perSecond: 20 };
+const MUTATIONS: TokenBucketLimits = { capacity: 50, perSecond: 5 };
+const LAUNCHES: TokenBucketLimits = { capacity: 5, perSecond: 2 };
 
-export function requestRates({ profile: { requestRates: rates } }: World): Rule {
-  const budgets = new RequestBudgets();
+export function requestRatesRule({ profile: { requestRates: rates } }: AwsWorld): ProxyRule {
+  const budgets = new TokenBuckets();
   return {
     name: 'request-rates',
     actions: rates === undefined ? [] : ['ec2:*', 'route53:*'],
@@ -26,12 +26,12 @@ export function requestRates({ profile: { requestRates: rates } }: World): Rule 
           ? (['route53', ROUTE53] as const)
           : ([call.action, ec2Budget(call.action)] as const);
       const perSecond = budget.perSecond * (rates ?? 1);
-      if (!budgets.isSpent(api, { ...budget, perSecond })) return next(call);
+      if (!budgets.shouldThrottle(api, { ...budget, perSecond })) return next(call);
       const { code, message, status } = throttleError(call.service);
       throw new AwsError(code, message, status);
     },
   };
 }
 
-const ec2Budget = (action: string): Budget =>
-  action === 'RunInstances' ? LAUNCHES : isRead(action) ? READS : MUTATIONS;
+const ec2Budget = (action: string): TokenBucketLimits =>
+  action === 'RunInstances' ? LAUNCHES : isReadOnlyAction(action) ? READS : MUTATIONS;

@@ -6,23 +6,23 @@ import { claimAddress, freeElasticAddress } from '../ec2/addresses.ts';
 import {
   AwsError,
   deleteParams,
-  ec2Answer,
-  listOf,
-  structuresOf,
+  ec2Response,
+  listParam,
+  structListParam,
   tagSpecification,
-  type Call,
-  type Next,
-  type Rule,
+  type AwsCall,
+  type NextHandler,
+  type ProxyRule,
 } from '../proxy/call.ts';
 import { ROOT_GIB, type StoredImage } from '../ec2/images.ts';
-import { presentInstance } from '../ec2/instance-view.ts';
-import type { World } from '../proxy/world.ts';
+import { correctInstanceDescription } from '../ec2/instance-view.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html: limit of the raw data. */
 const MAX_USER_DATA_BYTES = 16 * 1024;
 
-export function runInstances(world: World): Rule {
+export function runInstancesRule(world: AwsWorld): ProxyRule {
   return {
     name: 'run-instances',
     actions: ['ec2:RunInstances'],
@@ -34,12 +34,12 @@ export function runInstances(world: World): Rule {
       for (let i = 0; i < count; i++) reservations.push(await launchOne(world, call, next, image));
       const [first, ...others] = reservations;
       const instances = [first!, ...others].flatMap((each) => itemsOf(each, 'instancesSet'));
-      return ec2Answer(call, { ...first, requestId: call.id, instancesSet: { item: instances } });
+      return ec2Response(call, { ...first, requestId: call.id, instancesSet: { item: instances } });
     },
   };
 }
 
-async function launchableImage(world: World, call: Call): Promise<StoredImage> {
+async function launchableImage(world: AwsWorld, call: AwsCall): Promise<StoredImage> {
   const id = call.params.get('ImageId') ?? (await templateImage(world, call));
   if (id === undefined)
     throw new AwsError('MissingParameter', 'The request must contain the parameter ImageId');
@@ -52,7 +52,7 @@ async function launchableImage(world: World, call: Call): Promise<StoredImage> {
   return image;
 }
 
-async function templateImage(world: World, call: Call): Promise<string | undefined> {
+async function templateImage(world: AwsWorld, call: AwsCall): Promise<string | undefined> {
   const id = call.params.get('LaunchTemplate.LaunchTemplateId');
   const name = call.params.get('LaunchTemplate.LaunchTemplateName');
   if (id === null && name === null) return undefined;
@@ -63,13 +63,18 @@ async function templateImage(world: World, call: Call): Promise<string | undefin
   return textOf(itemsOf(found, 'launchTemplateVersionSet')[0], 'launchTemplateData', 'imageId');
 }
 
-function refuseLongUserData(call: Call): void {
+function refuseLongUserData(call: AwsCall): void {
   const size = Buffer.from(call.params.get('UserData') ?? '', 'base64').length;
   if (size <= MAX_USER_DATA_BYTES) return;
   throw new AwsError('InvalidParameterValue', `User data is limited to ${MAX_USER_DATA_BYTES} bytes`);
 }
 
-async function launchOne(world: World, original: Call, next: Next, image: StoredImage): Promise<XmlObject> {
+async function launchOne(
+  world: AwsWorld,
+  original: AwsCall,
+  next: NextHandler,
+  image: StoredImage,
+): Promise<XmlObject> {
   const params = new URLSearchParams(original.params);
   params.set('ImageId', image.id);
   params.set('MinCount', '1');
@@ -112,7 +117,7 @@ async function launchOne(world: World, original: Call, next: Next, image: Stored
     ...(publicIp === undefined ? {} : { publicIp }),
   });
   await tagInterface(world, params, interfaceId);
-  presentInstance(world, instance!);
+  correctInstanceDescription(world, instance!);
   return reservation;
 }
 
@@ -123,7 +128,7 @@ function applyImds(params: URLSearchParams): void {
     params.set('MetadataOptions.HttpPutResponseHopLimit', '2');
 }
 
-async function tagInterface(world: World, params: URLSearchParams, interfaceId: string): Promise<void> {
+async function tagInterface(world: AwsWorld, params: URLSearchParams, interfaceId: string): Promise<void> {
   const tags = Object.entries(tagSpecification(params, 'network-interface'));
   if (tags.length === 0) return;
   const named = tags.flatMap(([key, value], i) => [
@@ -135,7 +140,7 @@ async function tagInterface(world: World, params: URLSearchParams, interfaceId: 
 
 /** Fills in the defaults of the root volume's block device mapping. Returns whether the volume is encrypted. */
 function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
-  const mappings = structuresOf(params, 'BlockDeviceMapping');
+  const mappings = structListParam(params, 'BlockDeviceMapping');
   if (!mappings.some((each) => each.get('DeviceName') === image.rootDeviceName)) {
     mappings.unshift(new Map([['DeviceName', image.rootDeviceName]]));
   }
@@ -180,14 +185,14 @@ function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
  * Rewrites the request to use an explicit network interface, with an address that the proxy picks or validates. The
  * emulator tracks only some of the addresses in use, and would otherwise never release this one.
  */
-async function placeInSubnet(world: World, params: URLSearchParams): Promise<void> {
+async function placeInSubnet(world: AwsWorld, params: URLSearchParams): Promise<void> {
   const nic = 'NetworkInterface.1.';
   for (const name of ['SubnetId', 'PrivateIpAddress']) {
     const value = params.get(name);
     params.delete(name);
     if (value !== null) params.set(nic + name, value);
   }
-  listOf(params, 'SecurityGroupId').forEach((id, i) => params.set(`${nic}SecurityGroupId.${i + 1}`, id));
+  listParam(params, 'SecurityGroupId').forEach((id, i) => params.set(`${nic}SecurityGroupId.${i + 1}`, id));
   deleteParams(params, 'SecurityGroupId');
   params.delete(`${nic}AssociatePublicIpAddress`);
   const subnetId = params.get(`${nic}SubnetId`);
@@ -201,7 +206,7 @@ async function placeInSubnet(world: World, params: URLSearchParams): Promise<voi
 }
 
 /** An existing network interface determines the availability zone. */
-async function placeByInterface(world: World, params: URLSearchParams): Promise<void> {
+async function placeByInterface(world: AwsWorld, params: URLSearchParams): Promise<void> {
   const id = params.get('NetworkInterface.1.NetworkInterfaceId') ?? '';
   const found = await world.read('DescribeNetworkInterfaces', { 'NetworkInterfaceId.1': id });
   const [nic] = itemsOf(found, 'networkInterfaceSet');
@@ -211,7 +216,7 @@ async function placeByInterface(world: World, params: URLSearchParams): Promise<
   params.set('Placement.AvailabilityZone', textOf(nic, 'availabilityZone') ?? '');
 }
 
-async function refuseForeignGroups(world: World, params: URLSearchParams): Promise<void> {
+async function refuseForeignGroups(world: AwsWorld, params: URLSearchParams): Promise<void> {
   const subnetId = params.get('NetworkInterface.1.SubnetId');
   const groups = [...params]
     .filter(([name]) => /(^|\.)SecurityGroupId\.\d+$/.test(name))
@@ -233,7 +238,7 @@ async function refuseForeignGroups(world: World, params: URLSearchParams): Promi
  * @returns the type's number of vCPUs and instance store volumes
  * @throws {AwsError} if the type cannot be launched
  */
-async function checkInstanceType(world: World, params: URLSearchParams, image: StoredImage) {
+async function checkInstanceType(world: AwsWorld, params: URLSearchParams, image: StoredImage) {
   const type = params.get('InstanceType') ?? 'm1.small';
   const [known] = itemsOf(
     await world.read('DescribeInstanceTypes', { 'InstanceType.1': type }),
@@ -259,7 +264,7 @@ async function checkInstanceType(world: World, params: URLSearchParams, image: S
 }
 
 /** The launch's availability zone: from the placement (set for an existing interface), or else from the subnet. */
-async function zoneOf(world: World, params: URLSearchParams): Promise<string> {
+async function zoneOf(world: AwsWorld, params: URLSearchParams): Promise<string> {
   const zone = params.get('Placement.AvailabilityZone');
   if (zone !== null) return zone;
   const subnetId = params.get('NetworkInterface.1.SubnetId') ?? '';
@@ -267,7 +272,7 @@ async function zoneOf(world: World, params: URLSearchParams): Promise<string> {
   return textOf(itemsOf(found, 'subnetSet')[0], 'availabilityZone') ?? '';
 }
 
-async function checkOffered(world: World, type: string, zone: string): Promise<void> {
+async function checkOffered(world: AwsWorld, type: string, zone: string): Promise<void> {
   const found = await world.read('DescribeInstanceTypeOfferings', {
     LocationType: 'availability-zone',
     'Filter.1.Name': 'instance-type',

@@ -4,8 +4,8 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AuthorizeSecurityGroupIngress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RevokeSecurityGroupEgress.html
  */
-import type { Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import type { ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 const SHARED_FIELDS = [
@@ -21,7 +21,7 @@ const SHARED_FIELDS = [
   'description',
 ];
 
-export function securityGroupRules(world: World): Rule {
+export function securityGroupsRule(world: AwsWorld): ProxyRule {
   const rulesOf = async (groupId: string): Promise<XmlObject[]> => {
     const ofGroup = { 'Filter.1.Name': 'group-id', 'Filter.1.Value.1': groupId };
     return itemsOf(await world.emulator.ec2('DescribeSecurityGroupRules', ofGroup), 'securityGroupRuleSet');

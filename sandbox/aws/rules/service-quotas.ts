@@ -2,9 +2,9 @@
  * Reports the account's quotas through the Service Quotas API.
  * https://docs.aws.amazon.com/servicequotas/2019-06-24/apireference/API_GetServiceQuota.html
  */
-import { AwsError, type Rule } from '../proxy/call.ts';
-import { MANY, type Quotas } from '../proxy/profiles.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type ProxyRule } from '../proxy/call.ts';
+import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 
 const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-1216C47A': 'vCpus',
@@ -13,7 +13,7 @@ const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-93826ACB': 'routes',
 };
 
-export function serviceQuotas({ quotas }: World): Rule {
+export function serviceQuotasRule({ quotas }: AwsWorld): ProxyRule {
   return {
     name: 'service-quotas',
     actions: ['servicequotas:GetServiceQuota'],
@@ -21,7 +21,7 @@ export function serviceQuotas({ quotas }: World): Rule {
       const { QuotaCode = '', ServiceCode } = JSON.parse(String(body)) as Record<string, string>;
       const name = CODES[QuotaCode];
       if (name === undefined) throw new AwsError('NoSuchResourceException', `No quota "${QuotaCode}"`);
-      const Quota = { QuotaCode, ServiceCode, Value: Math.min(quotas[name], MANY) };
+      const Quota = { QuotaCode, ServiceCode, Value: Math.min(quotas[name], UNLIMITED_QUOTA) };
       const headers = { 'content-type': 'application/x-amz-json-1.1' };
       return { status: 200, headers, body: Buffer.from(JSON.stringify({ Quota })) };
     },

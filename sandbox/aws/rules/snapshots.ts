@@ -5,17 +5,19 @@
  */
 import { newSnapshot } from '../ec2/new-image.ts';
 import { describeSnapshots, snapshotXml } from '../ec2/snapshot-view.ts';
-import { AwsError, ec2Answer, type Answer, type Call, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, ec2Response, type AwsResponse, type AwsCall, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf } from '../proxy/xml.ts';
 
-const HANDLERS: Readonly<Record<string, (world: World, call: Call) => Promise<Answer> | Answer>> = {
+const HANDLERS: Readonly<
+  Record<string, (world: AwsWorld, call: AwsCall) => Promise<AwsResponse> | AwsResponse>
+> = {
   CreateSnapshot: createSnapshot,
   DeleteSnapshot: deleteSnapshot,
   DescribeSnapshots: describeSnapshots,
 };
 
-export function snapshots(world: World): Rule {
+export function snapshotsRule(world: AwsWorld): ProxyRule {
   return {
     name: 'snapshots',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -23,7 +25,7 @@ export function snapshots(world: World): Rule {
   };
 }
 
-async function createSnapshot(world: World, call: Call): Promise<Answer> {
+async function createSnapshot(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
   const volumeId = call.params.get('VolumeId') ?? '';
   const [volume] = itemsOf(await world.read('DescribeVolumes', { 'VolumeId.1': volumeId }), 'volumeSet');
   const [attachment] = itemsOf(volume, 'attachmentSet');
@@ -41,10 +43,10 @@ async function createSnapshot(world: World, call: Call): Promise<Answer> {
     encrypted: textOf(volume, 'encrypted') === 'true',
     layers: isRoot ? await world.instances.capture(record) : [],
   });
-  return ec2Answer(call, snapshotXml(snapshot));
+  return ec2Response(call, snapshotXml(snapshot));
 }
 
-async function deleteSnapshot(world: World, call: Call): Promise<Answer> {
+async function deleteSnapshot(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
   const id = call.params.get('SnapshotId') ?? '';
   const snapshot = world.images.snapshot(id);
   if (snapshot === undefined)
@@ -54,5 +56,5 @@ async function deleteSnapshot(world: World, call: Call): Promise<Answer> {
     throw new AwsError('InvalidSnapshot.InUse', `The snapshot ${id} is currently in use by ${image.id}`);
   world.images.removeSnapshot(id);
   await world.images.removeUnused(world.instances.layersInUse());
-  return ec2Answer(call, { return: 'true' });
+  return ec2Response(call, { return: 'true' });
 }

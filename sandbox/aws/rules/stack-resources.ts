@@ -15,13 +15,13 @@ export interface StackConnection {
 }
 
 /** What `Ref` and `Fn::GetAtt` return. */
-export interface Created {
+export interface CreatedStackResource {
   readonly ref: string;
   readonly attributes?: Readonly<Record<string, unknown>>;
 }
 
 type Properties = Readonly<Record<string, unknown>>;
-type Create = (properties: Properties, connection: StackConnection) => Promise<Created>;
+type Create = (properties: Properties, connection: StackConnection) => Promise<CreatedStackResource>;
 
 async function using<C extends { destroy(): void }, T>(
   client: C,

@@ -2,11 +2,11 @@
  * Removes a subnet's route table association when the subnet is deleted.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSubnet.html
  */
-import type { Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import type { ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf } from '../proxy/xml.ts';
 
-export function subnets(world: World): Rule {
+export function subnetsRule(world: AwsWorld): ProxyRule {
   return {
     name: 'subnets',
     actions: ['ec2:DeleteSubnet'],

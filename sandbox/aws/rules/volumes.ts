@@ -4,14 +4,14 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AttachVolume.html
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
  */
-import { AwsError, type Answer, type Call, type Next, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { AwsError, type AwsResponse, type AwsCall, type NextHandler, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 /** Volume id → time (epoch milliseconds) at which its creation or attachment completes. */
 type Busy = Map<string, number>;
-type Handler = (world: World, busy: Busy, call: Call, next: Next) => Promise<Answer>;
+type Handler = (world: AwsWorld, busy: Busy, call: AwsCall, next: NextHandler) => Promise<AwsResponse>;
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
   CreateVolume: async (world, busy, call, next) => {
@@ -65,7 +65,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function volumes(world: World): Rule {
+export function volumesRule(world: AwsWorld): ProxyRule {
   const busy: Busy = new Map();
   return {
     name: 'volumes',
@@ -74,7 +74,7 @@ export function volumes(world: World): Rule {
   };
 }
 
-async function checkAttachable(world: World, volume: XmlObject, instanceId: string): Promise<void> {
+async function checkAttachable(world: AwsWorld, volume: XmlObject, instanceId: string): Promise<void> {
   const id = textOf(volume, 'volumeId');
   const state = world.instances.get(instanceId)?.state;
   if (state !== 'running' && state !== 'stopped')
@@ -92,7 +92,7 @@ async function checkAttachable(world: World, volume: XmlObject, instanceId: stri
   );
 }
 
-function correctDescription(world: World, busy: Busy, volume: XmlObject): void {
+function correctDescription(world: AwsWorld, busy: Busy, volume: XmlObject): void {
   const isBusy = Date.now() < (busy.get(textOf(volume, 'volumeId') ?? '') ?? 0);
   if (isBusy && volume['status'] === 'available') volume['status'] = 'creating';
   for (const attachment of itemsOf(volume, 'attachmentSet')) {

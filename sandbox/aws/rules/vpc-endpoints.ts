@@ -2,18 +2,18 @@
  * Deleting a missing VPC endpoint is not an error: the request succeeds and lists the id under `unsuccessful`.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteVpcEndpoints.html
  */
-import { deleteParams, ec2Answer, listOf, succeeded, type Rule } from '../proxy/call.ts';
-import type { World } from '../proxy/world.ts';
+import { deleteParams, ec2Response, listParam, succeeded, type ProxyRule } from '../proxy/call.ts';
+import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf } from '../proxy/xml.ts';
 
-export function vpcEndpoints(world: World): Rule {
+export function vpcEndpointsRule(world: AwsWorld): ProxyRule {
   return {
     name: 'vpc-endpoints',
     actions: ['ec2:DeleteVpcEndpoints'],
     async apply(call, next) {
       const known = itemsOf(await world.read('DescribeVpcEndpoints'), 'vpcEndpointSet');
       const existing = known.filter(({ state }) => state !== 'deleted').map((each) => each['vpcEndpointId']);
-      const requested = listOf(call.params, 'VpcEndpointId');
+      const requested = listParam(call.params, 'VpcEndpointId');
       deleteParams(call.params, 'VpcEndpointId');
       const deleted = requested.filter((id) => existing.includes(id));
       deleted.forEach((id, at) => call.params.set(`VpcEndpointId.${at + 1}`, id));
@@ -28,7 +28,7 @@ export function vpcEndpoints(world: World): Rule {
             message: `The Vpc Endpoint Id '${id}' does not exist`,
           },
         }));
-      return ec2Answer(call, { unsuccessful: { item: unsuccessful } });
+      return ec2Response(call, { unsuccessful: { item: unsuccessful } });
     },
   };
 }

@@ -1,21 +1,21 @@
 /** Authorizes S3 requests, adds checks that the S3 server lacks, and streams requests and responses through. */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
-import type { Access } from '../iam/access.ts';
+import type { Authorizer } from '../iam/access.ts';
 import { AwsError, type Identity } from '../proxy/call.ts';
 import type { Faults } from '../proxy/faults.ts';
 import type { Identities } from '../iam/identity.ts';
-import { readAll, type Passage } from '../proxy/forwarding.ts';
+import { readAll, type RequestState } from '../proxy/forwarding.ts';
 import { errorCodeOf } from '../proxy/refusal.ts';
-import { deletions, listContext, s3Operation, type S3Operation } from './operations.ts';
+import { deleteObjectsPermissions, listConditionKeys, s3Operation, type S3Operation } from './operations.ts';
 import type { S3Server } from './server.ts';
-import { settingOf, type BucketSettings } from './settings.ts';
+import { bucketSettingName, type BucketSettings } from './settings.ts';
 import { UNSIGNED_PAYLOAD, type SignatureClaim } from '../iam/signature.ts';
-import { strike } from '../proxy/fault-injection.ts';
+import { runWithFaults } from '../proxy/fault-injection.ts';
 
-export interface S3Parts {
+export interface S3ProxyDependencies {
   readonly identities: Identities;
-  readonly access: Access;
+  readonly access: Authorizer;
   readonly faults: Faults;
   readonly server: S3Server;
   readonly settings: BucketSettings;
@@ -24,9 +24,9 @@ export interface S3Parts {
 }
 
 /** Handles one S3 request and records its outcome for the call log. */
-export async function answerS3(
-  parts: S3Parts,
-  state: Passage,
+export async function handleS3Request(
+  parts: S3ProxyDependencies,
+  state: RequestState,
   claim: SignatureClaim,
   request: IncomingMessage,
   response: ServerResponse,
@@ -39,22 +39,22 @@ export async function answerS3(
   state.identity = identity;
   if (handleForeignBucket(operation, request, response)) return;
   requireOwner(identity, request);
-  const effects = parts.faults.strike('s3', operation.name, (name) =>
+  const effects = parts.faults.match('s3', operation.name, (name) =>
     name === 'bucket' ? operation.bucket : name === 'key' ? operation.key : (query.get(name) ?? undefined),
   );
   state.fault = effects[0]?.kind;
   let body: IncomingMessage | Buffer = request;
   if (operation.name === 'DeleteObjects') body = await readAll(request);
-  const needs = Buffer.isBuffer(body) ? deletions(operation, body) : operation.needs;
-  await parts.access.require('s3', identity, needs, listContext(query));
+  const needs = Buffer.isBuffer(body) ? deleteObjectsPermissions(operation, body) : operation.needs;
+  await parts.access.require('s3', identity, needs, listConditionKeys(query));
   await requireKey(parts, identity, operation, claim);
-  const result = await strike({
+  const result = await runWithFaults({
     service: 's3',
     effects,
     socket: request.socket,
     detach: async () => void (body = Buffer.isBuffer(body) ? body : await readAll(request)),
     work: async () => {
-      const setting = settingOf(operation.key, query);
+      const setting = bucketSettingName(operation.key, query);
       if (setting !== undefined)
         return handleSettingRequest(parts, operation, method, setting, await readAll(request));
       await checkCopy(parts.server, operation, path, request.headers, parts.copyBytes);
@@ -110,7 +110,7 @@ function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {
 
 function verify(
   identities: Identities,
-  state: Passage,
+  state: RequestState,
   claim: SignatureClaim,
   request: IncomingMessage,
 ): Identity {
@@ -134,20 +134,20 @@ function verify(
 }
 
 async function handleSettingRequest(
-  parts: S3Parts,
+  parts: S3ProxyDependencies,
   { bucket }: S3Operation,
   method: string,
   setting: string,
   body: Buffer,
-): Promise<KeptAnswer> {
-  const head = await parts.server.ask({
+): Promise<SettingResponse> {
+  const head = await parts.server.sendBuffered({
     method: 'HEAD',
     path: `/${bucket}`,
     query: new URLSearchParams(),
     headers: {},
   });
   if (head.status === 404) throw new AwsError('NoSuchBucket', 'The specified bucket does not exist', 404);
-  return parts.settings.answer(method, bucket, setting, body.toString());
+  return parts.settings.handle(method, bucket, setting, body.toString());
 }
 
 /**
@@ -172,7 +172,7 @@ async function checkCopy(
 }
 
 const head = (server: S3Server, path: string, query = '') =>
-  server.ask({ method: 'HEAD', path, query: new URLSearchParams(query), headers: {} });
+  server.sendBuffered({ method: 'HEAD', path, query: new URLSearchParams(query), headers: {} });
 
 async function refuseOverwriting(server: S3Server, path: string): Promise<void> {
   if ((await head(server, path)).status === 404) return;
@@ -204,7 +204,7 @@ const USES: Readonly<Record<string, readonly string[]>> = {
 };
 
 interface Parts {
-  readonly access: Access;
+  readonly access: Authorizer;
   readonly settings: BucketSettings;
 }
 
@@ -227,16 +227,16 @@ async function requireKey(
 }
 
 /** A response from the bucket settings that the proxy stores, as opposed to one streamed from the S3 server. */
-export interface KeptAnswer {
+export interface SettingResponse {
   readonly status: number;
   readonly body: string;
 }
 
 async function reply(
-  parts: { readonly access: Access; readonly settings: BucketSettings },
-  state: Passage,
+  parts: { readonly access: Authorizer; readonly settings: BucketSettings },
+  state: RequestState,
   operation: S3Operation,
-  result: KeptAnswer | IncomingMessage,
+  result: SettingResponse | IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   if ('body' in result) {
@@ -246,7 +246,8 @@ async function reply(
       .end(result.body);
     return;
   }
-  if (operation.name === 'DeleteBucket' && result.statusCode === 204) parts.settings.forget(operation.bucket);
+  if (operation.name === 'DeleteBucket' && result.statusCode === 204)
+    parts.settings.removeBucket(operation.bucket);
   await hideMissingObject(parts.access, state.identity, operation, result);
   state.status = result.statusCode ?? 502;
   response.writeHead(state.status, responseHeaders(result, state.id));
@@ -259,7 +260,7 @@ async function reply(
 
 /** S3 hides missing objects from callers that cannot list the bucket: they get 403 instead of 404. */
 async function hideMissingObject(
-  access: Access,
+  access: Authorizer,
   identity: Identity | undefined,
   operation: S3Operation,
   result: IncomingMessage,

@@ -2,7 +2,7 @@
 import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { amzTime, sha256, signatureOf, UNSIGNED_PAYLOAD } from '../iam/signature.ts';
+import { amzTime, sha256, computeSignature, UNSIGNED_PAYLOAD } from '../iam/signature.ts';
 
 export interface S3Request {
   readonly method: string;
@@ -72,7 +72,9 @@ export class S3Server {
   }
 
   /** Forwards a request and buffers the response. */
-  async ask(incoming: S3Request): Promise<{ status: number; headers: IncomingHttpHeaders; body: Buffer }> {
+  async sendBuffered(
+    incoming: S3Request,
+  ): Promise<{ status: number; headers: IncomingHttpHeaders; body: Buffer }> {
     const response = await this.send(incoming);
     const chunks: Buffer[] = [];
     for await (const chunk of response) chunks.push(chunk as Buffer);
@@ -101,7 +103,7 @@ export class S3Server {
     };
     const claim = { ...scope, signedHeaders, time, signature: '' };
     const { method, path } = incoming;
-    const signature = signatureOf(claim, { method, path, query, headers, payloadHash }, this.#secret);
+    const signature = computeSignature(claim, { method, path, query, headers, payloadHash }, this.#secret);
     const credential = `${scope.accessKeyId}/${scope.day}/${scope.region}/s3/aws4_request`;
     const parts = [
       `Credential=${credential}`,

@@ -39,7 +39,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
 };
 
 /** The name of the setting that a request addresses, if the proxy stores that setting. */
-export function settingOf(key: string, query: URLSearchParams): string | undefined {
+export function bucketSettingName(key: string, query: URLSearchParams): string | undefined {
   return key === '' ? Object.keys(SETTINGS).find((name) => query.has(name)) : undefined;
 }
 
@@ -53,7 +53,7 @@ export class BucketSettings {
   }
 
   /** Handles a request for a setting. The bucket must exist. */
-  answer(method: string, bucket: string, setting: string, body: string): { status: number; body: string } {
+  handle(method: string, bucket: string, setting: string, body: string): { status: number; body: string } {
     const name = `${bucket}/${setting}`;
     if (method === 'PUT') {
       this.#keep(name, body);
@@ -74,7 +74,7 @@ export class BucketSettings {
     return /<KMSMasterKeyID>(arn:[^<]+:key\/[^<]+)</.exec(this.#kept[`${bucket}/encryption`] ?? '')?.[1];
   }
 
-  forget(bucket: string): void {
+  removeBucket(bucket: string): void {
     for (const name of Object.keys(this.#kept)) if (name.startsWith(`${bucket}/`)) delete this.#kept[name];
     this.#save();
   }

@@ -1,10 +1,10 @@
 /** Handles instance metadata requests, independently of the HTTP server. */
 import type { IncomingHttpHeaders } from 'node:http';
-import type { InstanceFacts, MetadataSource } from '../model.ts';
+import type { InstanceMetadata, MetadataSource } from '../model.ts';
 import { MAX_TTL_SECONDS } from './tokens.ts';
 import type { SessionTokens } from './tokens.ts';
-import { instanceTree, look } from './tree.ts';
-import type { Leaf } from './tree.ts';
+import { instanceTree, resolveMetadataPath } from './tree.ts';
+import type { MetadataLeaf } from './tree.ts';
 
 /** The API versions that clients request. All serve the same data. */
 const VERSIONS = [
@@ -29,23 +29,23 @@ export interface MetadataRequest {
   readonly address: string;
 }
 
-export interface MetadataAnswer {
+export interface MetadataResponse {
   readonly status: number;
-  readonly body: Leaf;
+  readonly body: MetadataLeaf;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-const errorResponse = (status: number, reason: string): MetadataAnswer => ({
+const errorResponse = (status: number, reason: string): MetadataResponse => ({
   status,
   body: `${status} - ${reason}\n`,
 });
 
 /** Behaves like IMDSv2: every request needs a token, and tokens are not issued to proxied requests. */
-export async function answer(
+export async function handleMetadataRequest(
   request: MetadataRequest,
   source: MetadataSource,
   tokens: SessionTokens,
-): Promise<MetadataAnswer> {
+): Promise<MetadataResponse> {
   const facts = await source.facts(request.vpcId, request.address);
   if (facts === undefined) return errorResponse(404, 'Not Found');
   if (request.path === TOKEN_PATH) return grantToken(request, facts, tokens);
@@ -57,7 +57,11 @@ export async function answer(
   return body === undefined ? errorResponse(404, 'Not Found') : { status: 200, body };
 }
 
-function grantToken(request: MetadataRequest, facts: InstanceFacts, tokens: SessionTokens): MetadataAnswer {
+function grantToken(
+  request: MetadataRequest,
+  facts: InstanceMetadata,
+  tokens: SessionTokens,
+): MetadataResponse {
   if (request.method !== 'PUT') return errorResponse(405, 'Method Not Allowed');
   if (request.headers['x-forwarded-for'] !== undefined) return errorResponse(403, 'Forbidden');
   const requestedTtl = request.headers[TTL];
@@ -67,12 +71,16 @@ function grantToken(request: MetadataRequest, facts: InstanceFacts, tokens: Sess
   return { status: 200, body: tokens.issue(facts.instanceId, seconds), headers: { [TTL]: String(seconds) } };
 }
 
-async function find(path: string, facts: InstanceFacts, source: MetadataSource): Promise<Leaf | undefined> {
+async function find(
+  path: string,
+  facts: InstanceMetadata,
+  source: MetadataSource,
+): Promise<MetadataLeaf | undefined> {
   const [, version = '', ...rest] = path.split('/');
   if (version === '') return VERSIONS.join('\n');
   if (!VERSIONS.includes(version)) return undefined;
   const tree = instanceTree(facts, () => source.credentials(facts.instanceId));
-  return look(tree, rest.map(decodeName).join('/'));
+  return resolveMetadataPath(tree, rest.map(decodeName).join('/'));
 }
 
 /** Tag keys may contain spaces. An invalid escape sequence is taken literally. */

@@ -16,7 +16,7 @@ server.listen(Number(port), address, () => process.send('listening', server, () 
 `;
 
 /** @throws {MachineError} if the address cannot be bound in the namespace */
-export async function listenInside(namespace: string, address: string, port: number): Promise<Server> {
+export async function listenInNamespace(namespace: string, address: string, port: number): Promise<Server> {
   const args = [`--net=${namespace}`, process.execPath, '-e', LISTEN, address, String(port)];
   const child = spawn('nsenter', args, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
   const stderr = text(child.stderr!);

@@ -5,8 +5,8 @@ import type { Server, Socket } from 'node:net';
 import type { ObservableNetwork } from '../../network/model.ts';
 import { METADATA_ADDRESS } from '../../network/router-rules.ts';
 import type { MetadataSource } from '../model.ts';
-import { answer } from './answer.ts';
-import { listenInside } from './listen-inside.ts';
+import { handleMetadataRequest } from './answer.ts';
+import { listenInNamespace } from './listen-inside.ts';
 import { SessionTokens } from './tokens.ts';
 
 export interface MetadataService {
@@ -33,7 +33,11 @@ export async function openMetadata(options: {
       vpcIds
         .filter((vpcId) => !listeners.has(vpcId))
         .map(async (vpcId) => {
-          const server = await listenInside(options.network.routerNamespace(vpcId), METADATA_ADDRESS, 80);
+          const server = await listenInNamespace(
+            options.network.routerNamespace(vpcId),
+            METADATA_ADDRESS,
+            80,
+          );
           listeners.set(vpcId, server);
           const http = createServer(
             (request, response) => void respond(vpcId, request, response, options.source, tokens),
@@ -66,7 +70,7 @@ async function respond(
   const path = url.split('?')[0] ?? '/';
   const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
   try {
-    const found = await answer({ method, path, headers, vpcId, address }, source, tokens);
+    const found = await handleMetadataRequest({ method, path, headers, vpcId, address }, source, tokens);
     response.writeHead(found.status, {
       'content-type': contentType(path),
       server: 'EC2ws',

@@ -1,9 +1,9 @@
 /** An instance's metadata as a tree of paths. Folders list their entries, and leaves hold content. */
-import type { InstanceFacts, RoleCredentials } from '../model.ts';
+import type { InstanceMetadata, RoleCredentials } from '../model.ts';
 
-export type Leaf = string | Uint8Array;
+export type MetadataLeaf = string | Uint8Array;
 /** A leaf may be computed on request. Undefined means that the path does not currently exist. */
-export type Entry = Leaf | (() => Promise<Leaf | undefined>) | Folder;
+export type Entry = MetadataLeaf | (() => Promise<MetadataLeaf | undefined>) | Folder;
 export interface Folder {
   readonly [name: string]: Entry | undefined;
 }
@@ -12,7 +12,7 @@ const isFolder = (entry: Entry): entry is Folder =>
   typeof entry === 'object' && !(entry instanceof Uint8Array);
 
 /** Returns a leaf's content, or a folder's entries one per line. A trailing slash is ignored. */
-export async function look(root: Folder, path: string): Promise<Leaf | undefined> {
+export async function resolveMetadataPath(root: Folder, path: string): Promise<MetadataLeaf | undefined> {
   let entry: Entry | undefined = root;
   for (const name of path.split('/').filter((part) => part !== '')) {
     // Own properties only, so that names like `constructor` do not resolve.
@@ -30,7 +30,7 @@ function list(folder: Folder): string {
 
 /** The tree under one API version, such as `latest/`. */
 export function instanceTree(
-  facts: InstanceFacts,
+  facts: InstanceMetadata,
   credentials: () => Promise<RoleCredentials | undefined>,
 ): Folder {
   return {
@@ -40,7 +40,7 @@ export function instanceTree(
   };
 }
 
-function metaData(facts: InstanceFacts, credentials: () => Promise<RoleCredentials | undefined>): Folder {
+function metaData(facts: InstanceMetadata, credentials: () => Promise<RoleCredentials | undefined>): Folder {
   return {
     'ami-id': facts.imageId,
     'ami-launch-index': '0',
@@ -62,7 +62,7 @@ function metaData(facts: InstanceFacts, credentials: () => Promise<RoleCredentia
   };
 }
 
-function networkInterface(facts: InstanceFacts): Folder {
+function networkInterface(facts: InstanceMetadata): Folder {
   return {
     'device-number': '0',
     'interface-id': facts.interfaceId,
@@ -82,7 +82,7 @@ function networkInterface(facts: InstanceFacts): Folder {
 }
 
 function iam(
-  profile: NonNullable<InstanceFacts['instanceProfile']>,
+  profile: NonNullable<InstanceMetadata['instanceProfile']>,
   credentials: () => Promise<RoleCredentials | undefined>,
 ): Folder {
   return {
@@ -116,7 +116,7 @@ function credentialsDocument(granted: RoleCredentials): string {
   });
 }
 
-function identityDocument(facts: InstanceFacts): string {
+function identityDocument(facts: InstanceMetadata): string {
   return document({
     accountId: facts.accountId,
     architecture: process.arch === 'arm64' ? 'arm64' : 'x86_64',

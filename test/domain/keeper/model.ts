@@ -7,14 +7,14 @@ import {
   fenceOf,
   isHeld,
   isHolder,
-  isOver,
-  unheld,
+  isTurnOver,
+  initialLockState,
   type AdmissionRequest,
-  type Findings,
-  type Holding,
-  type Life,
+  type LockObservations,
+  type LockState,
+  type Liveness,
 } from '../../../domain/lock/leases.ts';
-import { conflict, type Scope } from '../../../domain/lock/scope.ts';
+import { scopesConflict, type Scope } from '../../../domain/lock/scope.ts';
 
 export interface Operation {
   /** `asks` stands in line; `works` believes that it has a lease; the others have closed. */
@@ -38,13 +38,13 @@ export interface Attempt {
 
 interface Keeper {
   /** What it is about to write over what it has seen. */
-  readonly writes?: { readonly seen: Holding; readonly then: Holding };
+  readonly writes?: { readonly seen: LockState; readonly then: LockState };
   /** Since when the zone is let go, as it has seen, and whether requests from before have had their time. */
   readonly letGo?: { readonly since: string; readonly isQuiet: boolean };
 }
 
 export interface World {
-  readonly store: Holding;
+  readonly store: LockState;
   readonly operations: readonly Operation[];
   readonly attempts: readonly Attempt[];
   readonly keepers: readonly Keeper[];
@@ -59,9 +59,13 @@ export interface World {
 
 /** What is decided by rule. Tests break one of them, and see that it is missed. */
 export interface Rules {
-  readonly next: (holding: Holding, requests: readonly AdmissionRequest[], findings: Findings) => Holding;
-  readonly isOpen: (holding: Holding, fence: Fence) => boolean;
-  readonly lifeOf: (operation: Operation) => Life;
+  readonly next: (
+    holding: LockState,
+    requests: readonly AdmissionRequest[],
+    findings: LockObservations,
+  ) => LockState;
+  readonly isOpen: (holding: LockState, fence: Fence) => boolean;
+  readonly lifeOf: (operation: Operation) => Liveness;
   /** Whether a keeper waits until requests of who was lost have had their time. */
   readonly waits: boolean;
 }
@@ -86,7 +90,7 @@ export const requestsOf = (isFamily: boolean, scopes: readonly Scope[] = []): Ad
   }));
 
 export const beginning = (faults: number): World => ({
-  store: unheld('z'),
+  store: initialLockState('z'),
   operations: NAMES.map(() => ({ state: 'asks', unsure: false })),
   attempts: [],
   keepers: [{}, {}],
@@ -106,7 +110,7 @@ export const twoAtWork =
     for (const one of acting)
       for (const other of acting) {
         const [mine, theirs] = [requests[one.by] ?? {}, requests[other.by] ?? {}];
-        if (leaseOf(one) !== leaseOf(other) && conflict(mine, theirs))
+        if (leaseOf(one) !== leaseOf(other) && scopesConflict(mine, theirs))
           return `${leaseOf(one)} and ${leaseOf(other)} act at the same time`;
       }
     return undefined;
@@ -212,7 +216,7 @@ function lookOf(
   const requests = all.filter((_, n) => operations[n]?.state === 'asks');
   const lives = new Map(operations.map((one, n) => [nameOf(n), lifeOf(one)]));
   const isQuiet = letGo?.isQuiet === true || !waits;
-  const over = isHeld(store) ? store.holders.find(isOver)?.over : store.since;
+  const over = isHeld(store) ? store.holders.find(isTurnOver)?.over : store.since;
   const at = `${restored}.${store.number}.${store.turns}`;
   const quiet = isQuiet ? (letGo?.since ?? over) : undefined;
   const then = next(store, requests, { lives, at, quiet });
@@ -241,7 +245,7 @@ function lookOf(
   ];
 }
 
-const stateOf = (holding: Holding): string => {
+const stateOf = (holding: LockState): string => {
   const holders = holding.holders
     .map(
       ({ operation, turn, over }) =>

@@ -1,17 +1,17 @@
 /** `node worker-process.ts <bundle> <log>`: the product's worker with an activity that shows who is at work. */
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../activities/cloud/aws/clients.ts';
-import { fenceReader, permit } from '../../../activities/cloud/fences.ts';
+import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
+import { fenceReader, createLeaseCheck } from '../../../activities/cloud/fences.ts';
 import { asActivity } from '../../../activities/runtime/failures.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import type { Fence } from '../../../domain/lock/fence.ts';
-import { HOSTS, runWorkers, settings, type AnyActivities } from '../../../workers/host.ts';
+import { HOSTS, runWorkers, workerSettings, type AnyActivities } from '../../../workers/host.ts';
 
 const [codePath = '', log = ''] = process.argv.slice(2);
 const context = loadContext();
-const { s3 } = connect({ ...context.aws, requestTimeoutMs: settings.requestTimeoutMs });
+const { s3 } = createAwsClients({ ...context.aws, requestTimeoutMs: workerSettings.requestTimeoutMs });
 const readFence = fenceReader(s3, context.store.bucket);
 
 interface Acts {
@@ -36,7 +36,7 @@ async function untilAnswered(look: () => Promise<void>): Promise<void> {
  * that was, whoever did it.
  */
 const act = asActivity('act', async ({ lease: fence, acts, everyMs }: Acts) => {
-  const mustHold = permit(readFence, fence);
+  const mustHold = createLeaseCheck(readFence, fence);
   for (let n = 0; n < acts; n++) {
     await untilAnswered(() => mustHold('what the toy does'));
     const { number, operation } = fence;

@@ -1,5 +1,5 @@
 /** Makes every call that changes something fail: before its effect, and after it. */
-import { isRead } from '../../../sandbox/aws/proxy/call.ts';
+import { isReadOnlyAction } from '../../../sandbox/aws/proxy/call.ts';
 import type { LoggedCall } from '../../../sandbox/aws/proxy/call-log.ts';
 import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 
@@ -37,7 +37,7 @@ const MAX_CYCLES = 2;
 export function faultsOf(calls: readonly LoggedCall[], lost: Lost, shift = 0): FaultInput[] {
   const counts = new Map<string, { readonly service: string; readonly action: string; count: number }>();
   for (const { service, action, status } of calls) {
-    if (isRead(action) || status >= 400) continue;
+    if (isReadOnlyAction(action) || status >= 400) continue;
     const known = counts.get(`${service} ${action}`) ?? { service, action, count: 0 };
     counts.set(`${service} ${action}`, { ...known, count: known.count + 1 });
   }

@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { connectTemporal } from '../../../connections/temporal.ts';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
-import { endProcesses, isAlive } from '../../../sandbox/processes.ts';
+import { terminateProcesses, isAlive } from '../../../sandbox/processes.ts';
 import { readState, type SandboxState } from '../../../sandbox/state.ts';
 import { up } from '../../../sandbox/up.ts';
 import '../../aws-environment.ts';
@@ -25,7 +25,7 @@ export async function openLaboratory(): Promise<Laboratory> {
   process.env['ZONEWRIGHT_CONTEXT'] = 'sandbox';
   const there = readState();
   const state = there?.processes.some(isAlive) ? there : await up({ workers: [] });
-  await endProcesses(
+  await terminateProcesses(
     state.processes.filter((one) => one.name === 'workers' && isAlive(one)),
     GRACE_MS,
   );

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
-import { findVerified } from '../../../clients/images/catalog.ts';
+import { findVerifiedImage } from '../../../clients/images/catalog.ts';
 import { requestBake, sendRecipe, type BakeRequest } from '../../../clients/images/request-bake.ts';
 import { toolResolver } from '../../../clients/cli/shared/tools.ts';
 import { bakeId } from '../../../domain/image/bake.ts';
@@ -45,7 +45,7 @@ const EXAMPLE = join(import.meta.dirname, '../../../examples/images/zone');
 export async function zoneImage(lab: Laboratory): Promise<string> {
   const request = await requestOf(lab, EXAMPLE);
   const wanted = { bake: bakeId(request.input.content) };
-  const find = () => withAws(lab.context, (aws) => findVerified(aws, wanted));
+  const find = () => withAws(lab.context, (aws) => findVerifiedImage(aws, wanted));
   const found = await find();
   if (found !== undefined) return found.id;
   const { ended } = await runPhase(lab, [startOf(request)], []);

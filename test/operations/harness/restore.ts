@@ -1,6 +1,6 @@
 /** Brings the account back to nothing but images and records, whatever a test that failed has left. */
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { connect } from '../../../activities/cloud/aws/clients.ts';
+import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import { createActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
 import { withAws } from '../../../connections/aws.ts';
@@ -33,7 +33,7 @@ async function sweepAll({ context, front }: Laboratory): Promise<void> {
   const left = items.filter(({ kind }) => kind !== 'image' && kind !== 'snapshot');
   const operations = new Set(left.flatMap(({ tags }) => tags['zonewright:operation'] ?? []));
   if (operations.size === 0) return;
-  const clients = connect({ ...context.aws, requestTimeoutMs: 10_000 });
+  const clients = createAwsClients({ ...context.aws, requestTimeoutMs: 10_000 });
   const pace = { consistencyWindowMs: 0, pollMs: 500, requestTimeoutMs: 10_000 };
   const acts = createActivities(clients, { ...pace, bucket: context.store.bucket, dns: new DnsLookup() });
   const kept = items.filter(({ kind }) => kind === 'image').map(({ id }) => id);

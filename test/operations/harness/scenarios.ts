@@ -2,7 +2,7 @@
 import { ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
-import { temporalFromMachines } from '../../../connections/contexts.ts';
+import { temporalForBorders } from '../../../connections/contexts.ts';
 import { listImages, removeImage } from '../../../clients/images/catalog.ts';
 import { readManifest } from '../../../clients/zones/manifests.ts';
 import { readZoneSpec } from '../../../clients/zones/read-spec.ts';
@@ -59,7 +59,7 @@ async function creation(lab: Laboratory, run: string, other: Partial<ZoneSpec>):
     bucket: store.bucket,
     imageId,
     environmentHostedZoneId: parents.HostedZones?.[0]?.Id?.replace('/hostedzone/', ''),
-    temporal: temporalFromMachines(context),
+    temporal: temporalForBorders(context),
   });
   const plan = planZone(spec, facts, nodeUserData);
   return {

@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../activities/cloud/aws/clients.ts';
+import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import type { HandlerInput } from '../../../activities/runtime/handler-types.ts';
 import { createActivities, createPkiActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
@@ -27,7 +27,7 @@ export async function creationsOf(temporal: Client, workflowId: string): Promise
 
 /** @throws what the activity threw, when it is not that something needs a while */
 export async function undo({ context }: Laboratory, creations: readonly Creation[]): Promise<void> {
-  const clients = connect({ ...context.aws, requestTimeoutMs: 10_000 });
+  const clients = createAwsClients({ ...context.aws, requestTimeoutMs: 10_000 });
   const settings = {
     consistencyWindowMs: 0,
     pollMs: 200,

@@ -1,21 +1,21 @@
 /** What tests put around the activities of a worker. */
-import { connect } from '../../../activities/cloud/aws/clients.ts';
-import { permitsOf, fenceReader } from '../../../activities/cloud/fences.ts';
+import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
+import { cachedLeaseChecks, fenceReader } from '../../../activities/cloud/fences.ts';
 import { handlerActivities } from '../../../activities/runtime/handler-activities.ts';
 import { vpcHandler } from '../../../activities/network/vpc-handlers.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
-import { settings, type AnyActivities } from '../../../workers/host.ts';
+import { workerSettings, type AnyActivities } from '../../../workers/host.ts';
 import { mapped, twice } from './twice.ts';
 
 export type Wrap = (activities: AnyActivities, context: ZonewrightContext) => AnyActivities;
 
 /** Broken on purpose: a VPC's activities never see what they made, and nor does anybody who looks for leftovers. */
 const blind: Wrap = (activities, context) => {
-  const clients = connect({ ...context.aws, requestTimeoutMs: settings.requestTimeoutMs });
+  const clients = createAwsClients({ ...context.aws, requestTimeoutMs: workerSettings.requestTimeoutMs });
   const seesNothing = { ...vpcHandler(clients), describe: () => Promise.resolve([]) };
   const readFence = fenceReader(clients.s3, context.store.bucket);
   const broken: AnyActivities = {
-    ...handlerActivities('vpc', seesNothing, { ...settings, permits: permitsOf(readFence) }),
+    ...handlerActivities('vpc', seesNothing, { ...workerSettings, permits: cachedLeaseChecks(readFence) }),
     sweep: () => Promise.resolve({ left: [], againAfterMs: 1 }),
   };
   return mapped(activities, (name, run) => broken[name] ?? run);

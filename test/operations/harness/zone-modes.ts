@@ -1,6 +1,6 @@
 /** The ways in which operations on a zone that is there are disturbed by `test/zone/disturbed.test.ts`. */
 import assert from 'node:assert/strict';
-import { changeRetentionOf } from '../../../clients/etcd/backups.ts';
+import { updateZoneRetention } from '../../../clients/etcd/backups.ts';
 import { withRules } from '../../../domain/etcd/retention-record.ts';
 import { up } from '../../../sandbox/up.ts';
 import { sharedZone, ZONE } from '../../zone/shared-zone.ts';
@@ -41,7 +41,7 @@ export class DisturbedZone {
     await sharedZone();
     const lab = await openLaboratory();
     // All backups stay, so that what one run finds there is no matter to the next.
-    await changeRetentionOf(lab.context, ZONE, (record) => withRules(record, { last: 1_000 }));
+    await updateZoneRetention(lab.context, ZONE, (record) => withRules(record, { last: 1_000 }));
     return new DisturbedZone(lab);
   }
 

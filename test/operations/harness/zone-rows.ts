@@ -2,16 +2,16 @@
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../clients/etcd/backups.ts';
 import { readZoneStateIn } from '../../../clients/services/zone-state.ts';
-import { recordSetsOf } from '../../../clients/zones/environment.ts';
-import { lookAtFoundZone } from '../../../clients/zones/inspect.ts';
+import { listRecordSets } from '../../../clients/zones/environment.ts';
+import { queryAdoptionPlan } from '../../../clients/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
-import { temporalFromMachines } from '../../../connections/contexts.ts';
+import { temporalForBorders } from '../../../connections/contexts.ts';
 import { planMigration } from '../../../domain/zone/operations/migrate.ts';
 import { planJoin, type JoiningRole } from '../../../domain/zone/operations/join.ts';
-import { ofMachine } from '../../../domain/zone/layout/machine-names.ts';
+import { machineSelector } from '../../../domain/zone/layout/machine-names.ts';
 import { planLabels } from '../../../domain/zone/operations/label.ts';
 import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
-import { aboutZone, partsOf, refsOf } from '../../../domain/zone/state/manifest.ts';
+import { zoneOverview, selectEntries, refsOf } from '../../../domain/zone/state/manifest.ts';
 import { hostedZoneOf, planPromotion } from '../../../domain/zone/operations/promote.ts';
 import { planRemove } from '../../../domain/zone/operations/remove.ts';
 import { planReplace } from '../../../domain/zone/operations/replace.ts';
@@ -51,10 +51,10 @@ const remove = (machine: string): ZoneStep => ({
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
-    const parts = partsOf(manifest, ofMachine(machine));
+    const parts = selectEntries(manifest, machineSelector(machine));
     const instanceId = refsOf(parts).get(instanceStep(machine))?.id;
     const request = { machine, instanceId, force: false, last: false };
-    const { hash } = planRemove(aboutZone(manifest), parts, request);
+    const { hash } = planRemove(zoneOverview(manifest), parts, request);
     return startOn(manifest, run, 'remove', { ...request, bucket, approvedPlan: hash });
   },
 });
@@ -160,7 +160,7 @@ const adopt: ZoneStep = {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
     const { environment } = manifest;
-    const { hash } = await lookAtFoundZone(lab.temporal, { zone, environment, remove: true });
+    const { hash } = await queryAdoptionPlan(lab.temporal, { zone, environment, remove: true });
     return {
       ...startOn(manifest, run, 'adopt', { bucket, remove: true, approvedPlan: hash }),
       counts: ['watched', 'schedules', 'removed'],
@@ -173,7 +173,7 @@ const migrate: ZoneStep = {
   type: 'MigrateZone',
   prepare: async (lab, zone, run) => {
     const manifest = await manifestOf(lab, zone);
-    const temporal = temporalFromMachines(lab.context);
+    const temporal = temporalForBorders(lab.context);
     const request = { imageId: manifest.imageId, temporal, schedules: [], directorsDown: false };
     const { hash } = planMigration(manifest, request, nodeUserData);
     return startOn(manifest, run, 'migrate', {
@@ -198,7 +198,7 @@ const promote = (withdraw: boolean): ZoneStep => ({
     const manifest = await manifestOf(lab, zone);
     const request = { names: [], withdraw };
     const { hash } = await withAws(lab.context, async (aws) =>
-      planPromotion(manifest, request, await recordSetsOf(aws, hostedZoneOf(manifest))),
+      planPromotion(manifest, request, await listRecordSets(aws, hostedZoneOf(manifest))),
     );
     const verb = withdraw ? 'withdraw' : 'promote';
     return startOn(manifest, run, verb, { ...request, bucket, approvedPlan: hash });

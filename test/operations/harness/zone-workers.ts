@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
 import { MACHINE_CONFIG_PATH, type MachineConfig } from '../../../domain/machine-config.ts';
 import { diskOf, machinesFolder } from '../../../sandbox/machines/disk.ts';
-import { initOf } from '../../../sandbox/machines/processes.ts';
+import { containerInitPid } from '../../../sandbox/machines/processes.ts';
 import { run } from '../../../sandbox/network/commands.ts';
 import { sandboxHome } from '../../../sandbox/state.ts';
 import type { Variant } from './variants.ts';
@@ -103,7 +103,7 @@ function borders(): Init[] {
   return readdirSync(folder).flatMap((id) => {
     try {
       const { pid } = JSON.parse(readFileSync(diskOf(sandboxHome(), id).record, 'utf8')) as { pid: number };
-      const init = initOf(pid);
+      const init = containerInitPid(pid);
       if (init === undefined) return [];
       const text = readFileSync(join(`/proc/${init}/root`, MACHINE_CONFIG_PATH), 'utf8');
       return (JSON.parse(text) as Partial<MachineConfig>).role === 'border' ? [init] : [];

@@ -1,11 +1,11 @@
 /** How a volume is looked up, made and unmade: all that a kind needs besides what it is. */
 import { CreateVolumeCommand, DeleteVolumeCommand, DescribeVolumesCommand } from '@aws-sdk/client-ec2';
 import type { z } from 'zod';
-import { unlessGone } from '../../../activities/cloud/aws/errors.ts';
+import { ignoreNotFound } from '../../../activities/cloud/aws/errors.ts';
 import type { Clients } from '../../../activities/cloud/aws/clients.ts';
 import {
   foundByTags,
-  given,
+  requiredField,
   leftoverOf,
   ownerFilters,
   scopeFilters,
@@ -26,7 +26,7 @@ export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       foundByTags(
         owner,
         Tags,
-        { id: given(VolumeId, 'VolumeId') },
+        { id: requiredField(VolumeId, 'VolumeId') },
         {
           size: [Size, plan.sizeGiB],
           'availability zone': [AvailabilityZone, plan.availabilityZone],
@@ -42,16 +42,18 @@ export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       ClientToken: token,
       TagSpecifications: tagAtCreation(tags, 'volume'),
     });
-    return { id: given((await ec2.send(command, { abortSignal })).VolumeId, 'VolumeId') };
+    return { id: requiredField((await ec2.send(command, { abortSignal })).VolumeId, 'VolumeId') };
   },
 
   async remove({ id }, _plan, { signal: abortSignal }) {
-    await unlessGone(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal }));
+    await ignoreNotFound(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal }));
   },
 
   async leftovers(scope, { signal: abortSignal }) {
     const command = new DescribeVolumesCommand({ Filters: scopeFilters(scope) });
     const { Volumes = [] } = await ec2.send(command, { abortSignal });
-    return Volumes.map(({ VolumeId, Tags }) => leftoverOf({ id: given(VolumeId, 'VolumeId') }, tagsOf(Tags)));
+    return Volumes.map(({ VolumeId, Tags }) =>
+      leftoverOf({ id: requiredField(VolumeId, 'VolumeId') }, tagsOf(Tags)),
+    );
   },
 });

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
-import { podMutations } from '../../../activities/node/probe-pod-mutations.ts';
+import { probePodMutations } from '../../../activities/node/probe-pod-mutations.ts';
 import { machineKeys, phaseReportSchema, type PhaseReport } from '../../../domain/machine-config.ts';
 import { inActivity } from '../../activities/run-effect.ts';
 import type { Director } from '../../agents/director-fixture.ts';
@@ -45,7 +45,7 @@ export function nodeOf({ store }: Surroundings, director: Director, patience: nu
 
   /** A pod on the node answers over the pod network, and finds names inside the cluster and in the world. */
   async function serves(name: string): Promise<void> {
-    const acts = podMutations({
+    const acts = probePodMutations({
       server: `https://${DIRECTOR}:6443`,
       caFile: pki('ca.crt'),
       certFile: pki('bootstrap-admin.crt'),

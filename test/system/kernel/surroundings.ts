@@ -3,9 +3,9 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { VPC_RESOLVER } from '../../../agents/configs/resolvers.ts';
-import { answer } from '../../../sandbox/machines/metadata/answer.ts';
+import { handleMetadataRequest } from '../../../sandbox/machines/metadata/answer.ts';
 import { SessionTokens } from '../../../sandbox/machines/metadata/tokens.ts';
-import type { InstanceFacts, MetadataSource } from '../../../sandbox/machines/model.ts';
+import type { InstanceMetadata, MetadataSource } from '../../../sandbox/machines/model.ts';
 import { run } from '../../../sandbox/network/commands.ts';
 import { CREDENTIALS, openSts, openTestStore, REGION, type TestStore } from '../../machine/stand-ins.ts';
 
@@ -20,7 +20,7 @@ const RESOLVERS = ['172.16.0.2', VPC_RESOLVER];
 const METADATA = '169.254.169.254';
 
 /** What differs between the instances, which use the one address in turn. */
-export type Instance = Pick<InstanceFacts, 'instanceId' | 'macAddress'>;
+export type Instance = Pick<InstanceMetadata, 'instanceId' | 'macAddress'>;
 export const BUILDER_INSTANCE: Instance = {
   instanceId: 'i-0b0b0b0b0b0b0b0b0',
   macAddress: '06:00:00:00:00:0b',
@@ -40,7 +40,7 @@ export const NETWORK = [
   `ip route add 10.64.3.0/24 via ${WORKER} dev tap0`,
 ];
 
-const FACTS: Omit<InstanceFacts, 'userData' | keyof Instance> = {
+const FACTS: Omit<InstanceMetadata, 'userData' | keyof Instance> = {
   imageId: 'ami-0123456789abcdef0',
   instanceType: 'm6i.large',
   hostname: 'ip-172-16-0-90.ec2.internal',
@@ -72,7 +72,7 @@ export interface Surroundings extends AsyncDisposable {
 export async function openSurroundings(): Promise<Surroundings> {
   const store = await openTestStore(GATEWAY);
   const sts = await openSts(USER_ID, GATEWAY);
-  let facts: InstanceFacts | undefined;
+  let facts: InstanceMetadata | undefined;
   const source: MetadataSource = {
     facts: async () => facts,
     credentials: async () => ({ ...CREDENTIALS, token: '', expiration: new Date(Date.now() + 3_600_000) }),
@@ -80,7 +80,7 @@ export async function openSurroundings(): Promise<Surroundings> {
   const tokens = new SessionTokens();
   const metadata = createServer(async ({ method = '', url = '', headers }, response) => {
     const request = { method, path: url.split('?')[0] ?? '', headers, vpcId: FACTS.vpcId, address: WORKER };
-    const found = await answer(request, source, tokens);
+    const found = await handleMetadataRequest(request, source, tokens);
     response.writeHead(found.status, { server: 'EC2ws', ...found.headers }).end(found.body);
   }).listen(80, METADATA);
   const world = createServer(({ socket }, response) => response.end(socket.remoteAddress)).listen(80, WORLD);
