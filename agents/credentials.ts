@@ -5,7 +5,7 @@ import { authorityProfile } from '../domain/pki/authorities.ts';
 import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
 import { ServiceCredentials } from './credentials/credentials.ts';
 import { ServiceSecrets } from './credentials/secrets.ts';
-import { Trigger, runReconcileLoop } from './discovery/rounds.ts';
+import { Trigger, runReconcileLoop } from './discovery/reconcile-loop.ts';
 import { MachineFiles } from './host/files.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
 import { NodePods } from './host/pods.ts';

@@ -14,7 +14,7 @@ import { SealedSecrets } from './host/sealed-secrets.ts';
 import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { openMachineStore } from './host/store.ts';
 import { InstalledCertificates } from './https/installed.ts';
-import { resolvesToBorder } from './https/leads-to.ts';
+import { resolvesToBorder } from './https/dns-checks.ts';
 import { orderCertificate } from './https/lego.ts';
 import { ACCOUNT_KEY } from './https/pem.ts';
 import { runPublicCertificates } from './https/run.ts';

@@ -1,6 +1,6 @@
 import type { Filter, Instance } from '@aws-sdk/client-ec2';
 import { loadEc2, type AwsClients } from '../connections/aws.ts';
-import { collectPages } from '../domain/pages.ts';
+import { collectPages } from '../domain/pagination.ts';
 
 const { paginateDescribeInstances } = loadEc2();
 

@@ -3,7 +3,7 @@ import { loadEc2, type AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { quotaOf, type QuotaName } from '../connections/service-quotas.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
-import { collectPages } from '../domain/pages.ts';
+import { collectPages } from '../domain/pagination.ts';
 import type { PlannedStep } from '../domain/plan.ts';
 
 type Aws = Pick<AwsClients, 'ec2' | 'sts'>;

@@ -8,7 +8,7 @@ import { credentials } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
 import { hostRelay } from './machines/host-relay.ts';
 import { https } from './machines/https.ts';
-import { LOG_AGENTS } from './machines/kept-logs.ts';
+import { LOG_AGENTS } from './machines/logs.ts';
 import { MONITORS } from './machines/monitoring.ts';
 import { nameServer } from './machines/names.ts';
 import { signIn } from './machines/sign-in.ts';

@@ -19,3 +19,10 @@ export function formatDuration(ms: number): string {
   const minutes = Math.floor((seconds % 3600) / 60);
   return hours > 0 ? `${hours} h ${minutes} min` : `${minutes} min ${seconds % 60} s`;
 }
+
+/**
+ * The delay before the next poll: 2 % of the time waited so far, but at least `pollMs`. Backing off therefore lengthens
+ * a wait by at most 2 %. It stops growing at five minutes.
+ */
+export const nextPollDelayMs = (pollMs: number, ageMs: number): number =>
+  Math.max(pollMs, Math.min(Math.round(ageMs / 50), 5 * MINUTE));

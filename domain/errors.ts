@@ -1,5 +1,5 @@
-import { truncate } from './text/truncate.ts';
 import { printable, printableMessage } from './text/printable.ts';
+import { truncate } from './text/truncate.ts';
 import { redactUrls, redactValue } from './text/url-credentials.ts';
 
 /**
@@ -118,3 +118,33 @@ function messageOf(what: string, issues: readonly InputIssue[]): string {
 }
 
 const show = (value: unknown): string => (value === undefined ? '(missing)' : JSON.stringify(value));
+
+type Checks<T extends readonly unknown[]> = { readonly [K in keyof T]: () => T[K] | Promise<T[K]> };
+
+/**
+ * Runs all checks in order, so that the user sees every problem at once.
+ *
+ * @throws {InvalidInput} with the issues of all checks. Any other error is rethrown immediately.
+ */
+export async function validateAll<T extends readonly unknown[]>(
+  where: string,
+  checks: Checks<T>,
+): Promise<T> {
+  const refused: InvalidInput[] = [];
+  const passed: unknown[] = [];
+  for (const check of checks) {
+    try {
+      passed.push(await check());
+    } catch (error) {
+      if (!(error instanceof InvalidInput)) throw error;
+      refused.push(error);
+    }
+  }
+  const [cause] = refused;
+  if (cause === undefined) return passed as unknown as T;
+  throw new InvalidInput(
+    where,
+    refused.flatMap(({ issues }) => issues),
+    { cause },
+  );
+}

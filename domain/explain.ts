@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { formatActor } from './text/people.ts';
+import { formatActor } from './text/actors.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
 import { escapeMarkdown } from './text/markdown.ts';

@@ -16,3 +16,7 @@ export function sha256Hex(text: string): string {
   hash.update(text);
   return Array.from(hash.digestSync(), (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
+
+/** True if two values are equal as JSON, regardless of key order. */
+export const isEqualJson = (a: unknown, b: unknown): boolean =>
+  a === undefined || b === undefined ? a === b : canonicalJson(a) === canonicalJson(b);

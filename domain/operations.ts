@@ -3,7 +3,7 @@ import { environmentOperations } from './operations/environment.ts';
 import { etcdOperations } from './operations/etcd.ts';
 import { imageOperations } from './operations/image.ts';
 import { nodeOperations } from './operations/node.ts';
-import type { OperationInput } from './operations/row.ts';
+import type { OperationInput } from './operations/definition.ts';
 import { servicesOperations } from './operations/services.ts';
 import { zoneOperations } from './operations/zone.ts';
 

@@ -19,7 +19,7 @@ import {
   writePrivate,
 } from './state.ts';
 import { placeOf, workerRoles } from './worker-roles.ts';
-import { createZoneProxyCertificate, zoneProxyFiles } from './zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from './zone-proxy-certificate.ts';
 import { createS3StoreFolders } from '../toolchain/versitygw.ts';
 
 const ACCOUNT = '123456789012';

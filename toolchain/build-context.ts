@@ -1,5 +1,5 @@
 /** Creates the `BuildContext` for obtaining a tool, and repeats its last progress report during long steps. */
-import { createProgressEstimator } from './outlook.ts';
+import { createProgressEstimator } from './progress-estimate.ts';
 import { thisPlatform } from './platform.ts';
 import { runCommand } from './run.ts';
 import type { BuildContext, ObtainOptions, Progress, Tool } from './tool.ts';

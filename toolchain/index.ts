@@ -41,7 +41,7 @@ import { zlint } from './zlint.ts';
 
 export type { ObtainOptions, Progress, Tool } from './tool.ts';
 export { SANDBOX_KUBERNETES } from './kubernetes.ts';
-export { createProgressEstimator } from './outlook.ts';
+export { createProgressEstimator } from './progress-estimate.ts';
 export { ToolUnavailableError } from './tool.ts';
 
 export const TOOLS = {

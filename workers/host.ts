@@ -4,7 +4,7 @@ import { createAwsClients, type Clients } from '../activities/cloud/aws/clients.
 import { FENCE_CHECK_TTL_MS, LONGEST_REQUEST_MS } from '../activities/cloud/fences.ts';
 import { requestMetrics, type RequestListener } from '../activities/cloud/aws/request-metrics.ts';
 import { accessMutations } from '../activities/pki/access-mutations.ts';
-import { lockRequestMutations } from '../activities/lock/admission-mutations.ts';
+import { lockRequestMutations } from '../activities/lock/lock-request-mutations.ts';
 import { lockManagerMutations } from '../activities/lock/lock-mutations.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';

@@ -5,7 +5,7 @@
 import { S3Client } from '@aws-sdk/client-s3';
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
 import { readFileSync } from 'node:fs';
-import { withMutationCheck } from '../activities/cloud/aws/read-requests.ts';
+import { withMutationCheck } from '../activities/cloud/aws/mutation-check.ts';
 import { etcdQuotaMetric } from '../activities/cloud/aws/request-metrics.ts';
 import { fenceReader, LONGEST_REQUEST_MS, cachedLeaseChecks } from '../activities/cloud/fences.ts';
 import { enforceCoordinationQuota } from '../activities/service/coordination-quota.ts';

@@ -13,15 +13,14 @@ import {
   type Route53Client,
   type VPCRegion,
 } from '@aws-sdk/client-route-53';
-import { chunksOf } from '../../domain/batches.ts';
-import { allPages, collectPages } from '../../domain/pages.ts';
+import { allPages, chunksOf, collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { TagChanges } from '../../domain/zone/spec/tags.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { deleteAllRecords } from '../cloud/aws/record-sets.ts';
-import { describeDifferences, requiredField, isInSweepScope, leftoverOf } from '../cloud/aws/tags.ts';
+import { describeDifferences, isInSweepScope, leftoverOf, requiredField } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Ref = RefOf<'hosted-zone'>;

@@ -10,25 +10,24 @@ import {
   type ResourceRecordSet,
 } from '@aws-sdk/client-route-53';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { BOUNDED_CONCURRENCY, collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
-  pendingChangeReason,
   changeRecords,
-  recordKey,
-  toRecordSet,
   listHostedZoneRecords,
+  pendingChangeReason,
+  recordKey,
   sortedRecordValues,
+  toRecordSet,
 } from '../cloud/aws/record-sets.ts';
 import {
   describeDifferences,
-  requiredField,
   isInSweepScope,
   lacksField,
   leftoverOf,
+  requiredField,
   tagList,
   tagsOf,
 } from '../cloud/aws/tags.ts';

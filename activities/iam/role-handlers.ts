@@ -18,18 +18,17 @@ import {
   type Role,
 } from '@aws-sdk/client-iam';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
-import { allPages } from '../../domain/pages.ts';
 import { ec2Principal } from '../../domain/aws/partitions.ts';
+import { allPages, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { undefinedIfNotFound, ignoreNotFound, ignoreIamNotFound } from '../cloud/aws/errors.ts';
+import { ignoreIamNotFound, ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
   foundByTags,
-  requiredField,
   isInSweepScope,
   lacksField,
   leftoverOf,
+  requiredField,
   tagList,
   tagsOf,
 } from '../cloud/aws/tags.ts';

@@ -1,7 +1,7 @@
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { requiredField } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';

@@ -17,7 +17,7 @@ import {
   type Volume,
 } from '@aws-sdk/client-ec2';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';

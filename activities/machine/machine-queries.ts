@@ -6,28 +6,27 @@ import {
   type EC2Client,
 } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
-import { chunksOf, MAX_FILTER_VALUES } from '../../domain/batches.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import { isHost } from '../../domain/hosts.ts';
-import { collectPages } from '../../domain/pages.ts';
-import { isEqualJson } from '../../domain/same.ts';
-import { capDownMachines } from '../../domain/zone/state/health.ts';
-import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { machineNames, manifestKey, refsOf } from '../../domain/zone/state/manifest.ts';
-import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
+import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import { approvalOf, type StandingApproval } from '../../domain/zone/operations/watch.ts';
+import { capDownMachines } from '../../domain/zone/state/health.ts';
+import { machineNames, manifestKey, refsOf } from '../../domain/zone/state/manifest.ts';
 import {
   directorsOf,
   knownProblemKeys,
   NO_MACHINE,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { readWatch } from '../cloud/store/schedules.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
-import type { HandlerSettings } from '../runtime/handler-types.ts';
+import { readWatch } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
+import type { HandlerSettings } from '../runtime/handler-types.ts';
 
 export interface MachineWatchInput {
   readonly bucket: string;

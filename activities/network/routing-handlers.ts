@@ -16,7 +16,7 @@ import {
   type RouteTable,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';

@@ -8,8 +8,8 @@ import type { InterruptedOperation } from '../../domain/operations/terminated.ts
 import type { CarriedStatus, StepView } from '../../domain/explain.ts';
 import { operationFolder, runStateName } from '../../domain/store/operation-text.ts';
 import { firstRunOf, operationOf, workflowIdOf } from '../../domain/operations/operation-id.ts';
-import type { OperationInput } from '../../domain/operations/row.ts';
-import { reasonSuffix } from '../../domain/text/people.ts';
+import type { OperationInput } from '../../domain/operations/definition.ts';
+import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { FORMAT_METADATA, readStored, skipUnreadable } from '../../domain/store/formats.ts';

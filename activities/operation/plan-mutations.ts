@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import {

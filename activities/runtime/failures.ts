@@ -1,7 +1,7 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
 import { truncate } from '../../domain/text/truncate.ts';
 import { FAILURES, InvalidInput, NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { nextPollDelayMs } from '../../domain/patience.ts';
+import { nextPollDelayMs } from '../../domain/durations.ts';
 import { fromCloudError } from '../cloud/aws/errors.ts';
 import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
 import { blockedMutationError } from '../cloud/mutation-guard.ts';

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { serviceUser } from '../../domain/discovery/access.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { assertClaimsAreFree } from '../../domain/services/plan/free-names.ts';
+import { assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
 import { placementLabel } from '../../domain/zone/spec/node-labels.ts';
 import { ensureDiscoveryUser, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { chunksOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import { truncate, truncateLines } from '../../domain/text/truncate.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { PKI_KINDS, resources, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';

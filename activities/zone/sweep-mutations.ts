@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { machineFolders } from '../../domain/zone/operations/destroy.ts';

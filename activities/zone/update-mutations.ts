@@ -13,22 +13,21 @@ import {
   UntagRoleCommand,
 } from '@aws-sdk/client-iam';
 import { Context } from '@temporalio/activity';
-import { chunksOf } from '../../domain/batches.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pages.ts';
 import { parse } from '../../domain/input/parse.ts';
+import { chunksOf, collectPages } from '../../domain/pagination.ts';
 import { resources, type Kind, type RefOf } from '../../domain/resources/index.ts';
 import type { Amendment } from '../../domain/zone/operations/amend.ts';
-import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
-import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
 import type { LostZone } from '../../domain/zone/operations/wipe.ts';
-import { LoadBalancerPorts } from '../cloud/aws/load-balancer-ports.ts';
+import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
+import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { assertMayMutate } from '../cloud/mutation-guard.ts';
+import { LoadBalancerPorts } from '../cloud/aws/load-balancer-ports.ts';
 import { scopeFilters } from '../cloud/aws/tags.ts';
+import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { tagHostedZone } from '../dns/hosted-zone-handlers.ts';
-import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
+import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { findLeftovers, type AnyHandler } from './sweep-queries.ts';
 
 export const resourceUpdateMutations = (handlers: Partial<ResourceHandlers>) => ({

@@ -12,7 +12,7 @@ import { clusterDnsService } from './cluster-dns.ts';
 import { containerdConfig } from './containerd.ts';
 import { egressRules } from './egress.ts';
 import { kubeconfig } from './kubeconfig.ts';
-import { coreDnsConfig } from './names.ts';
+import { coreDnsConfig } from './coredns.ts';
 import { resolverFiles } from './resolvers.ts';
 import { signInFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';

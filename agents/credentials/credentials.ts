@@ -20,10 +20,10 @@ import {
 import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import type { MachineStore } from '../host/store.ts';
-import { PendingRequests } from './asked.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { credentialFileOwner } from './owner.ts';
-import { UnusedFolderCleaner } from './unused.ts';
-import { collectPodRequests } from './wanted.ts';
+import { UnusedFolderCleaner } from './unused-folders.ts';
+import { collectPodRequests } from './pod-requests.ts';
 
 export interface CredentialsOptions {
   readonly files: MachineFiles;

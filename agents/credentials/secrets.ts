@@ -11,10 +11,10 @@ import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import { SealedSecrets } from '../host/sealed-secrets.ts';
 import type { MachineStore } from '../host/store.ts';
-import { PendingRequests } from './asked.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { credentialFileOwner } from './owner.ts';
-import { UnusedFolderCleaner } from './unused.ts';
-import { collectPodRequests } from './wanted.ts';
+import { UnusedFolderCleaner } from './unused-folders.ts';
+import { collectPodRequests } from './pod-requests.ts';
 
 export interface SecretsOptions {
   readonly files: MachineFiles;

@@ -14,13 +14,13 @@ import {
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
 import { projectRegistrations, type Projection } from '../../domain/discovery/projection.ts';
-import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/pending-changes.ts';
+import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/routing-table.ts';
 import type { EtcdEntry, Problem, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
 import { openDiscovery, type DiscoveryAccess } from './client.ts';
 import { DirectorCache } from './directors.ts';
-import { syncDnsRecords } from './names.ts';
-import { commitInBatches, putOp, deleteOp } from './operations.ts';
-import { Trigger, runReconcileLoop } from './rounds.ts';
+import { syncDnsRecords } from './dns-records.ts';
+import { commitInBatches, putOp, deleteOp } from './transactions.ts';
+import { Trigger, runReconcileLoop } from './reconcile-loop.ts';
 import { runEtcdSessions, watchPrefixes } from './session.ts';
 import { readPrefixes } from './snapshot.ts';
 

@@ -24,7 +24,7 @@ import {
 import type { Session } from '../discovery/session.ts';
 import { readPrefixes } from '../discovery/snapshot.ts';
 import type { InstalledCertificates } from './installed.ts';
-import { findPromotedHost } from './leads-to.ts';
+import { findPromotedHost } from './dns-checks.ts';
 import { isRecentlyIssued, markRecentlyIssued } from './new-certificates.ts';
 import { newAccountKey, thumbprintOf } from './lego.ts';
 import {

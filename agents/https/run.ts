@@ -1,7 +1,7 @@
 import type { Etcd3 } from 'etcd3';
 import { HTTPS, SERVICES } from '../../domain/discovery/keys.ts';
 import { LEASE_SECONDS } from '../../domain/discovery/values.ts';
-import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
+import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import { holdLease, runEtcdSessions, watchPrefixes } from '../discovery/session.ts';
 import { PublicCertificates, type PublicCertificatesOptions } from './public-certificates.ts';
 

@@ -1,7 +1,7 @@
 import { hkdfSync } from 'node:crypto';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 import { SIGN_IN, SIGN_IN_FILES, type SignInFiles } from '../../domain/machines/sign-in.ts';
-import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
+import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { SealedSecrets } from '../host/sealed-secrets.ts';
 

@@ -1,8 +1,8 @@
 import type { Lease } from 'etcd3';
 import { agentKey, nodePrefix, parseNodeKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
 import { agentSchema, LEASE_SECONDS, type InstanceRegistration } from '../../domain/discovery/values.ts';
-import { commitInBatches, deleteOp } from '../discovery/operations.ts';
-import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
+import { commitInBatches, deleteOp } from '../discovery/transactions.ts';
+import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import { holdLease, runEtcdSessions, type Session, type SessionOptions } from '../discovery/session.ts';
 import { readPrefixes } from '../discovery/snapshot.ts';
 import { ReadinessGates } from './gates.ts';

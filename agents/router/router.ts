@@ -4,7 +4,7 @@ import { HTTPS, SERVICES } from '../../domain/discovery/keys.ts';
 import { renderHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import { LEASE_SECONDS, type RouterReport } from '../../domain/discovery/values.ts';
-import { Trigger, runReconcileLoop } from '../discovery/rounds.ts';
+import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import {
   holdLease,
   runEtcdSessions,
@@ -14,10 +14,10 @@ import {
 } from '../discovery/session.ts';
 import { RouterConfiguration } from './configuration.ts';
 import type { HaproxyProcess } from './haproxy-process.ts';
-import { DrainTracker } from './drained.ts';
+import { DrainTracker } from './drain-tracker.ts';
 import { readHttps, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
-import { readRouterInput, withoutPorts, type RouterInput } from './told.ts';
+import { readRouterInput, withoutPorts, type RouterInput } from './input.ts';
 
 export interface RouterOptions extends Omit<SessionOptions, 'name'> {
   /** The etcd key for the router's status report, which is written under a lease. */

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
+import { LOG_AGENTS } from '../../domain/machines/logs.ts';
 import { agentsForRole, unitName } from '../../domain/machines/agent.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { ROLES } from '../../domain/pki/facts.ts';

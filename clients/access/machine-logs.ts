@@ -1,7 +1,7 @@
 /** Reads a machine's systemd journal over SSH. */
 import { spawn } from 'node:child_process';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { waitForShutdownSignal } from '../until-told.ts';
+import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { waitForExit } from './foreground.ts';
 import { linesOf } from './lines.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';

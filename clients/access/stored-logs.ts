@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { neededText } from '../../domain/logs/required-text.ts';
-import { POD_LOGS } from '../../domain/machines/kept-logs.ts';
+import { POD_LOGS } from '../../domain/machines/logs.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { linesOf } from './lines.ts';
 

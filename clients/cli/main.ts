@@ -1,6 +1,6 @@
 /** Entry point of the CLI: runs the command line and sets the exit code. */
 import { isTracingEnabled } from '../../connections/traced.ts';
-import { handleClosedPipes } from '../terminal/readers.ts';
+import { handleClosedPipes } from '../terminal/closed-pipes.ts';
 import { createOutput } from '../terminal/output.ts';
 import { buildProgram } from './program.ts';
 import { runCommand } from './run.ts';

@@ -1,6 +1,6 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { loadEc2, type AwsClients } from '../../connections/aws.ts';

@@ -3,7 +3,7 @@ import { loadEc2, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 import { outdatedImage, type Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';

@@ -7,7 +7,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { Notification } from './notification.ts';
 import { DELIVERY_TIMEOUT_MS } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
-import { ownProperty } from '../../domain/own-value.ts';
+import { ownProperty } from '../../domain/input/parse.ts';
 
 export const OUTBOX_KEY = 'notifications/outbox.json';
 

@@ -11,7 +11,7 @@ import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { firstRunOf } from '../../domain/operations/operation-id.ts';
-import { withRedactedReason } from '../../domain/text/people.ts';
+import { withRedactedReason } from '../../domain/text/actors.ts';
 import { currentActor } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
 

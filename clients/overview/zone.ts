@@ -29,7 +29,7 @@ import { machineReleases } from '../zones/releases.ts';
 import { summarizeServices, type ZoneService } from './services.ts';
 import { readWatch } from '../zones/watch.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
-import { PartialReader, type UnavailableSource } from './unseen.ts';
+import { PartialReader, type UnavailableSource } from './partial-reader.ts';
 
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;
 

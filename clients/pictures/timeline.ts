@@ -2,7 +2,7 @@
 import { formatDuration } from '../../domain/durations.ts';
 import { pausedBy, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import { formatActor } from '../../domain/text/people.ts';
+import { formatActor } from '../../domain/text/actors.ts';
 import { isErrorRetry } from '../operations/retries.ts';
 import type { Documents } from '../terminal/documents.ts';
 import {

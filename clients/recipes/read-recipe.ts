@@ -1,16 +1,15 @@
 /** Reads a recipe folder, and the built-in recipe if the folder extends it. */
 import { basename, join } from 'node:path';
-import { InvalidInput } from '../../domain/errors.ts';
+import { InvalidInput, validateAll } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   BUILTIN_RECIPE,
-  testedKubernetesVersion,
   recipeFileSchema,
   recipeSchema,
   recipeSources,
+  testedKubernetesVersion,
   type Recipe,
 } from '../../domain/recipe.ts';
-import { validateAll } from '../../domain/together.ts';
 import { DEFAULT_KUBERNETES, minorOf } from '../../domain/zone/spec/versions.ts';
 import { readYamlFile } from '../yaml-file.ts';
 import { checkSources, type RecipeLayer, type ToolResolver } from './sources.ts';

@@ -11,10 +11,10 @@ import { drawPlan } from '../pictures/plan.ts';
 import { readPrices } from '../prices.ts';
 import { quotasText } from '../quotas.ts';
 import { sendResourceSecrets } from '../secrets/resource-secrets.ts';
-import { firstFreeZoneIndex, assertZoneHostedHere } from '../zones/index-of-zone.ts';
+import { firstFreeZoneIndex, assertZoneHostedHere } from '../zones/zone-index.ts';
 import { uploadInitialResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
-import { assertNoCidrOverlap } from '../zones/place.ts';
+import { assertNoCidrOverlap } from '../zones/placement.ts';
 import {
   planPreparedZone,
   prepareZone,

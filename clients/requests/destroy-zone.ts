@@ -14,7 +14,7 @@ import { findNamesPointingAt, readEnvironment } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { tryListClusterResources, destructionImpactLines } from './zone-ending.ts';
+import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
 
 /** @throws {ClientError} if the zone does not exist, is already destroyed, or DNS records still point at it */

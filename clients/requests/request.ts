@@ -1,7 +1,7 @@
 /** An operation request: the plan and input of an operation that is prepared but not yet started. */
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { OperationType, StartInput } from '../../domain/operations.ts';
-import type { OperationInput } from '../../domain/operations/row.ts';
+import type { OperationInput } from '../../domain/operations/definition.ts';
 import type * as workflows from '../../workflows/index.ts';
 import type { Requester } from './start-options.ts';
 

@@ -7,7 +7,7 @@ import {
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import { changesText } from '../../domain/services/plan/difference.ts';
-import { definitionsOf, assertClaimsAreFree } from '../../domain/services/plan/free-names.ts';
+import { definitionsOf, assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
 import { specificationNotes } from '../../domain/services/kubernetes/shape.ts';

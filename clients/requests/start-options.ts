@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import type { operationInput } from '../../domain/operations/row.ts';
+import type { operationInput } from '../../domain/operations/definition.ts';
 import { durationMs } from '../duration.ts';
 
 /** The input fields common to all operations. */

@@ -4,7 +4,7 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { formatActor, reasonSuffix, withRedactedReason } from '../../domain/text/people.ts';
+import { formatActor, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
 import type { Requester } from './start-options.ts';
 
 interface Start {

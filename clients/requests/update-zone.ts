@@ -1,5 +1,5 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';

@@ -13,14 +13,14 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
 import { findNamesPointingAt, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { firstFreeZoneIndex } from '../zones/index-of-zone.ts';
+import { firstFreeZoneIndex } from '../zones/zone-index.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { deletionLayers, deletionTable } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { tryListClusterResources, destructionImpactLines } from './zone-ending.ts';
+import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
 
 export interface UpgradeOptions {
   /** Zone file of the new zone. Default: the old zone's spec. */

@@ -3,7 +3,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
 import { currentActor } from '../operations/actor.ts';
 import { describeSchedule } from '../operations/read-schedules.ts';
-import { reasonSuffix } from '../../domain/text/people.ts';
+import { reasonSuffix } from '../../domain/text/actors.ts';
 
 /**
  * Pauses or resumes a schedule.

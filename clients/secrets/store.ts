@@ -1,7 +1,7 @@
 /** Secrets in the zone store. The client seals (encrypts) values with KMS before upload and never decrypts them. */
 import { randomBytes } from 'node:crypto';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { loadKms, type AwsClients, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';

@@ -1,4 +1,4 @@
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import {
   currentRevisions,
   revisionsKey,

@@ -2,16 +2,17 @@
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
 import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
-import { explainEnded, explanationFromMemo, pollOperation } from '../operations/explain.ts';
-import type { OperationSnapshot } from '../operations/explain.ts';
 import { UnknownOperation } from '../operations/describe.ts';
-import { listOperations } from '../operations/operations.ts';
-import type { OperationSummary } from '../operations/operations.ts';
+import {
+  explainEnded,
+  explanationFromMemo,
+  pollOperation,
+  type OperationSnapshot,
+} from '../operations/explain.ts';
+import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { renderOperationMessage } from './blocks.ts';
-import { retryAfter } from './channel.ts';
-import type { SlackChannel } from './channel.ts';
-import { readPostedMessages, readThreadKeys } from './memory.ts';
-import type { PostedMessage } from './memory.ts';
+import { retryAfter, type SlackChannel } from './channel.ts';
+import { readPostedMessages, readThreadKeys, type PostedMessage } from './posted-messages.ts';
 import { threadReplies } from './thread.ts';
 
 export interface BoardOptions {

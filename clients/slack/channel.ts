@@ -1,9 +1,8 @@
 /** Writes to the Slack channel, one request at a time and within Slack's rate limit. */
-import { webApi } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { webApi } from '@slack/bolt';
 import { NO_AUTO_LINKS } from '../mrkdwn.ts';
-import { LINE_EVENT, MESSAGE_EVENT } from './memory.ts';
-import type { PostedMessage } from './memory.ts';
+import { LINE_EVENT, MESSAGE_EVENT, type PostedMessage } from './posted-messages.ts';
 
 /** Slack allows about one message per second per channel. */
 const MIN_INTERVAL_MS = 1_100;

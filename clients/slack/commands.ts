@@ -6,7 +6,7 @@ import type { StartableRequest } from '../requests/request.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { START_OPTIONS } from '../requests/start-options.ts';
 import type { SlackPolicy } from './policy.ts';
-import type { ParsedCommand } from './words.ts';
+import type { ParsedCommand } from './parse-command.ts';
 
 export interface StartCommand {
   /** Noun and verb. */

@@ -1,7 +1,7 @@
 /** Runs the Slack bot until the process is signalled to stop. */
 import { withTemporal } from '../../connections/session.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
-import { waitForShutdownSignal } from '../until-told.ts';
+import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { SlackBot, SLACK_EVENTS_PATH } from './bot.ts';
 import { slackSettings } from './settings.ts';
 

@@ -4,7 +4,7 @@ import type { Client } from '@temporalio/client';
 import { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
-import { formatActor } from '../../domain/text/people.ts';
+import { formatActor } from '../../domain/text/actors.ts';
 import { ambiguousDuration } from '../duration.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
 import { controlOperation } from '../operations/controls.ts';
@@ -22,7 +22,7 @@ import type { Permissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
 import { truncateEscaped, encodePayload, sectionBlock, slackActor } from './text.ts';
-import { parseSlashCommand } from './words.ts';
+import { parseSlashCommand } from './parse-command.ts';
 
 export interface SlackSender {
   readonly user: string;

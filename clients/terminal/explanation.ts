@@ -1,7 +1,7 @@
 /** Formats an operation's status for `op explain` and `op show`. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
-import { formatActor, reasonSuffix } from '../../domain/text/people.ts';
+import { formatActor, reasonSuffix } from '../../domain/text/actors.ts';
 import type { ExplainResult } from '../operations/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';

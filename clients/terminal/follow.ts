@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
-import { isTemporalUnavailable } from '../../connections/silence.ts';
+import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { setLongTimeout } from '../long-timeout.ts';
 import { queryFinalProgress, pollOperation, type OperationSnapshot } from '../operations/explain.ts';

@@ -8,7 +8,7 @@ import {
   type StepView,
 } from '../../domain/explain.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
-import { reasonSuffix } from '../../domain/text/people.ts';
+import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
 import { isErrorRetry } from '../operations/retries.ts';

@@ -6,7 +6,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MachineView } from '../zones/machines.ts';
 import { watchStatusLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
-import type { UnavailableSource } from '../overview/unseen.ts';
+import type { UnavailableSource } from '../overview/partial-reader.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { certificateLines } from './certificates.ts';
 import { formatTable } from './output.ts';

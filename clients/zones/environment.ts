@@ -13,7 +13,7 @@ import {
   environmentRecordSchema,
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
-import { allPages } from '../../domain/pages.ts';
+import { allPages } from '../../domain/pagination.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findLiveRecords, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
 

@@ -1,12 +1,11 @@
 /** Renders the manifests and charts listed in a zone file into the Kubernetes objects that zone creation applies. */
-import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
-import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
 import { exactJson } from '../../domain/input/exact-json.ts';
-import { validateAll } from '../../domain/together.ts';
-import { borderActivities } from '../../domain/zone/state/border-activities.ts';
+import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import {
   MAX_RENDERED_BYTES,
   renderedKey,
@@ -29,7 +28,7 @@ import {
   type StagedDocument,
 } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { FORMAT_METADATA } from '../../domain/store/formats.ts';
+import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { renderChart, type Helm } from './charts.ts';
 import { readManifests } from './manifest-files.ts';
 

@@ -2,7 +2,7 @@
 import type { Instance } from '@aws-sdk/client-ec2';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { chunksOf, MAX_FILTER_VALUES } from '../../domain/batches.ts';
+import { chunksOf, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import type { NodeState } from '../../domain/cluster.ts';
 import { isHost, HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';

@@ -15,7 +15,7 @@ import {
   normalizeDnsName,
 } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
-import { allPages } from '../../domain/pages.ts';
+import { allPages } from '../../domain/pagination.ts';
 import {
   delegationRecord,
   delegationSetReference,

@@ -29,7 +29,7 @@ import {
   type RenderedEntry,
 } from './initial-resources.ts';
 import { checkZoneDomain } from './naming.ts';
-import { assertPlacementAvailable } from './place.ts';
+import { assertPlacementAvailable } from './placement.ts';
 import { withPrivateCharts } from './private-charts.ts';
 import { readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
 

@@ -1,11 +1,10 @@
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
-import { InvalidInput } from '../../domain/errors.ts';
+import { InvalidInput, validateAll } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { existingZoneSpecSchema, zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { validateAll } from '../../domain/together.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
+import { existingZoneSpecSchema, zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { readYamlFile } from '../yaml-file.ts';
 

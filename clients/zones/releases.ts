@@ -2,7 +2,7 @@
 import { loadEc2, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readText } from '../../connections/zone-store.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 import { mustHaveCapableBorders, type OperationOn } from '../../domain/zone/state/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {

@@ -6,7 +6,7 @@ import { format, resolveConfig } from 'prettier';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { OPERATION_OPTIONS_HEADING } from '../../clients/cli/shared/operation-options.ts';
 import { operations } from '../../domain/operations.ts';
-import type { OperationDefinition } from '../../domain/operations/row.ts';
+import type { OperationDefinition } from '../../domain/operations/definition.ts';
 
 export const REFERENCE = join(import.meta.dirname, 'README.md');
 

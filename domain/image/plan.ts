@@ -1,5 +1,5 @@
 import { AGENTS } from '../agents.ts';
-import { LOG_AGENTS } from '../machines/kept-logs.ts';
+import { LOG_AGENTS } from '../machines/logs.ts';
 import { MONITORS } from '../machines/monitoring.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { validateSteps, output, type Output, type PlannedStep, type StepName } from '../plan.ts';

@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
-import { knownKeys } from './known-keys.ts';
 import { invisibleCharacterIn, nearestWord } from '../text/spelling.ts';
+import { knownKeys } from './known-keys.ts';
 import { sourceTextOf } from './written-forms.ts';
 
 /**
@@ -156,3 +156,10 @@ const pathText = (path: readonly PropertyKey[]): string =>
       typeof key === 'number' ? `${text}[${key}]` : text ? `${text}.${String(key)}` : String(key),
     '',
   ) || '(whole)';
+
+/**
+ * The value under a key that a user chose. `record[key]` would find a function of `Object` under "constructor" or
+ * "toString".
+ */
+export const ownProperty = <T>(record: Readonly<Record<string, T>>, key: string): T | undefined =>
+  Object.hasOwn(record, key) ? record[key] : undefined;

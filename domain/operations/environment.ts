@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
-import { limitMs, operationInput, type OperationDefinition } from './row.ts';
+import { limitMs, operationInput, type OperationDefinition } from './definition.ts';
 
 export const environmentOperations = {
   CleanUp: {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { deprecatedBackupFields } from './deprecated-inputs.ts';
-import { limitMs, zoneOperationInput, type OperationDefinition } from './row.ts';
+import { limitMs, zoneOperationInput, type OperationDefinition } from './definition.ts';
 
 export const etcdOperations = {
   EtcdBackupRestore: {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { bakeContentSchema } from '../image/bake.ts';
-import { operationInput, type OperationDefinition } from './row.ts';
+import { operationInput, type OperationDefinition } from './definition.ts';
 
 export const imageOperations = {
   BakeAmi: {

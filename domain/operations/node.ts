@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../zone/operations/join.ts';
 import { labelChangesSchema } from '../zone/operations/label.ts';
-import { zoneOperationInput, type OperationDefinition } from './row.ts';
+import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import { hostSchema } from '../hosts.ts';
 
 /** How long a drain may take before the user is asked what to do. */

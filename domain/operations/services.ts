@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { serviceName } from '../services/spec/attributes.ts';
 import { rollOptionsSchema } from '../services/plan/roll.ts';
 import { serviceSchema } from '../services/spec/service.ts';
-import { zoneOperationInput, type OperationDefinition } from './row.ts';
+import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 
 /** A question about a failed roll cannot wait the usual day, because two generations are running meanwhile. */
 const QUESTION_MS = 15 * 60_000;

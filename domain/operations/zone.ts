@@ -3,7 +3,7 @@ import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/layout/facts.ts';
 import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
-import { limitMs, zoneOperationInput, operationInput, type OperationDefinition } from './row.ts';
+import { limitMs, zoneOperationInput, operationInput, type OperationDefinition } from './definition.ts';
 
 /** DNS names that point at the promoted zone in addition to the wildcard. */
 const followingNames = z.array(z.string().min(1)).max(100).default([]);

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { rootVolume } from '../volume.ts';
-import { instanceOptionFields } from '../zone/spec/instance-options.ts';
+import { instanceOptionFields } from './instance-options.ts';
 import { resource } from './resource.ts';
 
 /** A reference to text in the zone store, with its checksum. Used for text too long for histories and manifests. */

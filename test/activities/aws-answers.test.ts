@@ -21,7 +21,7 @@ import {
 } from '../../activities/cloud/aws/errors.ts';
 import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
-import { renderAwsError } from '../../sandbox/aws/proxy/refusal.ts';
+import { renderAwsError } from '../../sandbox/aws/proxy/errors.ts';
 
 interface Answer {
   readonly service: keyof Clients;

@@ -12,7 +12,7 @@ import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
 import { MAX_RATE_LIMIT_WAIT_MS, AwsRateLimiter } from '../../activities/cloud/aws/rate-limiter.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
-import { TokenBuckets } from '../../sandbox/aws/proxy/request-budget.ts';
+import { TokenBuckets } from '../../sandbox/aws/proxy/token-buckets.ts';
 import { inActivity } from './run-effect.ts';
 
 suite('the pace that AWS allows', () => {

@@ -11,7 +11,7 @@ import type { ResourceHandler, HandlerInput } from '../../activities/runtime/han
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
-import { renderAwsError } from '../../sandbox/aws/proxy/refusal.ts';
+import { renderAwsError } from '../../sandbox/aws/proxy/errors.ts';
 import { renderXml, type XmlObject } from '../../sandbox/aws/proxy/xml.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { effectRunner, someOwner } from './run-effect.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetch } from 'undici';
 import { freePort } from '../../clients/access/free-port.ts';
-import { LOG_STORE_PORT, LOG_BORDER, LOGS_PORT } from '../../domain/machines/kept-logs.ts';
+import { LOG_STORE_PORT, LOG_BORDER, LOGS_PORT } from '../../domain/machines/logs.ts';
 import { obtain, type ToolName } from '../../toolchain/index.ts';
 import { haproxyProgram } from './haproxy-starter.ts';
 import { eventually } from './router-fixture.ts';

@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { freePort } from '../../clients/access/free-port.ts';
-import { corefile } from '../../agents/configs/names.ts';
+import { corefile } from '../../agents/configs/coredns.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
 import { runProjector } from '../../agents/discovery/projector.ts';
 import { agentKey, definitionKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { podRegistrationOf, gatePatch, isServing } from '../../agents/presence/pod.ts';
-import { DrainTracker } from '../../agents/router/drained.ts';
+import { DrainTracker } from '../../agents/router/drain-tracker.ts';
 import { readProcesses, type RouterProcess } from '../../agents/router/haproxy-process.ts';
 
 interface Made {

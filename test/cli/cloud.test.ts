@@ -35,7 +35,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { recipeKey } from '../../domain/image/archive.ts';
 import { AGENTS_TAG } from '../../domain/image/plan.ts';
-import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
+import { LOG_AGENTS } from '../../domain/machines/logs.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';

@@ -13,7 +13,7 @@ import { workerRole } from '../../domain/aws/account-names.ts';
 import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
-import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { ACCOUNT, ADMIN, instanceCredentials, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';

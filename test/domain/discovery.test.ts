@@ -8,7 +8,7 @@ import {
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
 import { projectRegistrations } from '../../domain/discovery/projection.ts';
-import { nextRoutingTable, SILENT_NODE_GRACE_MS } from '../../domain/discovery/pending-changes.ts';
+import { nextRoutingTable, SILENT_NODE_GRACE_MS } from '../../domain/discovery/routing-table.ts';
 import type { EtcdEntry, Member, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
 
 const entry = (key: string, value: unknown, created = 1): EtcdEntry => ({

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { nextPollDelayMs } from '../../domain/patience.ts';
+import { DAY, HOUR, MINUTE, nextPollDelayMs } from '../../domain/durations.ts';
 
 /** Attempts of a wait that is given up, where an attempt takes no time. */
 function attempts(lastsMs: number, next: (ageMs: number) => number): number {

@@ -19,7 +19,7 @@ import { instancesText } from '../../domain/services/state/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { placeService } from '../../domain/services/plan/placement.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 

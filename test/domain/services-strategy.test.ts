@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
 import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
-import { planRollMoves } from '../../domain/services/plan/moves.ts';
+import { planRollMoves } from '../../domain/services/plan/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/plan/roll.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsOf } from '../../agents/join/units.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
-import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
+import { LOG_AGENTS } from '../../domain/machines/logs.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { planOf } from './zone-fixtures.ts';

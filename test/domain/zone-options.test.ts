@@ -1,7 +1,7 @@
 /** What a zone's file may ask for beside the usual, as plans have it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertNoCidrOverlap } from '../../clients/zones/place.ts';
+import { assertNoCidrOverlap } from '../../clients/zones/placement.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planUpgrade } from '../../domain/upgrade.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';

@@ -126,7 +126,7 @@ test('a zone is greeted', async (t) => {
 /** `--mood <text>` */
 export const TOY_OPTION: readonly Edit[] = [
   {
-    path: 'domain/operations/row.ts',
+    path: 'domain/operations/definition.ts',
     after: "  reason: z.string().default(''),\n",
     text: '  mood: z.string().optional(),\n',
   },

@@ -1,16 +1,14 @@
 /** The metadata service as EC2 documents it: sessions, paths, hop limit. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { handleMetadataRequest } from '../../sandbox/machines/metadata/answer.ts';
-import type { MetadataResponse } from '../../sandbox/machines/metadata/answer.ts';
-import { openMetadata } from '../../sandbox/machines/metadata/metadata.ts';
-import type { MetadataService } from '../../sandbox/machines/metadata/metadata.ts';
+import { handleMetadataRequest, type MetadataResponse } from '../../sandbox/machines/metadata/handler.ts';
+import { openMetadata, type MetadataService } from '../../sandbox/machines/metadata/metadata.ts';
 import { SessionTokens } from '../../sandbox/machines/metadata/tokens.ts';
 import type { InstanceMetadata, MetadataSource } from '../../sandbox/machines/model.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import type { ObservableNetwork } from '../../sandbox/network/model.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
-import { METADATA_TEST_ADDRESSES, card, model, settings } from './network-fixture.ts';
+import { card, METADATA_TEST_ADDRESSES, model, settings } from './network-fixture.ts';
 
 const TOKEN = 'x-aws-ec2-metadata-token';
 const TTL = 'x-aws-ec2-metadata-token-ttl-seconds';

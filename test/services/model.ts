@@ -19,7 +19,7 @@ import {
   SERVICE_LABEL,
   WITHDRAWN_ANNOTATION,
 } from '../../domain/discovery/values.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';

@@ -11,7 +11,7 @@ import { policySchema } from '../../clients/slack/policy.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
 import { escapeMrkdwn } from '../../clients/mrkdwn.ts';
 import { truncateEscaped, encodePayload } from '../../clients/slack/text.ts';
-import { parseSlashCommand } from '../../clients/slack/words.ts';
+import { parseSlashCommand } from '../../clients/slack/parse-command.ts';
 import { operations } from '../../domain/operations.ts';
 import { zonewright } from '../cli/cli.ts';
 

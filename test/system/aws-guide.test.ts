@@ -17,7 +17,7 @@ import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
 import { up } from '../../sandbox/up.ts';
-import { zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import '../aws-environment.ts';
 import { installCommands, readGuide } from './guide.ts';
 import { until } from './until.ts';

@@ -16,7 +16,7 @@ import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { machineName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { sandbox } from './person.ts';
-import { collectPages } from '../../domain/pages.ts';
+import { collectPages } from '../../domain/pagination.ts';
 
 export interface Machine {
   readonly id: string;

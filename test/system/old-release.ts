@@ -26,7 +26,7 @@ import { zoneProxy } from '../../sandbox/own-processes.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import type { Service } from '../../sandbox/services.ts';
 import { logFolder, readState, type SandboxState, statePath, writePrivate } from '../../sandbox/state.ts';
-import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import '../aws-environment.ts';
 import type { CliResult } from '../cli/cli.ts';
 import { obtainCheckout, type Release, toolVariables } from './old-checkout.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createProgressEstimator } from '../../toolchain/outlook.ts';
+import { createProgressEstimator } from '../../toolchain/progress-estimate.ts';
 import { type Progress, READY, WAITING } from '../../toolchain/tool.ts';
 
 /** Two processors, a clock that is set by hand, and what was said. */

@@ -24,7 +24,7 @@ import { zoneQueue } from '../../domain/queues.ts';
 import { servedCertificate } from '../../connections/served-certificate.ts';
 import { TokenSecrets } from '../../workers/zone-proxy/identity.ts';
 import { obtain } from '../../toolchain/index.ts';
-import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
+import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { until } from '../system/until.ts';
 import { quieten } from '../workflows/frame.ts';

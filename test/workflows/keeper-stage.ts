@@ -4,7 +4,7 @@ import type { Client, WorkflowHandle, WorkflowHandleWithFirstExecutionRunId } fr
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lockRequestMutations } from '../../activities/lock/admission-mutations.ts';
+import { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { fenceReader, createLeaseCheck } from '../../activities/cloud/fences.ts';

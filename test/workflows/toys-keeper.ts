@@ -1,7 +1,7 @@
 /** Operations that have their zone, or a service of it, for themselves, and its keeper. */
 import { scheduleActivity } from '@temporalio/workflow';
 import { z } from 'zod';
-import { operationInput } from '../../domain/operations/row.ts';
+import { operationInput } from '../../domain/operations/definition.ts';
 import { approve } from '../../workflows/runtime/approval.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { SHORT_OPTIONS } from '../../workflows/runtime/retries.ts';

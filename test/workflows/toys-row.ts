@@ -1,6 +1,10 @@
 /** What toy operations take, and their row: they are in no table. */
 import { z } from 'zod';
-import { operationInput, type InputSchema, type OperationDefinition } from '../../domain/operations/row.ts';
+import {
+  operationInput,
+  type InputSchema,
+  type OperationDefinition,
+} from '../../domain/operations/definition.ts';
 
 const toyInput = operationInput.extend({
   zone: z.string().optional(),

@@ -13,7 +13,7 @@ import { readWatch } from '../../clients/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { startLoad, type Load, type LoadReport } from '../../sandbox/load/load.ts';
-import { mergeLoadReports } from '../../sandbox/load/together.ts';
+import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, root, run, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';

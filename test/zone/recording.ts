@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Load, LoadReport } from '../../sandbox/load/load.ts';
-import { mergeLoadReports } from '../../sandbox/load/together.ts';
+import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
 import { discoveryAccess } from '../operations/harness/discovery-keys.ts';
 import { entering, inside, type Machine } from '../system/machines.ts';
 import type { Outage } from '../request-loss.ts';

@@ -1,7 +1,7 @@
 /** The lock manager's queue of operations that wait for a zone's lock, and the signals that answer them. */
 import { getExternalWorkflowHandle, log, TemporalFailure } from '@temporalio/workflow';
 import { z } from 'zod';
-import { chunksOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import { isAdoption } from '../../domain/lock/epoch.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { inQueueOrder, requestSchema, type AdmissionRequest } from '../../domain/lock/leases.ts';

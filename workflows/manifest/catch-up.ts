@@ -1,5 +1,5 @@
 import type { EtcdOnlyKind, ResourceBatch } from '../../activities/zone/catch-up-mutations.ts';
-import { chunksOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 /** Resources per activity, to keep each activity short and its payload small. */

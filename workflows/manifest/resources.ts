@@ -1,5 +1,5 @@
 /** Helpers for reading and deleting the resources that a zone manifest lists. */
-import { chunksOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { UndoEntry } from '../runtime/undo.ts';

@@ -1,4 +1,4 @@
-import { chunksOf } from '../../domain/batches.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Operation } from '../runtime/operation.ts';
 

@@ -6,7 +6,7 @@
  */
 import { scheduleActivity, type ActivityOptions } from '@temporalio/workflow';
 import type { MutationActivities, QueryActivities } from '../../activities/index.ts';
-import type { lockRequestMutations } from '../../activities/lock/admission-mutations.ts';
+import type { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import type { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import type { accessMutations } from '../../activities/pki/access-mutations.ts';
 import type { Leased } from '../../activities/runtime/wrappers.ts';

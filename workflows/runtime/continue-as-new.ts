@@ -10,7 +10,7 @@ import type { CarriedStatus } from '../../domain/explain.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { runStateName } from '../../domain/store/operation-text.ts';
-import type { OperationInput } from '../../domain/operations/row.ts';
+import type { OperationInput } from '../../domain/operations/definition.ts';
 import { scheduleRead } from './activities.ts';
 import type { Admission } from './admission.ts';
 import { markApproved } from './approval.ts';

@@ -1,7 +1,7 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
 import { controlArgs, decideArgs, pausedBy } from '../../domain/explain.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { formatActor, reasonSuffix } from '../../domain/text/people.ts';
+import { formatActor, reasonSuffix } from '../../domain/text/actors.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import type { OperationStatus } from './status.ts';
 import {

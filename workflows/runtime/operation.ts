@@ -3,7 +3,7 @@ import { LONGEST_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import type { Wait } from '../../domain/explain.ts';
-import type { OperationDefinition } from '../../domain/operations/row.ts';
+import type { OperationDefinition } from '../../domain/operations/definition.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';

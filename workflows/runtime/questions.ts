@@ -3,7 +3,11 @@ import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/work
 import { HOUR, LONGEST_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { Question } from '../../domain/explain.ts';
-import { isSchedule, type OperationInput, type OperationDefinition } from '../../domain/operations/row.ts';
+import {
+  isSchedule,
+  type OperationInput,
+  type OperationDefinition,
+} from '../../domain/operations/definition.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationStatus } from './status.ts';

@@ -1,7 +1,7 @@
 import { CancellationScope, condition, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import type { OperationTarget } from '../../domain/lock/scope.ts';
-import type { OperationInput, OperationDefinition } from '../../domain/operations/row.ts';
+import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
 import { failureType, foreignIds } from './failure-types.ts';

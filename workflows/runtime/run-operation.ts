@@ -18,7 +18,7 @@ import {
   type InputSchema,
   type OperationInput,
   type OperationDefinition,
-} from '../../domain/operations/row.ts';
+} from '../../domain/operations/definition.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
 import { createAdmission } from './admission.ts';

@@ -22,7 +22,7 @@ import {
   type Wait,
 } from '../../domain/explain.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
-import type { OperationInput } from '../../domain/operations/row.ts';
+import type { OperationInput } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 

@@ -2,7 +2,7 @@ import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { addedInstances, removedInstances, type Adjustment } from '../../domain/services/plan/change.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';

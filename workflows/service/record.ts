@@ -9,7 +9,7 @@ import {
   type RecordedService,
 } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import { scheduleMutation, scheduleRead } from '../runtime/activities.ts';
 import { requireLock } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';

@@ -7,7 +7,7 @@ import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
-import { totalInstances, type Move } from '../../domain/services/plan/moves.ts';
+import { totalInstances, type Move } from '../../domain/services/plan/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';

@@ -18,7 +18,7 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { operations } from '../../domain/operations.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import { isRoll, queuedChangeHash } from '../../domain/services/plan/change.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import {

@@ -18,7 +18,7 @@ import { nodesText } from '../../domain/services/plan/placement.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { Adjustment } from '../../domain/services/plan/change.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { isEqualJson } from '../../domain/same.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 
 const budgetStep = (service: string) => `services/${service}/budget`;
 /** A roll in several moves has a separate step for each move. */

@@ -10,7 +10,7 @@ import type { DriftPage } from '../../activities/zone/drift-queries.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
-import { isSchedule, isWatch } from '../../domain/operations/row.ts';
+import { isSchedule, isWatch } from '../../domain/operations/definition.ts';
 import { driftText, type Difference, type Drift } from '../../domain/zone/operations/drift.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 

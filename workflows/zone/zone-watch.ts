@@ -22,7 +22,7 @@ import {
 import { displayText } from '../../domain/display-text.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
-import { watchActor } from '../../domain/operations/row.ts';
+import { watchActor } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { canListNodes } from '../../domain/zone/state/health.ts';

@@ -6,7 +6,7 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
 import type { Agent } from 'node:http';
-import { withMutationCheck, type SdkClient } from './read-requests.ts';
+import { withMutationCheck, type SdkClient } from './mutation-check.ts';
 import { withNotFoundErrors } from './gone-resources.ts';
 import { withRequestListeners, type RequestListener } from './request-metrics.ts';
 import { withRateLimit } from './rate-limiter.ts';

@@ -12,7 +12,7 @@ import {
   RegisterTargetsCommand,
   type TargetGroup,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
-import { collectPages } from '../../../domain/pages.ts';
+import { collectPages } from '../../../domain/pagination.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import type { Clients } from './clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from './errors.ts';

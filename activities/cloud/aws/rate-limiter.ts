@@ -1,7 +1,7 @@
 import { DefaultRateLimiter } from '@smithy/core/retry';
 import { asyncLocalStorage as atWork } from '@temporalio/activity';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import type { SdkClient } from './read-requests.ts';
+import type { SdkClient } from './mutation-check.ts';
 import { isThrottled } from './errors.ts';
 
 /** Maximum wait in the rate limiter. After that the activity fails, and Temporal retries it with backoff. */

@@ -1,7 +1,7 @@
 /** Records AWS requests and responses in the file named by `ZONEWRIGHT_RECORD`, to analyze a run on a real account. */
 import { createHash } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
-import type { SdkClient } from './read-requests.ts';
+import type { SdkClient } from './mutation-check.ts';
 
 /** One line of the file: a request and its response. */
 export interface RecordedCall {

@@ -2,7 +2,7 @@
 import type { HandlerExecutionContext } from '@smithy/types';
 import type { MetricMeter } from '@temporalio/common';
 import { isAwsServiceError, classifyAwsError, type AwsErrorClass } from './error-classes.ts';
-import type { SdkClient } from './read-requests.ts';
+import type { SdkClient } from './mutation-check.ts';
 
 /** The value of the `outcome` label for each error class. */
 const OUTCOMES: Readonly<Record<AwsErrorClass, string>> = {

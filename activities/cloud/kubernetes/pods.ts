@@ -1,6 +1,6 @@
 import type { CoreV1Api, CoreV1Event, V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
 import { SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../../domain/discovery/values.ts';
-import { allPages } from '../../../domain/pages.ts';
+import { allPages } from '../../../domain/pagination.ts';
 import { whyPodIsNotReady, type PodStatusView } from '../../../domain/failures/pod.ts';
 import type { BudgetView, LabelSelector } from '../../../domain/zone/kubernetes/disruption-budgets.ts';
 import type { PodView } from '../../../domain/zone/kubernetes/pods.ts';

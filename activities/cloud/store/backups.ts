@@ -3,7 +3,7 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import { readBackups, type Backup, type BackupStore } from '../../../domain/etcd/catalogue.ts';
 import { isAlreadyExists } from '../aws/errors.ts';
 import { ifUnchanged, putObject, readObject } from './objects.ts';
-import { allPages } from '../../../domain/pages.ts';
+import { allPages } from '../../../domain/pagination.ts';
 
 /** Implements `BackupStore` on an S3 bucket. */
 export const s3BackupStore = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {

@@ -10,12 +10,11 @@ import {
 } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
-import { allPages } from '../../../domain/pages.ts';
+import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../../domain/resources/resource.ts';
 import { refuseNewerObject, type ObjectMetadata } from '../../../domain/store/formats.ts';
-import { isAlreadyExists, undefinedIfNotFound, ignoreNotFound } from '../aws/errors.ts';
+import { ignoreNotFound, isAlreadyExists, undefinedIfNotFound } from '../aws/errors.ts';
 import { withMutationGuard } from '../mutation-guard.ts';
 
 export interface ObjectName {

@@ -1,6 +1,6 @@
 import { HeadObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { undefinedIfNotFound } from '../aws/errors.ts';
 import type { SweepScope } from '../aws/found.ts';
 import { tagsOfMetadata, listObjectVersions } from './objects.ts';

@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
 import type { PlannedOperation, PlannerResult } from '../../../domain/planners.ts';

@@ -1,6 +1,6 @@
 /** Reads which release each machine of a zone runs. Clients use clients/zones/releases.ts. */
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
-import { collectPages } from '../../../domain/pages.ts';
+import { collectPages } from '../../../domain/pagination.ts';
 import { mustHaveCapableBorders, type OperationOn } from '../../../domain/zone/state/border-needs.ts';
 import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import {

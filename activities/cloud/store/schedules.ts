@@ -1,9 +1,8 @@
 /** Reads the zone store's copies of schedules and watches. The live ones are in Temporal. */
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../../domain/batches.ts';
-import { allPages } from '../../../domain/pages.ts';
-import { storedScheduleSchema, SCHEDULES_FOLDER, type StoredSchedule } from '../../../domain/schedules.ts';
+import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
+import { SCHEDULES_FOLDER, storedScheduleSchema, type StoredSchedule } from '../../../domain/schedules.ts';
 import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
 import { storedWatchSchema, watchKey, type StoredWatch } from '../../../domain/zone/operations/watch.ts';
 import { readObject, type ObjectName } from './objects.ts';

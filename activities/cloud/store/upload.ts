@@ -13,7 +13,7 @@ import {
 } from '@aws-sdk/client-s3';
 import type { HttpRequest } from '@smithy/types';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { allPages } from '../../../domain/pages.ts';
+import { allPages } from '../../../domain/pagination.ts';
 import { fromCloudError, ignoreNotFound } from '../aws/errors.ts';
 import type { ObjectName } from './objects.ts';
 import { requiredField } from '../aws/tags.ts';

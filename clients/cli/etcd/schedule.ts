@@ -98,7 +98,7 @@ const stateText = ({ paused, next }: ScheduleSummary): string =>
 
 async function pauseOrResume(output: Output, id: string, paused: boolean, reason: string): Promise<void> {
   const { setSchedulePaused } = await import('../../schedules/control-schedule.ts');
-  const { saveScheduleCopy } = await import('../../schedules/kept-schedules.ts');
+  const { saveScheduleCopy } = await import('../../schedules/stored-schedules.ts');
   await withTemporal(async ({ client, context }) =>
     saveScheduleCopy(context, await setSchedulePaused(client, id, paused, reason)),
   );
@@ -124,7 +124,7 @@ async function trigger(output: Output, id: string, options: TriggerOptions): Pro
 async function remove(output: Output, id: string, { yes }: { yes?: boolean }): Promise<void> {
   const { removeSchedule } = await import('../../schedules/control-schedule.ts');
   const { showSchedule } = await import('../../operations/read-schedules.ts');
-  const { deleteScheduleCopy } = await import('../../schedules/kept-schedules.ts');
+  const { deleteScheduleCopy } = await import('../../schedules/stored-schedules.ts');
   await withTemporal(async ({ client, context }) => {
     const { type, zone, everyMs } = await showSchedule(client, id);
     const question = `Remove schedule ${id} (${type} of ${zone}, every ${formatDuration(everyMs)})?`;

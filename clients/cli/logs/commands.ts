@@ -117,7 +117,7 @@ async function nodeLogs(
 ): Promise<ExitCode | void> {
   const { streamMachineLogs } = await import('../../access/machine-logs.ts');
   const { withSsh } = await import('../../access/ssh.ts');
-  const { findRemovedInstance } = await import('../../access/gone.ts');
+  const { findRemovedInstance } = await import('../../access/removed-machines.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
@@ -139,7 +139,7 @@ async function showStoredLogs(
 ): Promise<ExitCode> {
   const { streamStoredLogs } = await import('../../access/stored-logs.ts');
   const { machinesOf } = await import('../../zones/machines.ts');
-  const { LOG_STORE_PORT } = await import('../../../domain/machines/kept-logs.ts');
+  const { LOG_STORE_PORT } = await import('../../../domain/machines/logs.ts');
   const { zone, spec } = manifest;
   if (spec.monitoring !== true)
     throw new ClientError(EXIT.refused, `Cannot search the logs of "${zone}": the zone does not store logs`, {
@@ -179,8 +179,8 @@ async function readThroughTunnel(
   const { withSsh } = await import('../../access/ssh.ts');
   const { freePort } = await import('../../access/free-port.ts');
   const { openTunnel } = await import('../../access/tunnel.ts');
-  const { waitForShutdownSignal } = await import('../../until-told.ts');
-  const { LOG_BORDER } = await import('../../../domain/machines/kept-logs.ts');
+  const { waitForShutdownSignal } = await import('../../shutdown-signal.ts');
+  const { LOG_BORDER } = await import('../../../domain/machines/logs.ts');
   // Users without full access may tunnel only to the API server.
   return withSsh(zone, port === undefined ? undefined : LOG_BORDER, async (connection) => {
     const { address, ended, close } = await openTunnel(connection, port, await freePort());

@@ -112,7 +112,7 @@ export function addNodeCommands(program: CliCommand): void {
 async function list(output: Output, zone: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readMachines } = await import('../../overview/zone.ts');
-  const { PartialReader } = await import('../../overview/unseen.ts');
+  const { PartialReader } = await import('../../overview/partial-reader.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const { machinesTable, unavailableLines } = await import('../../terminal/zone.ts');
   const context = loadContext();

@@ -5,7 +5,7 @@ import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type { Explanation } from '../../../domain/explain.ts';
 import { hasEnded } from '../../../domain/operations/states.ts';
-import { formatActor } from '../../../domain/text/people.ts';
+import { formatActor } from '../../../domain/text/actors.ts';
 import { formatTime } from '../../../domain/text/time.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';

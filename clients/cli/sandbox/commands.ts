@@ -5,7 +5,7 @@ import type { ProfileName } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxOptions } from '../../../sandbox/prepare.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration, formatTable, commandAction, type Output } from '../../terminal/output.ts';
-import { waitForShutdownSignal } from '../../until-told.ts';
+import { waitForShutdownSignal } from '../../shutdown-signal.ts';
 import { parsePort } from '../shared/numbers.ts';
 
 export function addSandboxCommands(program: CliCommand): void {

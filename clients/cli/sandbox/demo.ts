@@ -5,7 +5,7 @@ import { CODE_ROOT } from '../../../bin/installation.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import { startLoad, type Load, type LoadReport } from '../../../sandbox/load/load.ts';
-import { mergeLoadReports } from '../../../sandbox/load/together.ts';
+import { mergeLoadReports } from '../../../sandbox/load/merge-reports.ts';
 import { formatDuration } from '../../terminal/output.ts';
 import { commandLine, commandList, displayPath } from '../shell/invocation.ts';
 import type { CommandResult, Narrator } from './narrator.ts';

@@ -3,7 +3,7 @@ import type { CliCommand } from '../shared/command.ts';
 import type { RunCommand } from '../../dashboard/pages.ts';
 import type { Document } from '../../terminal/documents.ts';
 import { commandAction } from '../../terminal/output.ts';
-import { waitForShutdownSignal } from '../../until-told.ts';
+import { waitForShutdownSignal } from '../../shutdown-signal.ts';
 import { parsePort } from '../shared/numbers.ts';
 import { runCommand } from '../run.ts';
 

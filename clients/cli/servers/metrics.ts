@@ -31,7 +31,7 @@ const printTargets = (output: Output, zone: string): Promise<void> =>
 
 async function serve(output: Output, { listen }: { readonly listen: string }): Promise<void> {
   const { MetricsExporter, serveMetrics } = await import('../../metrics/exporter.ts');
-  const { waitForShutdownSignal } = await import('../../until-told.ts');
+  const { waitForShutdownSignal } = await import('../../shutdown-signal.ts');
   await withTemporal(async (session) => {
     const log = (line: string) => output.progress(line);
     const server = await serveMetrics(new MetricsExporter(session, log), listen);

@@ -30,7 +30,7 @@ async function serve(output: Output, { file }: Options): Promise<void> {
   const { Notifier } = await import('../../notify/notifier.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
-  const { waitForShutdownSignal } = await import('../../until-told.ts');
+  const { waitForShutdownSignal } = await import('../../shutdown-signal.ts');
   const log = (line: string) => output.progress(line);
   await withTemporal((session) =>
     withAws(session.context, async (aws) => {

@@ -5,7 +5,7 @@ import { changesText } from '../../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { instancesText } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
-import { reasonSuffix } from '../../../domain/text/people.ts';
+import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';

@@ -105,7 +105,7 @@ async function schedule(
   const { id, takesAway } = request;
   if (takesAway !== undefined) output.progress(takesAway);
   const { putSchedule } = await import('../../schedules/put-schedule.ts');
-  const { saveScheduleCopy } = await import('../../schedules/kept-schedules.ts');
+  const { saveScheduleCopy } = await import('../../schedules/stored-schedules.ts');
   const { created, kept } = await putSchedule(await sources.temporal(), request, everyMs, fields);
   await saveScheduleCopy(sources.context, kept);
   const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} every ${formatDuration(everyMs)}`;

@@ -36,7 +36,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { findActiveZone } = await import('../../zones/find-zone.ts');
   const { queryZoneHealth } = await import('../../zones/inspect.ts');
   const { readReleases } = await import('../../overview/zone.ts');
-  const { PartialReader } = await import('../../overview/unseen.ts');
+  const { PartialReader } = await import('../../overview/partial-reader.ts');
   const { releaseLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
   const { certificateLines } = await import('../../terminal/certificates.ts');

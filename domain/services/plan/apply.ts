@@ -8,7 +8,7 @@ import {
   type ServiceChange,
 } from './change.ts';
 import { changesText } from './difference.ts';
-import { definitionsOf, assertClaimsAreFree } from './free-names.ts';
+import { definitionsOf, assertClaimsAreFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
 import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';

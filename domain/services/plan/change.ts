@@ -1,37 +1,36 @@
 /** Plans the change of one service: a roll to new instances, or an adjustment that keeps the running ones. */
 import { ZonewrightError } from '../../errors.ts';
-import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import { isEqualJson } from '../../same.ts';
-import { rollBatches } from './batches.ts';
-import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
-import { changesText } from './difference.ts';
-import type { ZoneState } from './zone-state.ts';
-import { instancesText } from '../state/instances.ts';
-import { assertBorderSupports } from './border-support.ts';
-import { ALL_WORKERS_GROUP, nodesText, placeAfterScaling } from './placement.ts';
-import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
-import {
-  minAvailableOf,
-  desiredInstanceCount,
-  definitionForDomain,
-  assertServiceCanRun,
-  desiredPlacement,
-  planRoll,
-  rollText,
-  type RollOptions,
-  type RollPlan,
-  type RollRequest,
-} from './roll.ts';
-import type { ServiceSpec } from '../spec/service.ts';
 import {
   serviceShapeOf,
   serviceVersionOf,
   type HealthCheck,
   type ServiceDefinition,
 } from '../kubernetes/shape.ts';
+import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
+import type { ServiceSpec } from '../spec/service.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
 import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from '../spec/values.ts';
+import { instancesText } from '../state/instances.ts';
+import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
+import { assertBorderSupports } from './border-support.ts';
+import { changesText } from './difference.ts';
+import { ALL_WORKERS_GROUP, nodesText, placeAfterScaling } from './placement.ts';
+import {
+  assertServiceCanRun,
+  definitionForDomain,
+  desiredInstanceCount,
+  desiredPlacement,
+  minAvailableOf,
+  planRoll,
+  rollText,
+  type RollOptions,
+  type RollPlan,
+  type RollRequest,
+} from './roll.ts';
+import { rollBatches } from './rollout-settings.ts';
+import type { ZoneState } from './zone-state.ts';
 
 /** The desired state of one service. */
 export interface DesiredService {

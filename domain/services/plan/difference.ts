@@ -1,5 +1,5 @@
 /** Compares two specifications of a service. The resulting lines are part of the plan's hash: do not reword them. */
-import { isEqualJson } from '../../same.ts';
+import { isEqualJson } from '../../hash.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 

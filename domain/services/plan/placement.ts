@@ -2,9 +2,8 @@
  * Chooses the worker nodes of a service. This happens at planning time, so that the plan can show them and a service
  * stays on the nodes that hold its data.
  */
+import { isEqualJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import { sha256Hex } from '../../hash.ts';
-import { isEqualJson } from '../../same.ts';
 
 /** The properties of a worker node that placement uses. */
 export interface WorkerNode {

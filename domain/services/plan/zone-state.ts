@@ -6,7 +6,7 @@ import type { ImageRules } from '../../zone/spec/image-rules.ts';
 import { runsPods, groupsIn } from '../../zone/spec/node-labels.ts';
 import { placeOnRemainingWorkers, type WorkerNode } from './placement.ts';
 import { emptyRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
-import { isEqualJson } from '../../same.ts';
+import { isEqualJson } from '../../hash.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 /** The state of a zone that service plans are computed from. */

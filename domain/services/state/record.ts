@@ -3,7 +3,7 @@ import { definitionSchema } from '../../discovery/values.ts';
 import { placementSchema } from '../../resources/service-placement.ts';
 import { credential, type Credential } from '../spec/credentials.ts';
 import { allSecrets } from '../spec/oauth2.ts';
-import { isEqualJson } from '../../same.ts';
+import { isEqualJson } from '../../hash.ts';
 import { secret, type Secret } from '../spec/secrets.ts';
 import { serviceSchema } from '../spec/service.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';

@@ -1,6 +1,6 @@
 /** The revision history of a service's specification, for display and for rollbacks. */
 import { z } from 'zod';
-import { isEqualJson } from '../../same.ts';
+import { isEqualJson } from '../../hash.ts';
 import { serviceSchema } from '../spec/service.ts';
 import { storedFormat } from '../../store/formats.ts';
 

@@ -1,7 +1,7 @@
 import type { MachineRole } from '../../pki/facts.ts';
 import type { Volume } from '../../volume.ts';
 import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddresses } from './addresses.ts';
-import { pickInstanceOptions, type InstanceOptions } from '../spec/instance-options.ts';
+import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
 import { groupLabels, NO_PODS } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';

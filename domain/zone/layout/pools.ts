@@ -1,11 +1,11 @@
 /** Assigns the existing worker nodes of a zone to the pools in its spec, based on the manifest. */
-import { isEqualJson } from '../../same.ts';
+import { isEqualJson } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { parseMachineName } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
-import { pickInstanceOptions } from '../spec/instance-options.ts';
+import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { runsPods, groupLabels } from '../spec/node-labels.ts';
 import { dataVolumeMatchesPool, labelsOf } from '../operations/replace.ts';
 import { isHost } from '../../hosts.ts';

@@ -8,7 +8,7 @@ import { labelKey, labelValue } from '../spec/fields.ts';
 import { admissionStep } from '../steps/machine-steps.ts';
 import { mustBeActive, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { GROUP_LABEL_PREFIX, groupsIn } from '../spec/node-labels.ts';
-import { ownProperty } from '../../own-value.ts';
+import { ownProperty } from '../../input/parse.ts';
 
 /** Label keys that a user may set. Of the reserved keys, only scheduling groups are allowed. */
 const wantedKey = labelKey(

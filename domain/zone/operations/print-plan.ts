@@ -1,5 +1,5 @@
 import { costsText, type Costs } from '../../costs.ts';
-import { pickInstanceOptions, type InstanceOptions } from '../spec/instance-options.ts';
+import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
 import { outputsUsed, resolveOutputs, type PlannedStep } from '../../plan.ts';
 import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
 import { ruleLines } from './amend.ts';

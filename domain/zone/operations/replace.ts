@@ -1,19 +1,18 @@
 import { ZonewrightError } from '../../errors.ts';
-import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
+import { isHost } from '../../hosts.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { directorSlots } from '../layout/addresses.ts';
+import { placeMachine } from '../layout/layout.ts';
+import { machineSelector, parseMachineName } from '../layout/machine-names.ts';
+import { runsPods } from '../spec/node-labels.ts';
+import { selectEntries, zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { admissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
+import { dataVolumeStep } from '../steps/slot-steps.ts';
 import { freeWorkerNames, replacementSlot } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
-import { parseMachineName, machineSelector } from '../layout/machine-names.ts';
-import { admissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
-import { zoneOverview, selectEntries, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { runsPods } from '../spec/node-labels.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
-import { isEqualJson } from '../../same.ts';
-import { placeMachine } from '../layout/layout.ts';
-import { dataVolumeStep } from '../steps/slot-steps.ts';
-import { isHost } from '../../hosts.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /** Name of the new machine. Default: the same slot if it has a volume or an Elastic IP, otherwise a free one. */

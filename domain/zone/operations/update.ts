@@ -1,35 +1,34 @@
 /** Plans the update of a zone to a changed zone file: worker nodes, labels, and the plan as a whole. */
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../errors.ts';
-import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import { isHost } from '../../hosts.ts';
-import { ownProperty } from '../../own-value.ts';
-import { isEqualJson } from '../../same.ts';
+import { ownProperty } from '../../input/parse.ts';
+import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
 import { directorSlots } from '../layout/addresses.ts';
-import { amendmentsOf, type Amendment } from './amend.ts';
-import { balancerPortAmendments } from '../steps/border-steps.ts';
-import { freeWorkerNames, replacementSlot } from './join-slot.ts';
-import { planJoin } from './join.ts';
-import { planLabels, type LabelPlan } from './label.ts';
 import { layOut } from '../layout/layout.ts';
-import { INSTANCE_OPTION_NAMES } from '../spec/instance-options.ts';
+import { machineSelector, machineStepPrefix } from '../layout/machine-names.ts';
+import { compareWorkers, hasPoolLabels, instanceOf, workersOf } from '../layout/pools.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
-import { machineStepPrefix, machineSelector } from '../layout/machine-names.ts';
-import type { RenderUserData } from '../steps/machine-steps.ts';
+import { groupLabels } from '../spec/node-labels.ts';
+import type { ZoneSpec } from '../spec/spec.ts';
+import { diffTags, type TagChanges, type Tags } from '../spec/tags.ts';
 import {
-  zoneOverview,
   mustBeActive,
   selectEntries,
   withEntry,
+  zoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
-import { groupLabels } from '../spec/node-labels.ts';
-import { hasPoolLabels, compareWorkers, instanceOf, workersOf } from '../layout/pools.ts';
+import { balancerPortAmendments } from '../steps/border-steps.ts';
+import type { RenderUserData } from '../steps/machine-steps.ts';
+import { securityGroupSteps } from '../steps/security-groups.ts';
+import { amendmentsOf, type Amendment } from './amend.ts';
+import { freeWorkerNames, replacementSlot } from './join-slot.ts';
+import { planJoin } from './join.ts';
+import { planLabels, type LabelPlan } from './label.ts';
 import { planRemove, type RemovePlan } from './remove.ts';
 import { hasSlotResources, planReplaceInSlot } from './replace-in-slot.ts';
 import { dataVolumeMatchesPool, labelsOf } from './replace.ts';
-import { securityGroupSteps } from '../steps/security-groups.ts';
-import type { ZoneSpec } from '../spec/spec.ts';
-import { diffTags, type TagChanges, type Tags } from '../spec/tags.ts';
 import { directorOrBorderMoves, type UpdateMove } from './update-core.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** The worker nodes of a large zone join in waves. That bounds the workflow history, and how much one failure undoes. */
-import { chunksOf } from '../../batches.ts';
+import { chunksOf } from '../../pagination.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { withNodeStep } from '../steps/node-step.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';

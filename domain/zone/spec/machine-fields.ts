@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { dataVolume, etcdVolume, rootVolume } from '../../volume.ts';
 import { slotCount } from '../layout/addresses.ts';
 import { anyRange, directorCount, groupName, instanceType, labels, notYet, wholeNumber } from './fields.ts';
-import { instanceOptionFields } from './instance-options.ts';
+import { instanceOptionFields } from '../../resources/instance-options.ts';
 
 const hardware = {
   instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),

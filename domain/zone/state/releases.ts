@@ -1,7 +1,7 @@
 /** Finds the zonewright release that each machine runs. It contacts no machine, so it also works when they are down. */
 import { z } from 'zod';
 import { AGENTS } from '../../agents.ts';
-import { chunksOf, BOUNDED_CONCURRENCY } from '../../batches.ts';
+import { chunksOf, BOUNDED_CONCURRENCY } from '../../pagination.ts';
 import { InvalidInput } from '../../errors.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/plan.ts';
 import { machineKeys, softwareSchema, type Software } from '../../machine-config.ts';

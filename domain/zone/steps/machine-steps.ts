@@ -17,7 +17,7 @@ import {
   subnetStep,
 } from './network-steps.ts';
 import { privateNameSteps } from '../dns/private-names.ts';
-import { pickInstanceOptions } from '../spec/instance-options.ts';
+import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { rulesStep, securityGroupStep } from './rules.ts';
 import { slotSteps, slotAttachments } from './slot-steps.ts';
 

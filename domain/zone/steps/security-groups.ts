@@ -1,9 +1,9 @@
 import { RELAY } from '../../machines/host-relay.ts';
-import { LOGS_PORT } from '../../machines/kept-logs.ts';
+import { LOGS_PORT } from '../../machines/logs.ts';
 import { MONITORED_PORTS } from '../../machines/monitoring.ts';
 import { ROLES, type MachineRole } from '../../pki/facts.ts';
 import { output, type PlannedStep } from '../../plan.ts';
-import { isEqualJson } from '../../same.ts';
+import { isEqualJson } from '../../hash.ts';
 import {
   API_PORT as API,
   externalApiRules,

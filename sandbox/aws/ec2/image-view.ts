@@ -12,7 +12,7 @@ import {
 } from '../proxy/call.ts';
 import type { AwsWorld } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './described.ts';
+import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './describe-helpers.ts';
 import { ROOT_GIB, SOURCE_OWNER, type StoredImage } from './images.ts';
 
 export const imageState = (image: StoredImage): string =>

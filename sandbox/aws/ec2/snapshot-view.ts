@@ -5,7 +5,7 @@
 import { AwsError, filtersOf, listParam, type AwsResponse, type AwsCall } from '../proxy/call.ts';
 import type { AwsWorld } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './described.ts';
+import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './describe-helpers.ts';
 import { ROOT_GIB, type StoredSnapshot } from './images.ts';
 
 export const snapshotState = (snapshot: StoredSnapshot): string =>

@@ -1,11 +1,9 @@
 /** Client for the AWS emulator. Forwards client calls and sends the proxy's own. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
-import { AwsError } from './call.ts';
-import type { AwsResponse, AwsCall } from './call.ts';
-import { errorCodeOf } from './refusal.ts';
-import { parseXml } from './xml.ts';
-import type { XmlObject } from './xml.ts';
+import { AwsError, type AwsCall, type AwsResponse } from './call.ts';
+import { errorCodeOf } from './errors.ts';
+import { parseXml, type XmlObject } from './xml.ts';
 
 const VERSIONS: Readonly<Record<string, string>> = {
   ec2: '2016-11-15',

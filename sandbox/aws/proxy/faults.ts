@@ -1,7 +1,7 @@
 /** Faults that tests can inject: which calls each one matches, and what it does to them. */
 import { z } from 'zod';
 import { matchesPattern } from './call.ts';
-import { TokenBuckets } from './request-budget.ts';
+import { TokenBuckets } from './token-buckets.ts';
 
 const effectSchema = z.discriminatedUnion('kind', [
   z.strictObject({

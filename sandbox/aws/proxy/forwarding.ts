@@ -5,7 +5,7 @@ import { routeAction } from '../route53/actions.ts';
 import type { LoggedCall } from './call-log.ts';
 import { AwsError, type AwsResponse, type AwsCall, type Identity } from './call.ts';
 import { ConnectionDroppedError } from './fault-injection.ts';
-import { renderAwsError } from './refusal.ts';
+import { renderAwsError } from './errors.ts';
 import { renderXml } from './xml.ts';
 
 /** State of an in-flight request, filled in as it is handled. */

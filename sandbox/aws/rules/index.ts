@@ -8,7 +8,7 @@ import { dependenciesRule } from './dependencies.ts';
 import { detachedRolesRule } from './detached-roles.ts';
 import { describeInstancesRule } from './describe-instances.ts';
 import { elasticAddressesRule } from './elastic-addresses.ts';
-import { stsRule } from './identities.ts';
+import { stsRule } from './sts.ts';
 import { imageTagsRule } from './image-tags.ts';
 import { imagesRule } from './images.ts';
 import { instanceAttributesRule } from './instance-attributes.ts';

@@ -5,7 +5,7 @@
  */
 import { AwsError, isReadOnlyAction, type ProxyRule } from '../proxy/call.ts';
 import { throttleError } from '../proxy/faults.ts';
-import { TokenBuckets, type TokenBucketLimits } from '../proxy/request-budget.ts';
+import { TokenBuckets, type TokenBucketLimits } from '../proxy/token-buckets.ts';
 import type { AwsWorld } from '../proxy/world.ts';
 
 const ROUTE53: TokenBucketLimits = { capacity: 5, perSecond: 5 };

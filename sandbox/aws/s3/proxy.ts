@@ -6,7 +6,7 @@ import { AwsError, type Identity } from '../proxy/call.ts';
 import type { Faults } from '../proxy/faults.ts';
 import type { Identities } from '../iam/identity.ts';
 import { readAll, type RequestState } from '../proxy/forwarding.ts';
-import { errorCodeOf } from '../proxy/refusal.ts';
+import { errorCodeOf } from '../proxy/errors.ts';
 import { deleteObjectsPermissions, listConditionKeys, s3Operation, type S3Operation } from './operations.ts';
 import type { S3Server } from './server.ts';
 import { bucketSettingName, type BucketSettings } from './settings.ts';

@@ -1,11 +1,10 @@
 /** Serves the instance metadata service from this process, at 169.254.169.254 in every VPC's router namespace. */
-import { createServer } from 'node:http';
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { ObservableNetwork } from '../../network/model.ts';
 import { METADATA_ADDRESS } from '../../network/router-rules.ts';
 import type { MetadataSource } from '../model.ts';
-import { handleMetadataRequest } from './answer.ts';
+import { handleMetadataRequest } from './handler.ts';
 import { listenInNamespace } from './listen-inside.ts';
 import { SessionTokens } from './tokens.ts';
 

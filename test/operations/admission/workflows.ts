@@ -1,7 +1,7 @@
 /** Operations that do nothing but show that they are alone. */
 import { executeChild, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
-import { operationInput } from '../../../domain/operations/row.ts';
+import { operationInput } from '../../../domain/operations/definition.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import type { Operation } from '../../../workflows/runtime/operation.ts';
 import { runOperation } from '../../../workflows/runtime/run-operation.ts';

@@ -1,6 +1,6 @@
 /** An operation on the toy kind: two volumes, the second of which needs the first. */
 import { z } from 'zod';
-import { operationInput } from '../../../domain/operations/row.ts';
+import { operationInput } from '../../../domain/operations/definition.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import { runOperation } from '../../../workflows/runtime/run-operation.ts';
 import { applyPlan } from '../../../workflows/runtime/steps.ts';

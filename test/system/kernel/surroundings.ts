@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { VPC_RESOLVER } from '../../../agents/configs/resolvers.ts';
-import { handleMetadataRequest } from '../../../sandbox/machines/metadata/answer.ts';
+import { handleMetadataRequest } from '../../../sandbox/machines/metadata/handler.ts';
 import { SessionTokens } from '../../../sandbox/machines/metadata/tokens.ts';
 import type { InstanceMetadata, MetadataSource } from '../../../sandbox/machines/model.ts';
 import { run } from '../../../sandbox/network/commands.ts';

@@ -1,6 +1,6 @@
 /** Queries several sources and records those that do not respond, so that partial results can still be shown. */
 import { ClientError } from '../../connections/errors.ts';
-import { isTemporalUnavailable } from '../../connections/silence.ts';
+import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 
 export interface UnavailableSource {

@@ -3,7 +3,7 @@ import { BORDERS } from '../../domain/discovery/keys.ts';
 import { nameRecords, type NamedMachine } from '../../domain/discovery/names.ts';
 import { parseEntries, type Projection } from '../../domain/discovery/projection.ts';
 import { borderSchema, type EtcdEntry, type ServiceViews } from '../../domain/discovery/values.ts';
-import { commitInBatches, putOp, deleteOp } from './operations.ts';
+import { commitInBatches, putOp, deleteOp } from './transactions.ts';
 
 export interface DnsRecordSources extends Pick<Projection, 'members' | 'definitions'> {
   readonly services: ServiceViews;
