@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { text, wholeNumber } from './zone/spec/fields.ts';
 
-/** EBS volume settings. Omitted fields take the default of the image or of EC2. */
+/** EBS volume settings. Omitted fields are filled in when the volume is created. */
 const volume = z
   .strictObject({
     sizeGib: wholeNumber(8, 16_384).optional().meta({
@@ -9,8 +9,7 @@ const volume = z
         'Size in GiB. Default: 16 for the root volume of a border, 32 for a director and 64 for a worker node; 20 for "etcdVolume"; 100 for "dataVolume".',
     }),
     type: z.enum(['gp3', 'io2'], { error: '"gp3" or "io2"' }).optional().meta({
-      description:
-        'EBS volume type. Default: the image’s type for a root volume, otherwise the EC2 default, gp2.',
+      description: 'EBS volume type. Default: gp3.',
     }),
     iops: wholeNumber(100, 80_000)
       .optional()

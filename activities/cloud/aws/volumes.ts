@@ -84,8 +84,8 @@ const ebs = (encrypted: boolean, volume: Volume) => ({
   VolumeSize: volume.sizeGib,
 });
 
-/** The EBS settings that RunInstances and CreateVolume have in common. */
-export const ebsSettingsOf = (encrypted: boolean, { type, iops, throughput, kmsKey }: Volume) => ({
+/** The EBS settings that RunInstances and CreateVolume have in common. EC2's own default type is gp2. */
+export const ebsSettingsOf = (encrypted: boolean, { type = 'gp3', iops, throughput, kmsKey }: Volume) => ({
   Encrypted: encrypted,
   VolumeType: type,
   Iops: iops,
