@@ -71,7 +71,8 @@ export async function temporalIssues(
 
 /** True for a TLS verification error, which is more informative than a connection error. */
 const isDistrusted = (result: PromiseSettledResult<number>): boolean =>
-  result.status === 'rejected' && !/^E[A-Z]+$/.test((result.reason as { code?: string }).code ?? 'ETIMEDOUT');
+  result.status === 'rejected' &&
+  !/^E(AI_)?[A-Z]+$/.test((result.reason as { code?: string }).code ?? 'ETIMEDOUT');
 
 function daysLeft(address: string, name: string, ca: string | undefined, timeout: number): Promise<number> {
   const port = Number(address.slice(address.lastIndexOf(':') + 1));
