@@ -1,8 +1,9 @@
 /** Finds sandbox resources that remain on the host, by querying the kernel instead of trusting the state file. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { instancesWithCgroups } from './machines/cgroups.ts';
 import { machinesFolder } from './machines/disk.ts';
 import { loopDevicesBelow } from './machines/loop-devices.ts';
+import { mountPoints } from './machines/mount-points.ts';
 import { nspawnProcessesBelow, processesRootedBelow } from './machines/processes.ts';
 import { namespacesOf } from './network/destroy.ts';
 import { computerLink } from './network/names.ts';
@@ -45,13 +46,5 @@ async function networkLeftovers(index: number): Promise<string[]> {
 }
 
 /** Mount points strictly below a folder. */
-function mountsBelow(folder: string): string[] {
-  return readFileSync('/proc/self/mountinfo', 'utf8')
-    .split('\n')
-    .map((line) => unescapeMount(line.split(' ')[4] ?? ''))
-    .filter((point) => point.startsWith(`${folder}/`));
-}
-
-/** The kernel escapes spaces in paths as `\040`. */
-const unescapeMount = (path: string): string =>
-  path.replace(/\\(\d{3})/g, (_match, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+const mountsBelow = (folder: string): string[] =>
+  mountPoints().filter((point) => point.startsWith(`${folder}/`));

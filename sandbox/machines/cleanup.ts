@@ -8,6 +8,7 @@ import { readState } from '../state.ts';
 import { removeCgroups } from './cgroups.ts';
 import { diskOf, machinesFolder } from './disk.ts';
 import { MachineError } from './errors.ts';
+import { mountPoints } from './mount-points.ts';
 import { volumesFolder } from './volumes.ts';
 import {
   eventually,
@@ -85,9 +86,6 @@ function parseRecord(text: string): { readonly pid: number; readonly startTicks:
 
 /** Unmounts what is mounted at or below a folder, innermost first. */
 async function removeMounts(folder: string): Promise<void> {
-  const points = readFileSync('/proc/self/mounts', 'utf8')
-    .split('\n')
-    .map((line) => line.split(' ')[1] ?? '')
-    .filter((point) => point === folder || point.startsWith(join(folder, '/')));
+  const points = mountPoints().filter((point) => point === folder || point.startsWith(join(folder, '/')));
   for (const point of points.toReversed()) await run('umount', ['--lazy', point]);
 }
