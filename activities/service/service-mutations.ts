@@ -88,7 +88,7 @@ export const serviceMutations = (access: ServicesAccess) => {
           if (set.replicas > 0 || !set.isOurs)
             throw new ZonewrightError(
               'GateFailed',
-              `Cannot delete StatefulSet "${set.name}": it has ${set.replicas} instances`,
+              `Cannot delete StatefulSet "${set.name}": ${set.isOurs ? `it has ${set.replicas} instances` : 'zonewright did not create it'}`,
             );
           await undefinedIf404(
             api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: NAMESPACE }),

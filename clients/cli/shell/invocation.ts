@@ -1,6 +1,7 @@
 /** Formats commands so that the user can paste them into the shell that started zonewright. */
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { quote } from 'shlex';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 
 /** An installed package runs compiled code from its `dist/`. */
@@ -49,8 +50,7 @@ export function displayPath(path: string, cwd: string = process.cwd()): string {
 }
 
 /** Quotes a word if a shell would split or expand it. */
-export const shellWord = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+export const shellWord = (word: string): string => quote(word);
 
 export const commandLine = (args: readonly string[], name: string = commandName()): string =>
   [name, ...args.map(shellWord)].join(' ');
