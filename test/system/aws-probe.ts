@@ -1,4 +1,4 @@
-/** Run where a machine is: tries calls with the credentials of its instance profile and prints what each came to. */
+/** Runs in a sandbox machine's network namespace. Calls AWS with its instance profile and prints each call's result. */
 import { DescribeInstancesCommand, EC2Client } from '@aws-sdk/client-ec2';
 import { GetRoleCommand, IAMClient } from '@aws-sdk/client-iam';
 import {
@@ -39,12 +39,12 @@ function send({ service, bucket, key = '' }: Call): Promise<unknown> {
   }
 }
 
-const answers: Record<string, string> = { identity: UserId };
+const results: Record<string, string> = { identity: UserId };
 for (const call of JSON.parse(process.argv[2] ?? '[]') as Call[]) {
-  answers[call.name] = await send(call).then(
+  results[call.name] = await send(call).then(
     () => 'ok',
     (error: unknown) => (error instanceof Error ? error.name : String(error)),
   );
 }
-// Connections that the clients keep for later must not keep the process.
-process.stdout.write(JSON.stringify(answers), () => process.exit(0));
+// Exit explicitly: the clients' keep-alive connections would keep the process running.
+process.stdout.write(JSON.stringify(results), () => process.exit(0));

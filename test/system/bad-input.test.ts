@@ -1,4 +1,4 @@
-/** What the computer does not allow is refused before anything starts, with what is expected instead. */
+/** Commands that cannot work on this host fail before they start anything, and say what is needed. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,8 +14,8 @@ import { zonewright, type CliResult } from '../cli/cli.ts';
 import { obtain, SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { root } from './person.ts';
 
-/** An empty home for a sandbox and a person without contexts; both go when the test ends. */
-function fresh(t: TestContext): { folder: string; home: string; env: Record<string, string> } {
+/** Creates an empty sandbox home and an empty user configuration, which are deleted when the test ends. */
+function emptyHomes(t: TestContext): { folder: string; home: string; env: Record<string, string> } {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-bad-input-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const home = join(folder, 'sandbox');
@@ -27,14 +27,14 @@ function fresh(t: TestContext): { folder: string; home: string; env: Record<stri
   return { folder, home, env };
 }
 
-function assertRefused({ code, stdout, stderr }: CliResult, says: RegExp): void {
+function assertRefused({ code, stdout, stderr }: CliResult, expected: RegExp): void {
   assert.equal(code, 2, stderr);
   assert.equal(stdout, '');
-  assert.match(stderr, says);
+  assert.match(stderr, expected);
   assert.doesNotMatch(stderr, /^\s+at /m, 'a stack');
 }
 
-/** No process, no state; a folder that was made may stay. */
+/** Asserts that there are no sandbox processes and no state file. An empty folder may remain. */
 function assertNothingStarted(home: string): void {
   assert.deepEqual(markedProcesses(home), []);
   assert.ok(!existsSync(join(home, 'sandbox.json')));
@@ -42,9 +42,9 @@ function assertNothingStarted(home: string): void {
 
 const isRoot = process.getuid?.() === 0;
 
-describe('a sandbox that cannot start', { skip: !isRoot && 'needs root to change who asks' }, () => {
-  test('for somebody who is not root', async (t) => {
-    const { folder, home, env } = fresh(t);
+describe('sandbox up', { skip: !isRoot && 'needs root to switch users' }, () => {
+  test('refuses a user other than root', async (t) => {
+    const { folder, home, env } = emptyHomes(t);
     chmodSync(folder, 0o777);
     for (const verb of ['up', 'down', 'reset --yes']) {
       const result = await asNobody(['sandbox', ...verb.split(' ')], env);
@@ -58,13 +58,13 @@ describe('a sandbox that cannot start', { skip: !isRoot && 'needs root to change
     }
   });
 
-  test('where there is too little space', async (t) => {
-    const { home, env } = fresh(t);
+  test('refuses a disk with too little free space', async (t) => {
+    const { home, env } = emptyHomes(t);
     mkdirSync(home);
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', home]);
     try {
-      const says = /^error: Cannot start the sandbox in ".*\/sandbox": 0\.\d GiB free, expected 3$/m;
-      assertRefused(await zonewright(['sandbox', 'up'], { env }), says);
+      const expected = /^error: Cannot start the sandbox in ".*\/sandbox": 0\.\d GiB free, expected 3$/m;
+      assertRefused(await zonewright(['sandbox', 'up'], { env }), expected);
       assertNothingStarted(home);
       assert.deepEqual(readdirSync(home), []);
     } finally {
@@ -72,8 +72,8 @@ describe('a sandbox that cannot start', { skip: !isRoot && 'needs root to change
     }
   });
 
-  test('where a port that it was told to use is taken', async (t) => {
-    const { home, env } = fresh(t);
+  test('refuses a --base-port that is in use or invalid', async (t) => {
+    const { home, env } = emptyHomes(t);
     const server = createServer().listen(0, '0.0.0.0');
     t.after(() => server.close());
     await new Promise((resolve) => server.once('listening', resolve));
@@ -95,8 +95,8 @@ describe('a sandbox that cannot start', { skip: !isRoot && 'needs root to change
   });
 });
 
-test('what needs a sandbox says so where there is none', async (t) => {
-  const { env } = fresh(t);
+test('commands in the sandbox context report that no sandbox is up', async (t) => {
+  const { env } = emptyHomes(t);
   const context = { ...env, ZONEWRIGHT_CONTEXT: 'sandbox' };
   const file = join(root, 'examples/zone.yaml');
   const commands = [
@@ -106,17 +106,17 @@ test('what needs a sandbox says so where there is none', async (t) => {
     ['image', 'list'],
   ];
   for (const args of commands) {
-    const says =
+    const expected =
       /^error: Cannot use context "sandbox": no sandbox is up\n {2}expected: run "zonewright sandbox up" first$/m;
-    assertRefused(await zonewright(args, { env: context }), says);
+    assertRefused(await zonewright(args, { env: context }), expected);
   }
 });
 
-describe('the sandbox, asked with keys that are not its own', { skip: !isRoot && 'needs root' }, () => {
+describe('commands report invalid AWS credentials', { skip: !isRoot && 'needs root' }, () => {
   let sandbox: SandboxState;
   before(async () => {
-    const there = readState();
-    sandbox = there?.processes.some(isAlive) ? there : await up();
+    const existing = readState();
+    sandbox = existing?.processes.some(isAlive) ? existing : await up();
   });
   const commands = [
     ['image', 'list'],
@@ -126,7 +126,7 @@ describe('the sandbox, asked with keys that are not its own', { skip: !isRoot &&
   ];
   for (const args of commands) {
     test(args.slice(0, 2).join(' '), async (t) => {
-      const { env } = fresh(t);
+      const { env } = emptyHomes(t);
       const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
       mkdirSync(contexts, { recursive: true });
       const wrong = {
@@ -149,9 +149,9 @@ describe('the sandbox, asked with keys that are not its own', { skip: !isRoot &&
 async function asNobody(args: readonly string[], env: Readonly<Record<string, string>>): Promise<CliResult> {
   // The running Node can have libraries in root's cache, which this user cannot read.
   const node = await obtain('node');
-  const who = ['--reuid=65534', '--regid=65534', '--clear-groups'];
+  const credentials = ['--reuid=65534', '--regid=65534', '--clear-groups'];
   const main = join(root, 'clients/cli/main.ts');
-  const { status, stdout, stderr } = spawnSync('setpriv', [...who, node, main, ...args], {
+  const { status, stdout, stderr } = spawnSync('setpriv', [...credentials, node, main, ...args], {
     env: { PATH: process.env['PATH'], ...env },
     encoding: 'utf8',
   });

@@ -13,7 +13,7 @@ import { executablesOnPath } from '../../toolchain/on-path.ts';
 import { zonewright } from '../cli/cli.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** A home of its own holds no baked image, so the bake really runs. */
+/** A separate home has no baked image, so the bake really runs. */
 const HOME = `/var/lib/zonewright/demo-${process.pid}`;
 const ZONE = 'zone03';
 
@@ -41,7 +41,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
   const env = { ZONEWRIGHT_SANDBOX_HOME: HOME, ZONEWRIGHT_HOME: config, ZONEWRIGHT_CONTEXT: '' };
   let demo: ShellResult;
 
-  /** Runs a line in the checkout. An operation that asks a question would wait for hours, so that interrupts the command. */
+  /** Runs a shell command in the checkout. Interrupts it if an operation asks a question, which would wait for hours. */
   async function shell(line: string): Promise<ShellResult> {
     const child = spawn('sh', ['-c', `exec ${line}`], {
       cwd: ROOT,
@@ -56,7 +56,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     });
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       screen += text;
-      if (text.includes('without an answer until')) {
+      if (text.includes('if unanswered by')) {
         child.kill('SIGINT');
         child.stdout.destroy();
         child.stderr.destroy();
@@ -92,7 +92,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     rmSync(config, { recursive: true });
   });
 
-  test('it shows the six workflows in order, and Temporal says that each completed', async (t) => {
+  test('shows the six workflows in order, and Temporal reports each as completed', async (t) => {
     t.diagnostic(demo.screen);
     const shown = [...demo.screen.matchAll(/^ {2}workflow (\w+), operation (\S+)$/gm)]
       .map(([, type = '', id]) => ({ type, id }))
@@ -107,7 +107,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     }
   });
 
-  test('it leaves a verified image, a verified backup, and the new worker in place of the old', async () => {
+  test('leaves a verified image, a proven backup, and a new worker node in place of the old one', async () => {
     const { images } = await json<{ images: { verified: boolean }[] }>('image', 'list');
     assert.deepEqual(
       images.map(({ verified }) => verified),
@@ -133,8 +133,8 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     assert.match(loads[0]?.[0] ?? '', /web v1: \d+, web v2: \d+/);
   });
 
-  test('the story is about 100 lines long', () => {
-    // A line that begins with "…" ends a long silence; their number depends on the machine's speed and the cache.
+  test('prints about 100 lines', () => {
+    // Lines that begin with "…" are printed during long waits; their number depends on CPU speed and the cache.
     const lines = demo.screen.split('\n').filter((line) => !line.startsWith('  … '));
     assert.ok(lines.length >= 70 && lines.length <= 125, `${lines.length} lines:\n${demo.screen}`);
   });
@@ -149,7 +149,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     assert.equal(nodes.match(/^i-\w+\.worker\.zone\.local +Ready /gm)?.length, 2, nodes);
   });
 
-  test('without a kubectl of their own, users get the toolchain’s; without ssh, a clear error', async () => {
+  test('"zone tunnel" falls back to the toolchain’s kubectl, and reports a missing ssh', async () => {
     const bin = join(config, 'bin');
     mkdirSync(bin);
     const tunnel = () =>

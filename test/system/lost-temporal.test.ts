@@ -1,6 +1,6 @@
 /**
- * A zone outlives Temporal, whose database is thrown away in the middle of an operation, and later brought back as it was. The
- * zone is a manifest and a network here, without machines.
+ * A zone survives the loss of Temporal's database during an operation, and the restore of an older copy of the database.
+ * The zone consists of a manifest and a VPC, without machines.
  */
 import { ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import assert from 'node:assert/strict';
@@ -19,12 +19,12 @@ import { copyTemporal, loseTemporal } from './temporal-database.ts';
 const ZONE = 'zone13';
 const PROMOTE = `promote-${ZONE}`;
 
-suite('a zone whose Temporal is lost', { timeout: 1_200_000 }, () => {
-  /** Others use this sandbox, too: their zones are kept by the Temporal that was there. */
-  let bringBackFirst: () => Promise<void>;
+suite('a zone whose Temporal database is lost', { timeout: 1_200_000 }, () => {
+  /** Other tests share this sandbox, and their zones are managed by the original Temporal database. */
+  let restoreOriginal: () => Promise<void>;
   before(async () => {
     await sharedSandbox();
-    bringBackFirst = await copyTemporal();
+    restoreOriginal = await copyTemporal();
     const context = loadContext('sandbox');
     const { domain, name } = context.environment;
     await withAws(context, async (aws) => {
@@ -46,27 +46,27 @@ suite('a zone whose Temporal is lost', { timeout: 1_200_000 }, () => {
     await good('schedule', 'rm', `backup-${ZONE}`, '--yes');
     const context = loadContext('sandbox');
     await withAws(context, (aws) => deleteObject(aws, context.store.bucket, manifestKey(ZONE)));
-    await bringBackFirst();
+    await restoreOriginal();
   });
 
-  /** Begins an operation that holds the zone for a minute, until resolvers have forgotten its names. */
+  /** Starts an operation that holds the zone's lock for a minute, while cached DNS records expire. */
   const beginWithdrawal = async () => {
     await good('zone', 'promote', ZONE, '--withdraw', '--yes', '--detach');
     await until(`${PROMOTE} to wait`, 120, async () => {
       const { stdout } = await run('op', 'explain', PROMOTE);
-      return stdout.includes('every resolver to know');
+      return stdout.includes('cached DNS records of');
     });
   };
 
-  test('nobody changes it before it is adopted', async () => {
+  test('refuses operations until it is adopted', async () => {
     await beginWithdrawal();
     await loseTemporal();
     const refused = await run('zone', 'promote', ZONE, '--yes');
     assert.equal(refused.code, 3, refused.stderr);
-    assert.match(refused.stderr, /another Temporal keeps it; .*"zonewright zone adopt zone13"/);
+    assert.match(refused.stderr, /another Temporal namespace manages it; .*"zonewright zone adopt zone13"/);
   });
 
-  test('the plan says what was at work, what is not as it should be, and what begins again', async () => {
+  test('has an adoption plan that lists lost operations, drift, and the watch and schedule to restore', async () => {
     const plan = await json<AdoptionPlan>('zone', 'adopt', ZONE, '--plan', '--remove');
     assert.deepEqual(
       plan.lost.map(({ what }) => what),
@@ -84,9 +84,12 @@ suite('a zone whose Temporal is lost', { timeout: 1_200_000 }, () => {
     );
   });
 
-  test('adopted, it is watched and backed up as before, and changed again', async () => {
+  test('gets its watch and schedule back when it is adopted, and accepts operations again', async () => {
     const { stdout } = await good('zone', 'adopt', ZONE, '--remove', '--yes');
-    assert.match(stdout, /adopted \(epoch \d+\); watched; schedules made again: backup-zone13; 1 removed$/m);
+    assert.match(
+      stdout,
+      /adopted \(epoch \d+\); watch restored; schedules restored: backup-zone13; 1 removed$/m,
+    );
     const { schedules } = await json<{ schedules: { id: string; everyMs: number }[] }>('schedule', 'list');
     assert.deepEqual(
       schedules.map(({ id, everyMs }) => [id, everyMs]),
@@ -97,16 +100,16 @@ suite('a zone whose Temporal is lost', { timeout: 1_200_000 }, () => {
     assert.deepEqual([again.lost, again.strays], [[], []]);
   });
 
-  test('an older database changes nothing that has been decided since', async () => {
+  test('is not changed by operations that a restored older database revives', async () => {
     await beginWithdrawal();
-    const bringBack = await copyTemporal();
+    const restoreCopy = await copyTemporal();
     const abort = () => good('op', 'abort', PROMOTE, '--reason', 'for a test', '--yes');
     const ended = async () => (await run('op', 'show', PROMOTE, '--follow', '--json')).stdout;
     await abort();
     assert.match(await ended(), /Aborted/);
     const records = await keysBelow('operations/');
-    await bringBack();
-    // It is at work again, as far as this Temporal knows. What it would undo and write is refused.
+    await restoreCopy();
+    // In the restored database the operation is running again. Its undo steps and writes are refused.
     await abort();
     assert.match(await ended(), /Aborted/);
     assert.deepEqual(await keysBelow('operations/'), records);

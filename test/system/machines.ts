@@ -1,4 +1,4 @@
-/** What the tests do inside machines of a zone, as its own root could. */
+/** Helpers that find, power-cycle and run commands in the sandbox machines of a zone. */
 import {
   EC2Client,
   paginateDescribeInstances,
@@ -25,7 +25,7 @@ export interface Machine {
   readonly publicIp: string | undefined;
 }
 
-/** Running machines of a zone by their slots: `border-0`, `director-0` ... */
+/** Returns a zone's running machines by name, such as `border-0` or `director-0`. */
 export async function machinesOf(zone: string, named = '*'): Promise<Map<string, Machine>> {
   const Filters = [
     { Name: 'tag:zonewright:zone', Values: [zone] },
@@ -55,7 +55,7 @@ export async function machinesOf(zone: string, named = '*'): Promise<Map<string,
 export const reboot = (machines: readonly Machine[]): Promise<unknown> =>
   withEc2((ec2) => ec2.send(new RebootInstancesCommand({ InstanceIds: machines.map(({ id }) => id) })));
 
-/** As if its cable were pulled: nobody is told anything. */
+/** Stops a machine without a shutdown, like a power failure. */
 export const powerCut = ({ id }: Machine): Promise<unknown> =>
   withEc2((ec2) => ec2.send(new StopInstancesCommand({ InstanceIds: [id], Force: true })));
 
@@ -71,11 +71,11 @@ export async function withEc2<T>(body: (ec2: EC2Client) => Promise<T>): Promise<
   }
 }
 
-/** How this computer runs a command inside a machine, in all its namespaces. */
+/** Returns the command line that runs `command` in the namespaces of a machine. */
 export function entering({ id }: Machine, ...command: string[]): readonly [program: string, args: string[]] {
   const { pid } = JSON.parse(readFileSync(diskOf(sandboxHome(), id).record, 'utf8')) as { pid: number };
   const init = containerInitPid(pid);
-  if (init === undefined) throw new Error(`Cannot enter ${id}: it does not run`);
+  if (init === undefined) throw new Error(`Cannot enter ${id}: it is not running`);
   return ['nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]];
 }
 
@@ -83,11 +83,11 @@ export function entering({ id }: Machine, ...command: string[]): readonly [progr
 export const inside = async (machine: Machine, ...command: string[]): Promise<string> =>
   run(...entering(machine, ...command));
 
-/** When the machine's first process began, in clock ticks of the computer. */
+/** Returns the start time of the machine's init process, in the host's clock ticks. */
 export const bornAt = async (machine: Machine): Promise<string> =>
   (await inside(machine, 'cut', '-d', ' ', '-f', '22', '/proc/1/stat')).trim();
 
-/** `kubectl` with the credentials of the zone's worker, on the border: the only way to the API from outside. */
+/** Runs `kubectl` on the border, with the credentials of the zone's Temporal worker. */
 export const kubectl = (border: Machine, ...args: string[]): Promise<string> =>
   inside(border, 'kubectl', '--kubeconfig', '/etc/zonewright/operator.kubeconfig', ...args);
 
@@ -114,7 +114,7 @@ export interface Answer {
   readonly answer: string;
 }
 
-/** Calls AWS from where a machine is, with no credentials but those its metadata hand out. */
+/** Calls AWS from a machine's network namespace, with only its instance profile's credentials. */
 export async function askAws(machine: Machine, calls: readonly object[]): Promise<Record<string, string>> {
   const { addresses, region } = sandbox();
   const namespace = namespacePath(machineName(addresses.index, machine.interfaceId));

@@ -34,8 +34,8 @@ import { obtainCheckout, type Release, toolVariables } from './old-checkout.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const PROXY_PORT = 7234;
 const STOP_GRACE_MS = 15_000;
-/** The waits that every release's sandbox gives its workers. */
-const PACE = {
+/** The timeouts that every release's sandbox sets for its workers. */
+const WORKER_TIMEOUTS = {
   ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '2000',
   ZONEWRIGHT_REQUEST_TIMEOUT_MS: '8000',
   ZONEWRIGHT_LONGEST_REQUEST_MS: '8000',
@@ -218,7 +218,7 @@ function worker(name: string, cli: Cli, hosts: string): Service {
     launch: () => ({
       command: process.execPath,
       args: [join(cli.root, 'workers/main.ts'), '--host', hosts],
-      env: { ...PACE, ...cli.env },
+      env: { ...WORKER_TIMEOUTS, ...cli.env },
     }),
     ready: async ({ home }) =>
       readFileSync(join(logFolder(home), `${name}.log`), 'utf8').includes('worker ready'),

@@ -1,4 +1,4 @@
-/** A person at the command line of the sandbox that the tests share. */
+/** Runs the CLI as a test user against the sandbox that the tests share. */
 import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { Front } from '../operations/harness/front.ts';
 
 export { until } from './until.ts';
 
-/** What the person has chosen elsewhere does not count: nothing but the sandbox, and a name of their own. */
+/** Isolates the CLI from the real user's configuration: an empty home, the sandbox context and a fixed actor. */
 export const PERSON = {
   ZONEWRIGHT_HOME: mkdtempSync(join(tmpdir(), 'zonewright-person-')),
   ZONEWRIGHT_CONTEXT: 'sandbox',
@@ -21,17 +21,17 @@ export const PERSON = {
 
 export const root = join(import.meta.dirname, '../..');
 
-/** `zonewright <args>`, whatever comes of it. */
+/** Runs `zonewright <args>` and returns the result, whatever the exit code. */
 export const run = (...args: string[]): Promise<CliResult> => zonewright(args, { env: PERSON });
 
-/** The same for what must end with 0; what went wrong is part of the failure. */
+/** Like `run`, but fails with the command's output unless it exits with 0. */
 export async function good(...args: string[]): Promise<CliResult> {
   const result = await run(...args);
   assert.equal(result.code, 0, `zonewright ${args.join(' ')}\n${result.stderr}\n${result.stdout}`);
   return result;
 }
 
-/** The one document that a command with `--json` prints. */
+/** Runs a command with `--json` and parses its output. */
 export async function json<T>(...args: string[]): Promise<T> {
   return JSON.parse((await good(...args, '--json')).stdout) as T;
 }
@@ -39,20 +39,20 @@ export async function json<T>(...args: string[]): Promise<T> {
 /** @throws {Error} when the sandbox is not up */
 export function sandbox(): SandboxState {
   const state = readState();
-  if (state === undefined) throw new Error('Cannot look at the sandbox: expected it to be up');
+  if (state === undefined) throw new Error('Cannot read the state of the sandbox: it is not up');
   return state;
 }
 
 export const front = (): Front => new Front(sandbox());
 
-/** Names of the objects of the zone store below a prefix. */
+/** Lists the keys under a prefix of the zone store, relative to that prefix. */
 export async function keysBelow(prefix: string): Promise<string[]> {
   const context = loadContext('sandbox');
   const found = await withAws(context, (aws) => listObjects(aws, context.store.bucket, prefix));
   return found.map(({ key }) => key.slice(prefix.length)).toSorted();
 }
 
-/** Everything in the account, one line for each; a folder of the store with the number of its objects. */
+/** Lists every resource in the account. A zone store prefix is listed with its number of objects. */
 export async function inventory(): Promise<string[]> {
   const items = await front().inventory();
   return items.map(({ kind, id, count }) => `${kind} ${id}${count === undefined ? '' : ` (${count})`}`);

@@ -1,4 +1,4 @@
-/** Something that bears the tags of a zone though no operation made it, as one that is forgotten leaves it. */
+/** Creates a VPC that is tagged for a zone but is not in its manifest, like one that a lost operation left behind. */
 import { CreateVpcCommand } from '@aws-sdk/client-ec2';
 import { tagList } from '../../activities/cloud/aws/tags.ts';
 import type { AwsClients } from '../../connections/aws.ts';

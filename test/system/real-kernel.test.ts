@@ -1,6 +1,6 @@
 /**
- * A worker with a kernel of its own: udev, networkd, cgroups and AppArmor as on EC2, none of the sandbox's differences.
- * From the same recipe, user data and agents it is baked, boots, joins, mounts its data volume, serves, comes back and goes.
+ * Runs a worker node on its own kernel, with udev, networkd, cgroups and AppArmor as on EC2 and no sandbox workarounds.
+ * With the production recipe, user data and agents, it is baked, joins, mounts its data volume, reboots and is removed.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -21,13 +21,13 @@ import * as around from './kernel/surroundings.ts';
 import { until } from './until.ts';
 
 const MINUTE = 60_000;
-/** Without acceleration, on a busy computer. */
+/** Long enough for a busy host without KVM. */
 const JOIN_SECONDS = 900;
-/** Of its first certificates: they are renewed once the machine has had a third of this left. */
+/** Lifetime of the first certificates. The machine renews them when a third of it is left. */
 const SHORT_LIFE_DAYS = 10 / 1440;
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('a machine with its own kernel', { timeout: 60 * MINUTE }, async () => {
+  test('a worker node runs on its own kernel in QEMU', { timeout: 60 * MINUTE }, async () => {
     await obtainAll(['qemu', 'kernel-root', 'official-containerd']);
     const inside = ['--net', process.execPath, '--test', import.meta.filename];
     const env = { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined };
@@ -39,7 +39,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
   insideNamespace();
 }
 
-/** Says how long after now something came to be. */
+/** Returns a function that logs a milestone with the seconds since this call. */
 function stopwatch(t: TestContext): (what: string) => void {
   const began = performance.now();
   return (what) => t.diagnostic(`${what} after ${Math.round((performance.now() - began) / 1000)} s`);
@@ -47,121 +47,137 @@ function stopwatch(t: TestContext): (what: string) => void {
 
 function insideNamespace(): void {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-kernel-'));
-  let surroundings: around.Surroundings;
+  let vpc: around.Surroundings;
   let director: Director;
   let disk: Disk;
-  let computer: Computer | undefined;
+  let vm: Computer | undefined;
   let node: ZoneNode;
   let certificate: string;
 
   before(async () => {
     await around.makeNetwork();
-    surroundings = await around.openSurroundings();
+    vpc = await around.openSurroundings();
     director = await openDirector(around.DIRECTOR);
-    node = nodeOf(surroundings, director, JOIN_SECONDS);
+    node = nodeOf(vpc, director, JOIN_SECONDS);
   });
   after(async () => {
-    computer?.kill();
+    vm?.kill();
     await director?.stop();
-    await surroundings?.[Symbol.asyncDispose]();
+    await vpc?.[Symbol.asyncDispose]();
     rmSync(folder, { recursive: true });
   });
 
-  test('the image is baked on a machine that has booted', { timeout: 20 * MINUTE }, async () => {
-    disk = await makeDisk(folder, surroundings);
-    surroundings.serveNames(disk.root);
-    await bake(folder, disk, surroundings, JOIN_SECONDS);
+  test('a builder boots and bakes the image', { timeout: 20 * MINUTE }, async () => {
+    disk = await makeDisk(folder, vpc);
+    vpc.serveNames(disk.root);
+    await bake(folder, disk, vpc, JOIN_SECONDS);
     // The worker's root volume is larger than the image.
     truncateSync(disk.image, 8 * GIB);
   });
 
-  test('it boots, joins and serves', { timeout: 30 * MINUTE }, async (t) => {
-    const passed = stopwatch(t);
+  test('the node boots, joins and runs a pod', { timeout: 30 * MINUTE }, async (t) => {
+    const logMilestone = stopwatch(t);
     const config = { ...machineConfig('worker'), region: REGION, bucket: BUCKET };
     const cluster = { ...config.cluster, versions: { kubernetes: SANDBOX_KUBERNETES } };
-    surroundings.serveMetadata(around.WORKER_INSTANCE, nodeUserData({ ...config, cluster, disks: ['data'] }));
-    computer = await switchOn(folder, disk, around.WORKER_INSTANCE);
+    vpc.serveMetadata(around.WORKER_INSTANCE, nodeUserData({ ...config, cluster, disks: ['data'] }));
+    vm = await switchOn(folder, disk, around.WORKER_INSTANCE);
     await director.join();
     await until(
-      'its certificates to be asked for',
+      'the machine to request certificates',
       JOIN_SECONDS,
       async () => (await node.sign(SHORT_LIFE_DAYS), true),
     );
-    passed('asks for certificates');
-    await until('it to wait for its volume', JOIN_SECONDS, async () =>
+    logMilestone('certificates requested');
+    await until('the machine to wait for its volume', JOIN_SECONDS, async () =>
       (await node.report()).detail?.includes('waiting for the volume of /srv/data'),
     );
-    computer.attachVolume();
+    vm.attachVolume();
     await until('the machine to be ready', JOIN_SECONDS, async () => (await node.report()).phase === 'ready');
-    passed('ready');
+    logMilestone('ready');
     await until('its node to be ready', JOIN_SECONDS, async () => node.isReady());
-    passed('node ready');
+    logMilestone('node ready');
     const runtime = ['-o', 'jsonpath={.status.nodeInfo.containerRuntimeVersion}'];
     const { version } = TOOLS['official-containerd'];
     assert.equal(node.kubectl('get', 'node', NODE, ...runtime), `containerd://${version}`);
     await node.serves('first');
-    passed('a pod answers, resolves names and reaches the world');
+    logMilestone('a pod responds, resolves names and reaches the internet');
     certificate = await node.certificate();
   });
 
-  test('its empty NVMe volume, which has two names, is mounted', { timeout: 15 * MINUTE }, async () => {
-    const script =
-      'cat /host/proc/1/mounts; echo "sdf is $(readlink /host/dev/sdf)"; echo kept >/host/srv/data/file';
-    const seen = await node.inspect('writer', script);
-    assert.match(seen, /^\/dev\/nvme1n1 \/srv\/data ext4 rw,noatime/m);
-    // Without these two, the test would not be about Debian's image for EC2.
-    assert.match(seen, /^sdf is nvme1n1$/m);
-    assert.match(seen, /^tmpfs \/run tmpfs \S*noexec/m);
-  });
+  test(
+    'the node mounts an empty NVMe volume that has two device names',
+    { timeout: 15 * MINUTE },
+    async () => {
+      const script =
+        'cat /host/proc/1/mounts; echo "sdf is $(readlink /host/dev/sdf)"; echo kept >/host/srv/data/file';
+      const output = await node.inspect('writer', script);
+      assert.match(output, /^\/dev\/nvme1n1 \/srv\/data ext4 rw,noatime/m);
+      // Without these two, the test would not be about Debian's image for EC2.
+      assert.match(output, /^sdf is nvme1n1$/m);
+      assert.match(output, /^tmpfs \/run tmpfs \S*noexec/m);
+    },
+  );
 
-  test('it stops in order, boots again by itself, and serves', { timeout: 30 * MINUTE }, async (t) => {
-    const { bootId } = await node.report();
-    const passed = stopwatch(t);
-    await computer?.stop();
-    passed('off');
-    const said = computer?.console() ?? '';
-    const stops = ['zonewright-presence', 'kubelet', 'zonewright-pods', 'containerd'].map((unit) =>
-      said.lastIndexOf(`systemd[1]: Stopped ${unit}.service`),
-    );
-    assert.ok(!stops.includes(-1), said.slice(-4000));
-    assert.deepEqual(
-      stops,
-      stops.toSorted((a, b) => a - b),
-      said.slice(-4000),
-    );
-    computer = await switchOn(folder, disk, around.WORKER_INSTANCE, { withVolume: true });
-    const again = async () => {
-      await node.sign().catch(() => undefined); // Only where its certificates ran out meanwhile.
-      const now = await node.report();
-      return now.bootId !== bootId && now.phase === 'ready';
-    };
-    await until('the machine to be ready again', JOIN_SECONDS, again);
-    passed('ready again');
-    await node.serves('second');
-    passed('a pod answers again');
-  });
+  test(
+    'the node stops its units in order, and recovers after a reboot',
+    { timeout: 30 * MINUTE },
+    async (t) => {
+      const { bootId } = await node.report();
+      const logMilestone = stopwatch(t);
+      await vm?.stop();
+      logMilestone('off');
+      const consoleOutput = vm?.console() ?? '';
+      const stops = ['zonewright-presence', 'kubelet', 'zonewright-pods', 'containerd'].map((unit) =>
+        consoleOutput.lastIndexOf(`systemd[1]: Stopped ${unit}.service`),
+      );
+      assert.ok(!stops.includes(-1), consoleOutput.slice(-4000));
+      assert.deepEqual(
+        stops,
+        stops.toSorted((a, b) => a - b),
+        consoleOutput.slice(-4000),
+      );
+      vm = await switchOn(folder, disk, around.WORKER_INSTANCE, { withVolume: true });
+      const again = async () => {
+        await node.sign().catch(() => undefined); // Needed only if the certificates expired while it was off.
+        const now = await node.report();
+        return now.bootId !== bootId && now.phase === 'ready';
+      };
+      await until('the machine to be ready again', JOIN_SECONDS, again);
+      logMilestone('ready again');
+      await node.serves('second');
+      logMilestone('a pod answers again');
+    },
+  );
 
-  test('its volume is found by its label, with what was written', { timeout: 15 * MINUTE }, async () => {
+  test('the node finds its volume by label, with the data intact', { timeout: 15 * MINUTE }, async () => {
     assert.equal(await node.inspect('reader', 'cat /host/srv/data/file'), 'kept');
   });
 
-  test('its kubelet has a renewed certificate, and runs on', { timeout: 30 * MINUTE }, async () => {
-    await until('another certificate', JOIN_SECONDS, async () => {
-      await node.sign().catch(() => undefined);
-      return (await node.certificate()) !== certificate;
-    });
-    await until('the machine to be ready', JOIN_SECONDS, async () => (await node.report()).phase === 'ready');
-    // Kubelets before 1.36 are restarted for it. The Node stays Ready while the new process is still loading its pods.
-    const exec = async () => node.kubectl('exec', 'second', '--', 'echo', 'still here');
-    assert.match(await until('exec to work again', 180, exec, 2_000), /still here/);
-    assert.ok(node.isReady());
-    const restarts = ['-o', 'jsonpath={.status.containerStatuses[0].restartCount}'];
-    assert.equal(node.kubectl('get', 'pod', 'second', ...restarts), '0');
-  });
+  test(
+    'the kubelet gets a renewed certificate and its pods keep running',
+    { timeout: 30 * MINUTE },
+    async () => {
+      await until('another certificate', JOIN_SECONDS, async () => {
+        await node.sign().catch(() => undefined);
+        return (await node.certificate()) !== certificate;
+      });
+      await until(
+        'the machine to be ready',
+        JOIN_SECONDS,
+        async () => (await node.report()).phase === 'ready',
+      );
+      // Kubelets before 1.36 are restarted for it. The Node stays Ready while the new process is still loading its pods.
+      const exec = async () => node.kubectl('exec', 'second', '--', 'echo', 'still here');
+      assert.match(await until('exec to work again', 180, exec, 2_000), /still here/);
+      assert.ok(node.isReady());
+      const restarts = ['-o', 'jsonpath={.status.containerStatuses[0].restartCount}'];
+      assert.equal(node.kubectl('get', 'pod', 'second', ...restarts), '0');
+    },
+  );
 
-  test('it is drained, and gone', { timeout: 10 * MINUTE }, async () => {
+  test('the node is drained and removed', { timeout: 10 * MINUTE }, async () => {
     node.kubectl('drain', NODE, '--ignore-daemonsets', '--force', '--timeout=300s');
-    await computer?.stop();
+    await vm?.stop();
     node.kubectl('delete', 'node', NODE);
     assert.equal(node.kubectl('get', 'nodes', '-o', 'name'), '');
   });

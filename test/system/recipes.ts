@@ -1,4 +1,4 @@
-/** Small recipes that tests bake: a file and a word for the boot test, no packages, no tools. */
+/** Small recipes for tests to bake: one file and a boot test, without packages or tools. */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { stringify } from 'yaml';
 
 export interface SmallRecipe {
   readonly name: string;
-  /** Makes it a recipe of its own; also what the boot test expects. */
+  /** Content of the file. It makes the recipe's digest unique, and the boot test expects it. */
   readonly text: string;
   /** Lines of `install.sh`. */
   readonly install?: string;

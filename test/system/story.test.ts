@@ -1,4 +1,4 @@
-/** The whole story of a zone as a person tells it to the command line, and what really came of it. */
+/** Drives a zone's whole life cycle through the CLI, and checks the effects in AWS and on the machines. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';
@@ -42,7 +42,7 @@ interface Baked {
 const stepsOf = async (id: string): Promise<readonly Step[]> =>
   (await json<{ steps: Step[] }>('op', 'show', id)).steps;
 
-/** The calls to AWS so far that start a machine or make something that a bake needs. */
+/** Returns the AWS calls so far that launch an instance or create a resource. */
 const bakingCalls = async (): Promise<string[]> =>
   (await front().calls())
     .filter(({ service, action }) => service !== 's3' && /^(Run|Create|Copy|Register)/.test(action))
@@ -53,13 +53,13 @@ const commands = (script: string): Promise<string> => runCommand('sh', ['-ec', s
 const without = (items: readonly string[], others: readonly string[]): string[] =>
   items.filter((item) => !others.includes(item));
 
-describe('a zone, from the first command to the last', { timeout: 900_000 }, () => {
+describe('the life cycle of a zone', { timeout: 900_000 }, () => {
   const folders: string[] = [];
   let zoneImage = '';
   let smallImage = '';
   let broken = '';
   let empty: readonly string[] = [];
-  /** Parts that the zone is planned of. */
+  /** Number of resources in the zone's plan. */
   let planned = 0;
   let zone = new Map<string, Machine>();
 
@@ -79,7 +79,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     for (const folder of [...folders, PERSON.ZONEWRIGHT_HOME]) rmSync(folder, { recursive: true });
   });
 
-  test('sandbox up: everything runs, and is not started twice', async () => {
+  test('sandbox up starts every process, and refuses to start twice', async () => {
     const up = await good('sandbox', 'up', '--json');
     const { state, processes } = JSON.parse(up.stdout) as {
       state: string;
@@ -93,21 +93,24 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.match(up.stderr, /^✓ workers \([\d.]+ s\)$/m);
     const again = await run('sandbox', 'up');
     assert.equal(again.code, 2);
-    assert.match(again.stderr, /^error: Cannot start the sandbox in ".*": it is up \(moto, .*sandbox down$/m);
+    assert.match(
+      again.stderr,
+      /^error: Cannot start the sandbox in ".*": it is already up \(moto, .*sandbox down$/m,
+    );
   });
 
-  test('image bake: callers at the same time share one run, later ones get the image at once', async () => {
+  test('concurrent image bakes share one run, and a later bake reuses the image', async () => {
     const folder = recipe('small');
-    const [told, asked] = await Promise.all([
+    const [asText, asJson] = await Promise.all([
       good('image', 'bake', folder),
       json<Baked>('image', 'bake', folder),
     ]);
-    smallImage = asked.result.imageId;
+    smallImage = asJson.result.imageId;
     assert.match(smallImage, /^ami-[0-9a-f]{17}$/);
-    assert.equal(told.stdout.split(/\s/)[0], smallImage);
-    assert.match(told.stderr, /✓ builder {2}starting the builder of bake-small-\w+ {2}[\d.]+ s {2}i-\w+$/m);
-    assert.match(told.stderr, /✓ verification {2}marking the image verified/);
-    const runs = (await operations('--all', '--type', 'BakeAmi')).filter(({ id }) => id === asked.operation);
+    assert.equal(asText.stdout.split(/\s/)[0], smallImage);
+    assert.match(asText.stderr, /✓ builder {2}starting the builder of bake-small-\w+ {2}[\d.]+ s {2}i-\w+$/m);
+    assert.match(asText.stderr, /✓ verification {2}marking the image verified/);
+    const runs = (await operations('--all', '--type', 'BakeAmi')).filter(({ id }) => id === asJson.operation);
     assert.deepEqual(
       runs.map(({ state, actor }) => [state, actor]),
       [['done', PERSON.ZONEWRIGHT_ACTOR]],
@@ -115,12 +118,12 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     const work = await bakingCalls();
     assert.ok(work.includes('RunInstances') && work.includes('CreateImage'), work.join());
     const again = await json<Baked>('image', 'bake', folder);
-    assert.deepEqual(again.result, { ...asked.result, adopted: true });
-    // "At once" means that nothing was built or tested again.
+    assert.deepEqual(again.result, { ...asJson.result, adopted: true });
+    // Nothing was built or tested again.
     assert.deepEqual(await bakingCalls(), work);
   });
 
-  test('image list and show: the image of the zone, verified, with what it was made of', async () => {
+  test('image list and image show report the verified zone image and its recipe digest', async () => {
     const baked = await json<Baked>('image', 'bake', RECIPE, '--kubernetes', SANDBOX_KUBERNETES);
     zoneImage = baked.result.imageId;
     const list = await good('image', 'list');
@@ -136,7 +139,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.equal((await json<{ bake: string }>('image', 'show', smallImage)).bake.length, 32);
   });
 
-  test('zone plan: the same plan every time, and nothing is made by it', async () => {
+  test('zone plan is deterministic and creates nothing', async () => {
     empty = await inventory();
     const plan = () => json<{ hash: string; plan: { steps: unknown[] } }>('zone', 'plan', ZONE_FILE);
     const [one, other] = [await plan(), await plan()];
@@ -154,8 +157,8 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.deepEqual(await operations('--zone', ZONE, '--all'), []);
   });
 
-  test('zone create --detach: a worker that is killed half way is replaced, and the zone is made', async () => {
-    // Asks a question by the time that the zone is there.
+  test('zone create --detach completes although its Temporal worker is killed halfway', async () => {
+    // This bake fails and asks its question while the zone is being created.
     const folder = recipe('broken', 'echo the disk is on fire; exit 7');
     broken = (await json<{ operation: string }>('image', 'bake', folder, '--detach')).operation;
     const detached = await json<{ operation: string; state: string }>(
@@ -200,7 +203,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.equal((await operations('--zone', ZONE, '--all')).length, 1);
   });
 
-  test('zone list and show, op list and show: what is there', async () => {
+  test('zone list, zone show and op show report the new zone', async () => {
     assert.match(
       (await good('zone', 'list')).stdout,
       new RegExp(`^${ZONE} +${DOMAIN} +active +${zoneImage} +${planned} `, 'm'),
@@ -212,12 +215,12 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     );
     assert.equal(manifest.state, 'active');
     assert.equal(new Set(manifest.made.map(({ step }) => step)).size, planned);
-    const there = without(await inventory(), empty);
+    const created = without(await inventory(), empty);
     for (const { step, ref } of manifest.made.filter(({ step }) =>
       /^network\/(vpc|subnet|nat|route-table)|instance$/.test(step),
     ))
       assert.ok(
-        there.some((item) => item.endsWith(` ${ref.id}`)),
+        created.some((item) => item.endsWith(` ${ref.id}`)),
         `${step} ${ref.id}`,
       );
     assert.match(
@@ -232,7 +235,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.match(used.stderr, /is used by zone zone03/);
   });
 
-  test('a failed bake asks; from here on no worker runs', async () => {
+  test('a failed bake asks what to do (then the Temporal workers are stopped)', async () => {
     await until('the bake to ask', 120, async () =>
       (await operations('--state', 'blocked')).some(({ id }) => id === broken),
     );
@@ -252,7 +255,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     );
   });
 
-  test('the machines are a cluster: a node is Ready, and its pods answer from another machine', async () => {
+  test('the nodes are Ready, and a pod is reachable from another machine', async () => {
     zone = await machinesOf(ZONE);
     assert.deepEqual([...zone.keys()].toSorted(), ['border-0', 'director-0', 'worker-0', 'worker-1']);
     const found = await nodes(slot('border-0'));
@@ -277,20 +280,20 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.equal(answer.trim(), 'hello');
   });
 
-  test('machines and pods may do what they must, and no more', () => checkLeastPrivilege(zone));
+  test('machines and pods have only the permissions that they need', () => checkLeastPrivilege(zone));
 
-  test('machines that are rebooted come back as they were, with nobody to help them', async () => {
+  test('rebooted machines recover without a Temporal worker', async () => {
     const machines = [slot('director-0'), slot('worker-0')];
-    const births = await Promise.all(machines.map(bornAt));
+    const bootTimes = await Promise.all(machines.map(bornAt));
     const names = async () => {
       const ready = (await nodes(slot('border-0'))).filter(isReady);
       return ready.map(({ metadata }) => metadata.name).toSorted();
     };
     const before = await names();
     await reboot(machines);
-    await until('the machines to boot anew', 60, async () => {
+    await until('the machines to reboot', 60, async () => {
       const now = await Promise.all(machines.map(bornAt));
-      return now.every((birth, n) => birth !== births[n]);
+      return now.every((time, n) => time !== bootTimes[n]);
     });
     await until('the same nodes to be Ready', 180, async () => String(await names()) === String(before));
     await until('the pod network to work', 60, async () => {
@@ -305,15 +308,15 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     });
   });
 
-  test('what waits for an answer says that no worker is polling, and takes one when there is one', async () => {
-    const { stdout: said } = await good('op', 'explain', broken);
-    assert.match(said, /blocked, asks: "bake" failed/);
-    assert.match(said, /^No worker of "zonewright" answered/m);
+  test('a blocked operation reports that no worker is polling, and takes the decision once one starts', async () => {
+    const { stdout: explanation } = await good('op', 'explain', broken);
+    assert.match(explanation, /blocked, asks: "bake" failed/);
+    assert.match(explanation, /^No Temporal worker on task queue "zonewright" responded/m);
     const late = await run('op', 'decide', broken, 'roll-back');
     assert.equal(late.code, 4);
-    assert.match(late.stderr, /is queued: no worker of "zonewright" has taken it up yet/);
+    assert.match(late.stderr, /is queued: no worker on task queue "zonewright" has picked it up yet/);
     await good('sandbox', 'up');
-    // What nobody heard may have been kept for the next worker.
+    // The queued decision may already have been delivered to the new worker.
     const again = await run('op', 'decide', broken, 'roll-back', '--reason', 'as expected');
     assert.match(again.stdout + again.stderr, /decided:? "?roll-back/);
     const ended = await run('op', 'show', broken, '--follow', '--json');
@@ -321,7 +324,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.equal((JSON.parse(ended.stdout) as { state: string }).state, 'failed');
   });
 
-  test('zone destroy: nothing is left but its records', async () => {
+  test('zone destroy leaves only the records of the zone', async () => {
     const destroyed = await good('zone', 'destroy', ZONE, '--yes', '--json');
     assert.equal((JSON.parse(destroyed.stdout) as { state: string }).state, 'done');
     assert.match(destroyed.stderr, /− network\/vpc/);
@@ -336,7 +339,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
       without(now, empty).filter((item) => !expected.test(item)),
       [],
     );
-    // The backup is the one that the border was let write above: backups outlive their zone.
+    // The border wrote this backup in the permissions test. Backups outlive their zone.
     const records = ['backups/probe/1/snapshot.db', 'fence.json', 'manifest.json'];
     assert.deepEqual(await keysBelow(`zones/${ZONE}/`), records);
     assert.doesNotMatch((await good('zone', 'list')).stdout, /zone03/);
@@ -344,7 +347,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.equal((await run('zone', 'destroy', ZONE, '--yes')).code, 3);
   });
 
-  test('image rm and gc: images go with their snapshots, the one that is wanted stays', async () => {
+  test('image rm and image gc delete images with their snapshots, and keep the zone image', async () => {
     await good('image', 'rm', smallImage, '--yes');
     const planned = await json<{ remove: string[] }>('image', 'gc', '--keep', '1', '--plan');
     assert.ok(!planned.remove.includes(zoneImage));
@@ -359,7 +362,7 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     assert.equal(snapshots.length, 1);
   });
 
-  test('sandbox down: nothing is left on the computer but images, also when the front was killed', async () => {
+  test('sandbox down leaves only images on the host, even after the AWS API proxy was killed', async () => {
     const { addresses, processes } = sandbox();
     const home = sandboxHome();
     await terminateProcesses(
@@ -368,11 +371,11 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     );
     const refused = await run('sandbox', 'up');
     assert.equal(refused.code, 2);
-    assert.match(refused.stderr, /but for front, which cannot be started again alone/);
+    assert.match(refused.stderr, /except for front, which cannot be restarted separately/);
     assert.equal((await good('sandbox', 'down')).stdout, 'The sandbox is down\n');
     assert.deepEqual(await findLeftovers({ home, index: addresses.index, instances: [] }), []);
-    const seen = await commands('ip netns list; ip -o link; ip route; cat /proc/mounts; losetup -a');
-    const ours = seen
+    const hostState = await commands('ip netns list; ip -o link; ip route; cat /proc/mounts; losetup -a');
+    const ours = hostState
       .split('\n')
       .filter((line) => line.includes(home) || line.includes(`zw${addresses.index}-`));
     assert.deepEqual(ours, []);

@@ -1,4 +1,4 @@
-/** The database of the sandbox's Temporal: lost, copied, brought back. */
+/** Deletes, copies and restores the database of the sandbox's Temporal server. */
 import { copyFileSync, existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { sandboxHome } from '../../sandbox/state.ts';
 import { good, sandbox } from './person.ts';
 
 const database = () => join(sandboxHome(), 'temporal.db');
-/** With what is not yet written into the file itself. */
+/** Copies a SQLite database with its write-ahead log. */
 const copyTo = (from: string, to: string) => {
   for (const part of ['', '-wal', '-shm'])
     if (existsSync(`${from}${part}`)) copyFileSync(`${from}${part}`, `${to}${part}`);
@@ -16,7 +16,7 @@ const remove = () => {
   for (const file of globSync(`${database()}*`)) rmSync(file);
 };
 
-/** Ends Temporal and these other processes, does something to its database, and starts them again beside the rest. */
+/** Stops Temporal and the `others` processes, runs `change`, and restarts them. */
 async function whileDown(change: () => void, ...others: string[]): Promise<void> {
   await terminateProcesses(
     sandbox().processes.filter(({ name }) => ['temporal', ...others].includes(name)),
@@ -26,10 +26,10 @@ async function whileDown(change: () => void, ...others: string[]): Promise<void>
   await good('sandbox', 'up');
 }
 
-/** Another Temporal answers afterwards, which knows nothing. */
+/** Restarts Temporal with an empty database. */
 export const loseTemporal = (): Promise<void> => whileDown(remove);
 
-/** @returns what brings the database back as it is now; no worker lives through that, as it would remember what came later */
+/** @returns a function that restores the copy. It also restarts the workers, whose caches would hold later state. */
 export async function copyTemporal(): Promise<() => Promise<void>> {
   const copy = join(mkdtempSync(join(tmpdir(), 'zonewright-temporal-')), 'copy.db');
   await whileDown(() => copyTo(database(), copy));

@@ -1,15 +1,15 @@
-/** Looks until something is so; names what it waited for when it never is. */
+/** Polls until `poll` returns a value other than `undefined` or `false`. The timeout error names `what`. */
 export async function until<T>(
   what: string,
   seconds: number,
-  look: () => Promise<T | undefined | false>,
+  poll: () => Promise<T | undefined | false>,
   everyMs = 500,
 ): Promise<T> {
   const end = Date.now() + seconds * 1_000;
   let last: unknown;
   for (;;) {
     try {
-      const found = await look();
+      const found = await poll();
       if (found !== undefined && found !== false) return found;
     } catch (error) {
       last = error;

@@ -132,7 +132,7 @@ suite('a zone of 0.1.0 under the current control plane', () => {
     await machine('director-0');
   });
 
-  test('the plan names the old keeper, the missing CAs, the schedule, the border and the open roll', async () => {
+  test('the plan names the old lock manager, the missing CAs, the schedule, the border and the open roll', async () => {
     const { stdout } = await newCli.good('migrate', ZONE, '--image', recipe('first'), '--plan');
     for (const line of [/ZoneKeeper/, /pki\/ssh-hosts, pki\/ssh-people, pki\/services/, /replace border-0/])
       assert.match(stdout, line);

@@ -168,7 +168,7 @@ suite('a zone of 0.2.0 under the current control plane', () => {
     backup = result.backup;
   });
 
-  test('both CLIs plan the same, so the old one works until it is upgraded too', async () => {
+  test('both CLIs compute the same plans, so the old CLI keeps working', async () => {
     for (const command of [
       ['node', 'join', ZONE],
       ['node', 'remove', ZONE, 'worker-0'],

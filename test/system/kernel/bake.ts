@@ -20,13 +20,8 @@ const BAKE_ID = 'a'.repeat(32);
 const DIRECTOR_PROGRAMS = /^(etcd.*|kube-(apiserver|controller-manager|scheduler))$/;
 
 /** @throws {Error} with the end of the builder's console, if the bake fails or takes more than `seconds` */
-export async function bake(
-  folder: string,
-  disk: Disk,
-  surroundings: Surroundings,
-  seconds: number,
-): Promise<void> {
-  const { store } = surroundings;
+export async function bake(folder: string, disk: Disk, vpc: Surroundings, seconds: number): Promise<void> {
+  const { store } = vpc;
   const empty = join(folder, 'empty');
   writeFileSync(empty, '');
   const resolveTool = async (name: string): Promise<string> => {
@@ -36,7 +31,7 @@ export async function bake(
   const packed = await packRecipe(BUILTIN_RECIPE, { resolveTool, kubernetes: SANDBOX_KUBERNETES });
   await uploadRecipe(store.client, BUCKET, packed);
   const userData = bakeUserData({ ...packed, bakeId: BAKE_ID, region: REGION, bucket: BUCKET });
-  surroundings.serveMetadata(BUILDER_INSTANCE, userData);
+  vpc.serveMetadata(BUILDER_INSTANCE, userData);
   const builder = await switchOn(folder, disk, BUILDER_INSTANCE);
   try {
     await until('the builder to power off', seconds, async () => builder.isOff());

@@ -1,4 +1,4 @@
-/** A computer as EC2's are, in QEMU: with the processor's help where it can, else all in software. */
+/** A QEMU virtual machine that imitates an EC2 instance. It uses KVM if available, and software emulation otherwise. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -12,22 +12,22 @@ const FIRMWARE = 'ec2e1916-9099-7caf-fd21-012345abcdef';
 const COMMAND_LINE = [
   'root=PARTLABEL=root ro console=tty0 console=ttyS0,115200 consoleblank=0 mitigations=off',
   'nvme_core.io_timeout=4294967295',
-  // Else Linux takes a clock that programs cannot read by themselves, as they can on EC2: a fork takes four times as long.
+  // Otherwise Linux picks a clock source that user space cannot read directly, unlike on EC2, and forks take 4x as long.
   'tsc=reliable',
-  // Whole names of units on the console; systemd's own status lines cut them.
+  // Print full unit names on the console; systemd's status lines truncate them.
   'systemd.show_status=0 systemd.log_target=kmsg printk.devkmsg=on',
 ].join(' ');
 
-/** Where the processor does not say so itself, a `/dev/kvm` runs the firmware and no kernel. */
+/** Without the vmx or svm CPU flag, `/dev/kvm` may run the firmware but fails to boot a kernel. */
 const ACCELERATION = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', 'utf8'))
   ? ['-accel', 'kvm', '-accel', 'tcg']
   : ['-accel', 'tcg,thread=multi'];
 
 export interface Computer {
-  /** What the machine has said since it was switched on. */
+  /** Returns the serial console output since power-on. */
   console(): string;
   isOff(): boolean;
-  /** Plugs the data volume in, as AttachVolume does. */
+  /** Hot-plugs the data volume, as AttachVolume does. */
   attachVolume(): void;
   /** Presses the power button, as EC2 does to stop an instance, and waits until it is off. */
   stop(): Promise<void>;

@@ -17,8 +17,8 @@ import type { Surroundings } from './surroundings.ts';
 export const GIB = 2 ** 30;
 export const SERIALS = { root: 'vol0123456789abcdef0', data: 'vol0da7ada7ada7ada7a' } as const;
 
-/** What Debian's image for EC2 has, and no package brings. */
-const AS_ON_EC2: Readonly<Record<string, string>> = {
+/** Files of Debian's EC2 image that no package installs. */
+const EC2_IMAGE_FILES: Readonly<Record<string, string>> = {
   'etc/default/locale': 'LANG=C.UTF-8\n',
   'etc/machine-id': '',
   'etc/fstab': 'LABEL=root / ext4 rw,discard,errors=remount-ro,x-systemd.growfs 0 1\n',
@@ -50,10 +50,10 @@ export async function makeDisk(folder: string, surroundings: Surroundings): Prom
   ]);
   imitateEbs(root);
   await run('chroot', [root, 'systemctl', 'enable', 'systemd-networkd.service']);
-  await putContainerRuntime(root);
+  await installContainerRuntime(root);
   const environment = Object.entries(surroundings.environment).map(([name, value]) => `${name}=${value}\n`);
   const files = {
-    ...AS_ON_EC2,
+    ...EC2_IMAGE_FILES,
     'etc/environment': environment.join(''),
     // Generating an RSA key is slow without acceleration.
     'etc/cloud/cloud.cfg.d/90-test.cfg': 'ssh_genkeytypes: [ed25519]\n',
@@ -72,11 +72,11 @@ export async function makeDisk(folder: string, surroundings: Surroundings): Prom
   const volume = join(folder, 'volume');
   writeFileSync(volume, '');
   truncateSync(volume, GIB);
-  return { root, kernel, initrd, volume, image: await partitioned(folder, root) };
+  return { root, kernel, initrd, volume, image: await createPartitionedImage(folder, root) };
 }
 
-/** Four gigabytes, of which the machine finds three in use, as in an image that is smaller than its disk. */
-async function partitioned(folder: string, root: string): Promise<string> {
+/** Creates a 4 GiB disk with a 3 GiB root partition, like an AMI on a volume that is larger than the image. */
+async function createPartitionedImage(folder: string, root: string): Promise<string> {
   const image = join(folder, 'disk');
   writeFileSync(image, '');
   truncateSync(image, 4 * GIB);
@@ -90,8 +90,8 @@ async function partitioned(folder: string, root: string): Promise<string> {
   return image;
 }
 
-/** What the recipe takes from official releases on EC2, and cannot download here. */
-async function putContainerRuntime(root: string): Promise<void> {
+/** Installs containerd, which the recipe downloads from its official release on EC2 but cannot download here. */
+async function installContainerRuntime(root: string): Promise<void> {
   const profile = join(root, 'etc/zonewright/profile.d');
   mkdirSync(profile, { recursive: true });
   writeFileSync(join(profile, 'container-runtime'), 'debian\n');
@@ -101,8 +101,8 @@ async function putContainerRuntime(root: string): Promise<void> {
 }
 
 /**
- * Makes the udev rules of amazon-ec2-utils apply to QEMU's NVMe controller. That has another model name than EBS, and does not tell
- * the name that a volume was attached as, so a stand-in for `ebsnvme-id` goes by the serial number.
+ * Makes the udev rules of amazon-ec2-utils apply to QEMU's NVMe controller. The controller has a different model name than
+ * EBS and does not report the attachment's device name, so a stub `ebsnvme-id` derives it from the serial number.
  */
 function imitateEbs(root: string): void {
   const rules = 'udev/rules.d/70-ec2-nvme-devices.rules';

@@ -1,4 +1,4 @@
-/** The machine as its zone sees it: by its reports, its certificates, and its node in Kubernetes. */
+/** Observes the virtual machine from outside: its phase reports, its certificates and its Kubernetes Node. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,15 +17,15 @@ const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';
 
 export type ZoneNode = ReturnType<typeof nodeOf>;
 
-/** @param patience seconds that a pod may take */
-export function nodeOf({ store }: Surroundings, director: Director, patience: number) {
+/** @param podTimeoutSeconds how long to wait for a pod */
+export function nodeOf({ store }: Surroundings, director: Director, podTimeoutSeconds: number) {
   const keys = machineKeys(USER_ID);
   const pki = (file: string): string => director.at(`/etc/kubernetes/pki/${file}`);
 
   const report = async (): Promise<PhaseReport> =>
     phaseReportSchema.parse(JSON.parse(await store.get(keys.phase)));
 
-  /** As the worker of certificates does, from what RunInstances returned; whenever the machine waits for it. */
+  /** Signs the machine's CSRs as the PKI worker does. Fails unless the machine is waiting for certificates. */
   async function sign(lifetimeDays?: number): Promise<void> {
     assert.equal((await report()).phase, 'certificates');
     const requests = await Promise.all(
@@ -43,24 +43,24 @@ export function nodeOf({ store }: Surroundings, director: Director, patience: nu
     return text.trim();
   }
 
-  /** A pod on the node answers over the pod network, and finds names inside the cluster and in the world. */
+  /** Checks that a pod on the node responds over the pod network, resolves names and reaches the internet. */
   async function serves(name: string): Promise<void> {
-    const acts = probePodMutations({
+    const mutations = probePodMutations({
       server: `https://${DIRECTOR}:6443`,
       caFile: pki('ca.crt'),
       certFile: pki('bootstrap-admin.crt'),
       keyFile: pki('bootstrap-admin.key'),
     });
     const check = { name, node: NODE, names: ['www.example.com'] };
-    const answered = await until('a pod to answer', patience, () =>
-      inActivity(() => acts['pod.answers'](check)),
+    const answered = await until('a pod to answer', podTimeoutSeconds, () =>
+      inActivity(() => mutations['pod.answers'](check)),
     );
     assert.match(answered.address, /^10\.64\.3\./);
-    // The world is this process, which must not wait for its own answer. BusyBox's wget dies of a time limit of its own.
-    const ask = ['timeout', '30', 'wget', '-q', '-O', '-', `http://${WORLD}/`];
-    const exec = ['--kubeconfig', director.at(ADMIN), 'exec', name, '--', ...ask];
+    // This process is the simulated internet, so the call must not block. BusyBox's wget crashes on its own timeout option.
+    const request = ['timeout', '30', 'wget', '-q', '-O', '-', `http://${WORLD}/`];
+    const exec = ['--kubeconfig', director.at(ADMIN), 'exec', name, '--', ...request];
     const { stdout } = await promisify(execFile)(director.tools['kubectl'] ?? '', exec);
-    assert.equal(stdout.trim(), WORKER, 'the world sees the node');
+    assert.equal(stdout.trim(), WORKER, "outbound traffic has the node's address");
   }
 
   /** Runs a shell script in a pod that has the node's root at `/host`, and returns what it printed. */
@@ -85,11 +85,11 @@ export function nodeOf({ store }: Surroundings, director: Director, patience: nu
       `--overrides=${JSON.stringify({ spec })}`,
     );
     const phase = (): string => kubectl('get', 'pod', name, '-o', 'jsonpath={.status.phase}');
-    await until(`pod ${name} to end`, patience, async () => /Succeeded|Failed/.test(phase()), 2000);
+    await until(`pod ${name} to end`, podTimeoutSeconds, async () => /Succeeded|Failed/.test(phase()), 2000);
     return kubectl('logs', name);
   }
 
-  /** Serial number of the certificate that the kubelet shows whoever calls it. */
+  /** Returns the serial number of the kubelet's serving certificate. */
   async function certificate(): Promise<string> {
     const socket = connect({ host: WORKER, port: 10_250, rejectUnauthorized: false });
     try {

@@ -1,4 +1,4 @@
-/** What a machine of EC2 finds around it, in the network namespace that the test is in. */
+/** Simulates an EC2 instance's environment (DHCP, DNS, IMDS, S3, STS) in the test's network namespace. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -12,14 +12,14 @@ import { CREDENTIALS, openSts, openTestStore, REGION, type TestStore } from '../
 export const DIRECTOR = '172.16.0.70';
 export const WORKER = '172.16.0.90';
 export const USER_ID = 'AROAEXAMPLE:i-0123456789abcdef0';
-/** In the world: it answers with the address that it was reached from. */
+/** A simulated internet host, which responds with the client's address. */
 export const WORLD = '198.51.100.7';
 const GATEWAY = '172.16.0.1';
 /** The VPC's resolver, at both of its addresses. */
 const RESOLVERS = ['172.16.0.2', VPC_RESOLVER];
 const METADATA = '169.254.169.254';
 
-/** What differs between the instances, which use the one address in turn. */
+/** The fields that differ between the two instances, which use the same IP address one after the other. */
 export type Instance = Pick<InstanceMetadata, 'instanceId' | 'macAddress'>;
 export const BUILDER_INSTANCE: Instance = {
   instanceId: 'i-0b0b0b0b0b0b0b0b0',
@@ -30,7 +30,7 @@ export const WORKER_INSTANCE: Instance = {
   macAddress: '06:00:00:00:00:0a',
 };
 
-/** Commands that make the namespace the worker's subnet, its router and the world; `tap0` is the worker's link. */
+/** Commands that set up the worker's subnet, its gateway and the internet host. `tap0` is the worker's link. */
 export const NETWORK = [
   'ip link set lo up',
   'ip tuntap add tap0 mode tap',
@@ -61,9 +61,9 @@ const FACTS: Omit<InstanceMetadata, 'userData' | keyof Instance> = {
 
 export interface Surroundings extends AsyncDisposable {
   readonly store: TestStore;
-  /** As a machine's `/etc/environment` has it. */
+  /** Variables for the machine's `/etc/environment`. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Address and names, as EC2's DHCP and resolver give them; by dnsmasq of the machine's own root. */
+  /** Serves DHCP and DNS as a VPC does, with the dnsmasq in the machine's root file system. */
   serveNames(root: string): void;
   /** Sets what the metadata service answers from now on. */
   serveMetadata(instance: Instance, userData: string): void;
