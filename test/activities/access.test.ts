@@ -1,4 +1,4 @@
-/** Who is let into a zone, as whom, and who is not. STS is asked for real: the front checks each signature as AWS does. */
+/** Granting users access to a zone. The AWS API proxy verifies each STS signature as AWS does. */
 import { CreateRoleCommand } from '@aws-sdk/client-iam';
 import { AssumeRoleCommand, STSClient } from '@aws-sdk/client-sts';
 import assert from 'node:assert/strict';
@@ -26,10 +26,10 @@ const { publicKey } = generateKeyPairSync('rsa', {
   publicKeyEncoding: { type: 'spki', format: 'pem' },
   privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
 });
-const asked = { zone: 'zone03', publicKey };
+const subject = { zone: 'zone03', publicKey };
 const { signal } = new AbortController();
 
-suite('access for people', () => {
+suite('user access to a zone', () => {
   let cloud: Cloud;
   let bucket: string;
   let alice: STSClient;
@@ -52,7 +52,7 @@ suite('access for people', () => {
   const grant = (request: AccessRequest, people: People | undefined = PEOPLE): Promise<AccessPass> =>
     inActivity(() => accessMutations(cloud.clients, { bucket, people })['access.grant'](request));
 
-  /** A session of a role, as people have who sign in to AWS. */
+  /** Returns an STS client for an assumed-role session, like that of a user who has signed in to AWS. */
   async function sessionOf(name: string): Promise<STSClient> {
     const role = { RoleName: 'platform', AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
     await cloud.clients.iam.send(new CreateRoleCommand(role)).catch(() => undefined);
@@ -67,14 +67,14 @@ suite('access for people', () => {
     return new STSClient({ region: REGION, endpoint: cloud.front.url, credentials });
   }
 
-  test('a person is who AWS says, for an hour, and it is written down', async () => {
-    const pass = await grant({ ...asked, proof: await signIdentityProof(alice, asked) });
+  test('issues a one-hour certificate for the identity that STS reports, and records the grant', async () => {
+    const pass = await grant({ ...subject, proof: await signIdentityProof(alice, subject) });
     const certificate = new X509Certificate(pass.certificate);
     assert.equal(certificate.subject, 'O=zonewright:cluster-admin\nCN=alice@example.com');
     assert.ok(certificate.verify(new X509Certificate(pass.authority).publicKey));
     assert.ok(certificate.publicKey.export({ type: 'spki', format: 'pem' }) === publicKey);
-    const life = Date.parse(certificate.validTo) - Date.now();
-    assert.ok(life > 3_590_000 && life <= 3_600_000, `${life} ms`);
+    const lifetimeMs = Date.parse(certificate.validTo) - Date.now();
+    assert.ok(lifetimeMs > 3_590_000 && lifetimeMs <= 3_600_000, `${lifetimeMs} ms`);
     const records = await listObjectVersions(cloud.clients.s3, bucket, 'zones/zone03/access/', signal);
     const record = await readObject(cloud.clients.s3, { bucket, key: records[0]?.key ?? '' }, signal);
     const { format, person, aws, expiresAt, serial } = JSON.parse(record?.text ?? '{}');
@@ -83,9 +83,9 @@ suite('access for people', () => {
     assert.equal(serial, certificate.serialNumber.toLowerCase());
   });
 
-  test('OpenSSH reads its certificate as it is meant', async () => {
+  test('issues an SSH certificate that OpenSSH reads correctly', async () => {
     const session = await sessionOf('bob');
-    const pass = await grant({ ...asked, proof: await signIdentityProof(session, asked) });
+    const pass = await grant({ ...subject, proof: await signIdentityProof(session, subject) });
     const shown = execFileSync('ssh-keygen', ['-L', '-f', '-'], {
       input: pass.sshCertificate,
       encoding: 'utf8',
@@ -101,37 +101,45 @@ suite('access for people', () => {
     session.destroy();
   });
 
-  test('nobody is let in who is not known, or who shows what somebody else has signed', async () => {
-    const [proof, mallory] = [await signIdentityProof(alice, asked), await sessionOf('mallory')];
+  test('refuses unlisted users, invalid identity proofs and short keys', async () => {
+    const [proof, mallory] = [await signIdentityProof(alice, subject), await sessionOf('mallory')];
     const own = generateKeyPairSync('rsa', { modulusLength: 2048 }).publicKey.export({
       type: 'spki',
       format: 'pem',
     }) as string;
-    const forged = { ...asked, publicKey: own };
-    const reworded = {
+    const forged = { ...subject, publicKey: own };
+    const tampered = {
       ...proof,
       [PROOF_HEADER]: (await signIdentityProof(mallory, forged))[PROOF_HEADER] ?? '',
     };
-    const unsaid = {
+    const unsignedHeader = {
       ...proof,
       authorization: (proof['authorization'] ?? '').replace(`;${PROOF_HEADER}`, ''),
     };
     const cases: readonly [string, AccessRequest, RegExp][] = [
       [
-        'nobody of people',
-        { ...asked, proof: await signIdentityProof(mallory, asked) },
+        'an unlisted user',
+        { ...subject, proof: await signIdentityProof(mallory, subject) },
         /assumed-role\/platform\/mallory/,
       ],
       ['a proof for another key', { ...forged, proof }, /not signed for this zone and key/],
-      ['a proof for another zone', { ...asked, zone: 'zone04', proof }, /not signed for this zone and key/],
-      ['a proof put into other words', { ...forged, proof: reworded }, /signature/],
-      ['a proof that says less', { ...asked, proof: unsaid }, /not signed for this zone and key/],
-      ['no proof', { ...asked, proof: {} }, /not signed for this zone and key/],
+      ['a proof for another zone', { ...subject, zone: 'zone04', proof }, /not signed for this zone and key/],
+      ['a proof with a replaced header', { ...forged, proof: tampered }, /signature/],
+      [
+        'a proof whose header is not signed',
+        { ...subject, proof: unsignedHeader },
+        /not signed for this zone and key/,
+      ],
+      ['no proof', { ...subject, proof: {} }, /not signed for this zone and key/],
     ];
     for (const [what, request, message] of cases) await assert.rejects(grant(request), message, what);
-    await assert.rejects(grant({ ...asked, proof }, {}), /nobody of "people"/, 'where nobody is known');
+    await assert.rejects(
+      grant({ ...subject, proof }, {}),
+      /not listed under "people"/,
+      'no users are listed',
+    );
     const weak = generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey;
-    const short = { ...asked, publicKey: weak.export({ type: 'spki', format: 'pem' }) as string };
+    const short = { ...subject, publicKey: weak.export({ type: 'spki', format: 'pem' }) as string };
     await assert.rejects(grant({ ...short, proof: await signIdentityProof(alice, short) }), /has 1024 bits/);
     mallory.destroy();
   });

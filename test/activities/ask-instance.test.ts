@@ -9,12 +9,12 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { serverPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 
-test('an instance that speaks TLS is asked by it, whoever signed its certificate', async (t) => {
+test('probes a TLS instance over TLS without verifying its certificate', async (t) => {
   const root = makeRoot(machineConfig('worker'));
   const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
   const pair = await serverPair(root.files, authority, ['web.zone.local']);
   const server = createServer(pair, ({ url }, response) =>
-    response.writeHead(url === '/well' ? 200 : 503).end(),
+    response.writeHead(url === '/healthy' ? 200 : 503).end(),
   );
   t.after(() => {
     server.close();
@@ -23,11 +23,11 @@ test('an instance that speaks TLS is asked by it, whoever signed its certificate
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const ask = (path: string, more = {}) => {
+  const probe = (path: string, more = {}) => {
     const health = { type: 'http', port, path, intervalSeconds: 1, timeoutSeconds: 5, failures: 1 } as const;
     return probeInstance('127.0.0.1', { ...health, ...more }, t.signal);
   };
-  assert.equal(await ask('/well', { secure: true }), undefined);
-  assert.equal(await ask('/ill', { secure: true }), '/ill answers 503');
-  assert.notEqual(await ask('/well'), undefined);
+  assert.equal(await probe('/healthy', { secure: true }), undefined);
+  assert.equal(await probe('/unhealthy', { secure: true }), '/unhealthy returned HTTP 503');
+  assert.notEqual(await probe('/healthy'), undefined);
 });

@@ -1,4 +1,4 @@
-/** What AWS says, as `test/aws-answers.jsonl` has it from those who heard it: read by the SDK, understood by us. */
+/** Sends each publicly reported AWS error in `test/aws-answers.jsonl` through the SDK and checks its classification. */
 import * as ec2 from '@aws-sdk/client-ec2';
 import * as elb from '@aws-sdk/client-elastic-load-balancing-v2';
 import * as iam from '@aws-sdk/client-iam';
@@ -23,7 +23,7 @@ import { createAwsClients, type Clients } from '../../activities/cloud/aws/clien
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
 import { renderAwsError } from '../../sandbox/aws/proxy/errors.ts';
 
-interface Answer {
+interface ReportedError {
   readonly service: keyof Clients;
   readonly operation: string;
   readonly code: string;
@@ -33,16 +33,16 @@ interface Answer {
   readonly source: string;
 }
 
-const ANSWERS = readFileSync(new URL('../aws-answers.jsonl', import.meta.url), 'utf8')
+const REPORTED_ERRORS = readFileSync(new URL('../aws-answers.jsonl', import.meta.url), 'utf8')
   .trim()
   .split('\n')
-  .map((line) => JSON.parse(line) as Answer);
+  .map((line) => JSON.parse(line) as ReportedError);
 const SDK: Readonly<Record<keyof Clients, object>> = { ec2, elb, iam, kms, route53, s3, sts };
-/** What the paths of requests are made of. */
+/** The parameters that the SDK needs to build request paths. */
 const INPUT = { Bucket: 'b', Key: 'k', UploadId: 'u', Body: 'x', HostedZoneId: 'Z1', Id: 'Z1' };
 
-/** What follows from an answer for whoever asked. */
-function understood(error: unknown): string {
+/** Maps an error to one of the `meaning` values of the data file. */
+function classify(error: unknown): string {
   if (isNotFound(error)) return 'gone';
   if (isAlreadyExists(error)) return 'there';
   const failure = fromCloudError('try', error);
@@ -51,8 +51,8 @@ function understood(error: unknown): string {
   return failure?.message.endsWith(', then try again.') ? 'ask' : 'final';
 }
 
-suite('answers of AWS', () => {
-  let next: Answer;
+suite('AWS error responses', () => {
+  let next: ReportedError;
   let clients: Clients;
   const open = (): Clients => {
     const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -76,29 +76,29 @@ suite('answers of AWS', () => {
     server.close();
   });
 
-  async function heard({ service, operation }: Answer): Promise<unknown> {
+  async function errorFromSdk({ service, operation }: ReportedError): Promise<unknown> {
     const Command = (SDK[service] as Record<string, new (input: object) => never>)[`${operation}Command`]!;
     const client = clients[service] as { send(command: never): Promise<unknown> };
     const error: unknown = await client.send(new Command(INPUT)).catch((thrown: unknown) => thrown);
     if (!isThrottled(error)) return error;
-    // Those that were told to slow down keep the next request waiting.
+    // A throttled client delays its next request, so use new clients.
     close();
     clients = open();
     return error;
   }
 
-  test('each means what those who heard it found out', async () => {
+  test('classifies each error as its source describes it', async () => {
     const wrong: string[] = [];
-    for (next of ANSWERS) {
+    for (next of REPORTED_ERRORS) {
       const { service, code, message, meaning } = next;
-      const error = await heard(next);
-      const found = understood(error);
+      const error = await errorFromSdk(next);
+      const found = classify(error);
       if (found !== meaning) wrong.push(`${service} ${code} "${message}": ${found}, not ${meaning}`);
-      // What did nothing leaves the next attempt nothing to wait for.
+      // These requests had no effect, so a retry must not wait for in-flight changes.
       if (['slower', 'ask', 'wait'].includes(meaning) && !isRejectedByAws(error))
-        wrong.push(`${code}: no refusal`);
+        wrong.push(`${code}: not classified as rejected`);
     }
     assert.deepEqual(wrong, []);
-    assert.ok(ANSWERS.length >= 150);
+    assert.ok(REPORTED_ERRORS.length >= 150);
   });
 });

@@ -29,7 +29,7 @@ import { effectRunner, inActivity, someOwner, type Attempt } from './run-effect.
 const bucket = 'backup-tests';
 const signal = new AbortController().signal;
 
-suite('backups of etcd, with a real etcd and a real S3 server', () => {
+suite('etcd backups, with a real etcd and a real S3 server', () => {
   let cloud: Cloud;
   let etcd: TestEtcd;
   let good: SnapshotRecord;
@@ -45,10 +45,10 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     await cloud?.stop();
   });
 
-  const acts = () => backupMutations(etcd.access, { s3: cloud.clients.s3, scratch: etcd.scratch });
+  const mutations = () => backupMutations(etcd.access, { s3: cloud.clients.s3, scratch: etcd.scratch });
   const inputOf = (name: string) => ({ bucket, folder: `zones/zone03/backups/${name}/`, backup: name });
   const take = (name: string, attempt?: Attempt): Promise<SnapshotRecord> =>
-    inActivity(() => acts()['etcd.snapshot'](inputOf(name)), attempt);
+    inActivity(() => mutations()['etcd.snapshot'](inputOf(name)), attempt);
   const settle = (record: SnapshotRecord) =>
     inActivity(() =>
       retentionMutations(cloud.clients)['backup.settle']({ ...inputOf(record.backup), record }),
@@ -59,14 +59,14 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     return record;
   }
   const prove = (name: string): Promise<ProofRecord> =>
-    inActivity(() => acts()['etcd.prove']({ ...inputOf(name), operation: `prove-${name}` }));
+    inActivity(() => mutations()['etcd.prove']({ ...inputOf(name), operation: `prove-${name}` }));
   const read = async ({ key, versionId }: Pick<SnapshotRecord, 'key' | 'versionId'>): Promise<Buffer> => {
     const command = new GetObjectCommand({ Bucket: bucket, Key: key, VersionId: versionId });
     return Buffer.from((await (await cloud.clients.s3.send(command)).Body?.transformToByteArray()) ?? []);
   };
 
-  /** A backup like the good one, but for what is in its object and what its record says. */
-  async function forged(
+  /** Stores a copy of the good backup with another body and record fields, and proves it. */
+  async function proveTampered(
     name: string,
     body: Buffer,
     change: Partial<SnapshotRecord> = {},
@@ -81,17 +81,17 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     });
     return prove(name);
   }
-  /** Somebody who can write the record as well: only what is inside the snapshot tells. */
-  const consistent = (body: Buffer) => ({
+  /** Record fields that match a tampered body, so that only the snapshot's content can reveal the change. */
+  const matchingRecord = (body: Buffer) => ({
     bytes: body.length,
     sha256: createHash('sha256').update(body).digest('hex'),
   });
-  const differs = ({ verdict, checks: all }: ProofRecord, ...expected: RegExp[]): void => {
+  const assertNotProven = ({ verdict, checks: all }: ProofRecord, ...expected: RegExp[]): void => {
     assert.equal(verdict, 'not proven');
     for (const one of expected) assert.match(failedChecksText(all), one);
   };
 
-  test('what is stored is whole, is what S3 says it is, and is proven with hash and key count', async () => {
+  test('stores a complete snapshot that matches its checksums, and proves it by hash and key count', async () => {
     const body = await read(good);
     assert.equal(createHash('sha256').update(body).digest('hex'), good.sha256);
     assert.equal(body.length, good.bytes);
@@ -108,85 +108,104 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     assert.deepEqual(leftInScratch(), []);
   });
 
-  test("the copy for a fresh director is put once, and never over somebody else's", async () => {
-    const effect = snapshotCopyHandler(cloud.clients, { bucket });
-    const copies = effectRunner('snapshot-copy', effect);
+  test('copies the snapshot for a new director once and never overwrites an existing copy', async () => {
+    const handler = snapshotCopyHandler(cloud.clients, { bucket });
+    const copies = effectRunner('snapshot-copy', handler);
     const { key, versionId, sha256, bytes } = good;
     const machine = { roleId: 'AROA1', instanceId: 'i-1', storePrefix: '' };
     const plan = { bucket, from: { key, versionId }, sha256, bytes, ...machine, bumpRevision: 7 };
     const input = { owner: someOwner('snapshot'), plan };
     const ref = await copies.create(input);
     assert.deepEqual(await copies.create(input, { attempt: 2 }), ref);
-    const late = effect.create(plan, { tags: {}, signal } as never);
+    const late = handler.create(plan, { tags: {}, signal } as never);
     await assert.rejects(late, { name: 'PreconditionFailed' });
     assert.deepEqual((await copies.describe(input))[0]?.ref, ref);
   });
 
-  test('truncated: the hash tells, and etcd refuses it even where the record was changed too', async () => {
+  test('detects a truncated snapshot, even if the record was changed to match', async () => {
     const body = (await read(good)).subarray(0, good.bytes - 5_000);
-    differs(await forged('truncated', body), /size: it is \d+/, /SHA-256: it is/, /etcdutl refuses it/);
-    differs(
-      await forged('truncated-2', body, consistent(body)),
-      /^restore: etcdutl refuses it: .*hash|sha256/,
+    assertNotProven(
+      await proveTampered('truncated', body),
+      /size: it is \d+/,
+      /SHA-256: it is/,
+      /etcdutl rejected the snapshot/,
+    );
+    assertNotProven(
+      await proveTampered('truncated-2', body, matchingRecord(body)),
+      /^restore: etcdutl rejected the snapshot: .*hash|sha256/,
     );
   });
 
-  test('a flipped bit', async () => {
+  test('detects a flipped bit', async () => {
     const body = await read(good);
     body[Math.floor(body.length / 2)]! ^= 1;
-    differs(await forged('flipped', body), /SHA-256: it is/, /etcdutl refuses it/);
-    differs(await forged('flipped-2', body, consistent(body)), /^restore: etcdutl refuses it: /);
-  });
-
-  test("without etcd's trailer", async () => {
-    const body = (await read(good)).subarray(0, good.bytes - 32);
-    differs(await forged('bare', body), /size/, /SHA-256/, /etcdutl refuses it/);
-    differs(await forged('bare-2', body, consistent(body)), /^restore: etcdutl refuses it: .*hash/);
-  });
-
-  test('empty', async () => {
-    const body = Buffer.alloc(0);
-    differs(await forged('empty', body), /size: it is 0/, /SHA-256/, /restore: etcdutl refuses it/);
-    differs(
-      await forged('empty-2', body, { sha256: consistent(body).sha256 }),
-      /restore: etcdutl refuses it/,
+    assertNotProven(await proveTampered('flipped', body), /SHA-256: it is/, /etcdutl rejected the snapshot/);
+    assertNotProven(
+      await proveTampered('flipped-2', body, matchingRecord(body)),
+      /^restore: etcdutl rejected the snapshot: /,
     );
   });
 
-  test('pages changed with a recomputed trailer: HashKV tells', async () => {
+  test("detects a snapshot without etcd's checksum trailer", async () => {
+    const body = (await read(good)).subarray(0, good.bytes - 32);
+    assertNotProven(await proveTampered('bare', body), /size/, /SHA-256/, /etcdutl rejected the snapshot/);
+    assertNotProven(
+      await proveTampered('bare-2', body, matchingRecord(body)),
+      /^restore: etcdutl rejected the snapshot: .*hash/,
+    );
+  });
+
+  test('detects an empty snapshot', async () => {
+    const body = Buffer.alloc(0);
+    assertNotProven(
+      await proveTampered('empty', body),
+      /size: it is 0/,
+      /SHA-256/,
+      /restore: etcdutl rejected the snapshot/,
+    );
+    assertNotProven(
+      await proveTampered('empty-2', body, { sha256: matchingRecord(body).sha256 }),
+      /restore: etcdutl rejected the snapshot/,
+    );
+  });
+
+  test('detects changed pages by HashKV, even if the trailer was recomputed', async () => {
     const body = (await read(good)).subarray(0, good.bytes - 32);
     const at = body.indexOf('value 399 ');
     assert.ok(at > 0);
-    // Every copy: the tree is copied on write, and only one of its pages is in use.
+    // Change every occurrence: the B+ tree is copy-on-write, and only one of the copies is live.
     for (let from = at; from >= 0; from = body.indexOf('value 399 ', from + 1)) body.write('VALUE', from);
     const whole = Buffer.concat([body, createHash('sha256').update(body).digest()]);
-    differs(
-      await forged('changed', whole),
+    assertNotProven(
+      await proveTampered('changed', whole),
       /^SHA-256: it is [^;]*; HashKV at revision \d+, compacted to 100: it is/,
     );
-    differs(await forged('changed-2', whole, consistent(whole)), /^HashKV at revision \d+/);
+    assertNotProven(
+      await proveTampered('changed-2', whole, matchingRecord(whole)),
+      /^HashKV at revision \d+/,
+    );
   });
 
-  test('an older one in its place: the nonce tells', async () => {
+  test('detects by the nonce that an older snapshot was substituted', async () => {
     const older = await read(good);
     await etcd.client.put('later').value('yes');
     const newer = await backup('newer');
     const { key: _key, versionId: _version, backup: _backup, ...facts } = newer;
-    differs(
-      await forged('older', older, facts),
+    assertNotProven(
+      await proveTampered('older', older, facts),
       /SHA-256/,
       /revision: it is \d+, expected \d+/,
       /nonce: it is/,
     );
-    differs(
-      await forged('older-2', older, { ...facts, ...consistent(older) }),
+    assertNotProven(
+      await proveTampered('older-2', older, { ...facts, ...matchingRecord(older) }),
       /^revision: it is/,
       /nonce: /,
     );
     assert.equal((await prove('newer')).verdict, 'proven');
   });
 
-  test('one of another etcd in its place; what an alarm leaves of a backup', async () => {
+  test('detects a snapshot of another etcd, and only partly proves one taken during an alarm', async () => {
     const other = await startEtcd('--quota-backend-bytes=4194304');
     try {
       for (let n = 0; n < 900; n++) await other.client.put(`key-${n}`).value('of another zone');
@@ -202,63 +221,73 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
       };
       const theirs = await takeOther('theirs');
       const body = await read(theirs);
-      differs(await forged('foreign', body), /SHA-256/, /revision/, /nonce/, /keys at/);
-      differs(await forged('foreign-2', body, consistent(body)), /^revision/, /nonce/, /keys at/);
+      assertNotProven(await proveTampered('foreign', body), /SHA-256/, /revision/, /nonce/, /keys at/);
+      assertNotProven(
+        await proveTampered('foreign-2', body, matchingRecord(body)),
+        /^revision/,
+        /nonce/,
+        /keys at/,
+      );
 
       const fill = async () => {
         for (;;) await other.client.put('large').value('x'.repeat(1_000_000));
       };
       await assert.rejects(fill(), /database space exceeded/);
-      await partlyProven(
+      await assertPartlyProven(
         await takeOther('full'),
-        /^nonce: the source took no write .*: NOSPACE on member \d+$/,
+        /^nonce: the source rejected writes .*: NOSPACE on member \d+$/,
       );
-      // The client that was refused sends nothing for a while.
+      // Use a new client: the first one backs off after its rejected write.
       const client = connectEtcd(other.access, other.access.endpoints);
       const { alarms } = await client.maintenance.alarm({ action: 'Get' });
       const memberID = alarms[0]?.memberID ?? '';
       await client.maintenance.alarm({ action: 'Activate', alarm: 'Corrupt', memberID });
       client.close();
-      await partlyProven(await takeOther('corrupt'), /^nonce: .*CORRUPT on member \d+/);
+      await assertPartlyProven(await takeOther('corrupt'), /^nonce: .*CORRUPT on member \d+/);
 
       const bytes = readSnapshot(other.access, other.access.endpoints[0] ?? '', signal);
       await assert.rejects(async () => {
-        // More than is on its way before anybody has read it.
+        // The snapshot is larger than the buffers, so etcd stops in the middle of the stream.
         for await (const _ of bytes) await other.stop();
-      }, /ECONNRESET|ended before the snapshot did/);
+      }, /ECONNRESET|closed before the snapshot was complete/);
     } finally {
       await other.stop();
     }
   });
 
-  /** Nothing differs, and all that could be compared was. */
-  async function partlyProven({ backup: name, nonce }: SnapshotRecord, expected: RegExp): Promise<void> {
+  /** Asserts that no check failed and that the expected check was skipped. */
+  async function assertPartlyProven(
+    { backup: name, nonce }: SnapshotRecord,
+    expected: RegExp,
+  ): Promise<void> {
     assert.equal(nonce, undefined);
     const { verdict, checks } = await prove(name);
     assert.equal(verdict, 'partly proven', JSON.stringify(checks));
     assert.match(skippedChecksText(checks), expected);
   }
 
-  test('what the source compacted once the snapshot had begun does not keep the hash from being compared', async () => {
+  test('compares the hash even if the source was compacted after the snapshot began', async () => {
     const body = await read(good);
     await etcd.client.kv.compact({ revision: '250' });
     const hash = await hashAtRevision(etcd.client, good.revision);
     assert.notEqual(hash.hash, good.hash.hash);
-    const { verdict, checks } = await forged('compacted', body, { hash });
+    const { verdict, checks } = await proveTampered('compacted', body, { hash });
     assert.equal(verdict, 'proven', JSON.stringify(checks));
     assert.match(checks.at(-1)?.check ?? '', /^HashKV at revision \d+, compacted to 250$/);
   });
 
-  test('a database of 8 GB is read to its end on a disk that gives 10 MB a second', () => {
+  test('allows enough time to read an 8 GB database at 10 MB per second', () => {
     assert.ok(fullReadTimeoutMs(8e9) > 800_000);
   });
 
-  test('a version that is not there', async () => {
-    const proof = await forged('missing', Buffer.from('x'), { versionId: '01ARZ3NDEKTSV4RRFFQ69G5FAV' });
-    differs(proof, /^object: version 01ARZ3NDEKTSV4RRFFQ69G5FAV of ".*" is not there$/);
+  test('fails the proof if the object version does not exist', async () => {
+    const proof = await proveTampered('missing', Buffer.from('x'), {
+      versionId: '01ARZ3NDEKTSV4RRFFQ69G5FAV',
+    });
+    assertNotProven(proof, /^object: version 01ARZ3NDEKTSV4RRFFQ69G5FAV of ".*" does not exist$/);
   });
 
-  test('what must not be read is not as if it were gone', async () => {
+  test('does not treat AccessDenied as a missing backup', async () => {
     const denied = { kind: 'error', code: 'AccessDenied', status: 403 } as const;
     await cloud.front.fault({ match: { service: 's3', action: 'GetObject' }, effect: denied });
     await assert.rejects(prove('good'), { type: 'CloudRefused' });
@@ -266,35 +295,35 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     assert.equal((await prove('good')).verdict, 'proven');
   });
 
-  test('several parts: one that is throttled is sent again, one that cannot be sent ends the attempt', async () => {
+  test('retries a throttled upload part, and aborts the upload if a part is denied', async () => {
     for (let n = 0; n < 24; n++) await etcd.client.put(`large-${n}`).value('x'.repeat(1_000_000));
-    const struck = { service: 's3', action: 'UploadPart' };
-    const said: string[] = [];
+    const uploadPart = { service: 's3', action: 'UploadPart' };
+    const progress: string[] = [];
     const onHeartbeat = (details: unknown) =>
-      said.push((details as { progress?: string } | undefined)?.progress ?? '');
-    await cloud.front.fault({ match: { ...struck, nth: 2, times: 2 }, effect: { kind: 'throttle' } });
+      progress.push((details as { progress?: string } | undefined)?.progress ?? '');
+    await cloud.front.fault({ match: { ...uploadPart, nth: 2, times: 2 }, effect: { kind: 'throttle' } });
     const whole = await backup('large', { onHeartbeat });
     await cloud.front.clearFaults();
     assert.match(whole.partsSha256, /-[3-9]$/);
     assert.equal((await prove('large')).verdict, 'proven');
     assert.ok(
-      said.some((one) => /^\d+\.\d MB of about \d+\.\d MB stored$/.test(one)),
-      said.join(),
+      progress.some((one) => /^\d+\.\d MB of about \d+\.\d MB uploaded$/.test(one)),
+      progress.join(),
     );
     const denied = { kind: 'error', code: 'AccessDenied', status: 403 } as const;
-    await cloud.front.fault({ match: { ...struck, nth: 3 }, effect: denied });
+    await cloud.front.fault({ match: { ...uploadPart, nth: 3 }, effect: denied });
     await assert.rejects(backup('refused'), { type: 'CloudRefused' });
     await cloud.front.clearFaults();
     assert.deepEqual(await uploadsOf('refused'), []);
   });
 
-  test('the same attempt, given out twice, takes two snapshots of which one counts', async () => {
+  test('keeps one snapshot if Temporal delivers the same attempt twice', async () => {
     const [, second] = [await take('again'), await take('again')];
     assert.deepEqual(await settle(second), { ended: 0, deleted: 1 });
     assert.equal((await prove('again')).verdict, 'proven');
   });
 
-  test('what attempts that died left is removed: uploads that they began, objects that nobody wrote down', async () => {
+  test('removes the incomplete uploads and unrecorded objects of crashed attempts', async () => {
     const Key = backupKeys(inputOf('dead').folder).snapshot('1-1');
     const begun = await cloud.clients.s3.send(
       new CreateMultipartUploadCommand({ Bucket: bucket, Key, ChecksumAlgorithm: 'SHA256' }),
@@ -312,14 +341,14 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     assert.equal((await prove('dead')).verdict, 'proven');
   });
 
-  test('of two attempts that overlap the one counts that was written down first', async () => {
+  test('keeps the snapshot that is recorded first if two attempts overlap', async () => {
     const [one, other] = await Promise.all([take('twice', { attempt: 1 }), take('twice', { attempt: 2 })]);
     assert.deepEqual(await settle(other), { ended: 0, deleted: 1 });
     await assert.rejects(settle(one), { type: 'Conflict' });
     assert.equal((await prove('twice')).verdict, 'proven');
   });
 
-  test('what the member refuses is said in its words', async () => {
+  test("reports etcd's own error if the member refuses the snapshot", async () => {
     await etcd.client.user('root').create('password');
     await etcd.client.user('root').addRole('root');
     await etcd.client.auth.authEnable();
@@ -327,21 +356,21 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     await assert.rejects(bytes.next(), /^Error: etcdserver: /);
   });
 
-  test('nothing healthy to take it from: it waits and says of each member why', async () => {
-    const nobody = { ...etcd.access, endpoints: ['https://127.0.0.1:1'] };
-    const fromNobody = backupMutations(nobody, { s3: cloud.clients.s3, scratch: etcd.scratch })[
+  test('waits, naming the endpoints, if no member is healthy', async () => {
+    const unreachable = { ...etcd.access, endpoints: ['https://127.0.0.1:1'] };
+    const takeSnapshot = backupMutations(unreachable, { s3: cloud.clients.s3, scratch: etcd.scratch })[
       'etcd.snapshot'
     ];
     await assert.rejects(
-      inActivity(() => fromNobody(inputOf('nobody'))),
+      inActivity(() => takeSnapshot(inputOf('unreachable'))),
       { type: 'NotYet', message: /waiting for etcd at https:\/\/127.0.0.1:1/ },
     );
   });
 
-  test("what goes is decided by the zone's rules and pins, and by proofs of the very object", async () => {
+  test('applies retention rules and pins, and counts only proofs of the recorded object version', async () => {
     const store = s3BackupStore(cloud.clients.s3, bucket, signal);
     const put = (key: string, document: object) => store.write(key, JSON.stringify(document), undefined);
-    /** The documents of a proven backup, one a day. */
+    /** Writes the documents of a proven backup that was taken on the given day. */
     const document = async (backup: string, day: number, { versionId = 'v', claimed = backup } = {}) => {
       const keys = backupKeys(backupFolder('zone05', backup));
       const [key, startedAt] = [keys.snapshot('1-1'), `2026-01-0${day}T00:00:00.000Z`];
@@ -374,8 +403,8 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
       changeRetention(store, 'zone05', (record) => withPin(record, 'a', pin)),
       /it is being removed/,
     );
-    const effect = etcdBackupHandler(cloud.clients, { bucket });
-    const undo = effect.remove({ id: backupFolder('zone05', 'b') }, undefined, { signal } as never);
+    const handler = etcdBackupHandler(cloud.clients, { bucket });
+    const undo = handler.remove({ id: backupFolder('zone05', 'b') }, undefined, { signal } as never);
     await assert.rejects(undo, /"b": alice has pinned it/);
     await changeRetention(store, 'zone05', (record) => withoutPin(record, 'b'));
     assert.deepEqual(await retain(), { removed: ['b'] });
@@ -389,7 +418,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     return Uploads.map(({ UploadId }) => UploadId);
   };
 
-  test('a worker that was killed leaves nothing that the next proof does not remove', async () => {
+  test('removes the scratch folder of a killed worker during the next proof', async () => {
     const own = join(etcd.scratch.folder, 'proof-999999-12345-abcdef');
     mkdirSync(own, { recursive: true });
     writeFileSync(join(own, 'snapshot.db'), 'secret');
@@ -397,7 +426,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     assert.deepEqual(leftInScratch(), []);
   });
 
-  test('a program that is missing, or ended from outside, says nothing against a backup', async () => {
+  test('does not blame the backup if etcd or etcdutl is missing or killed', async () => {
     const ended = `${etcd.scratch.folder}-ended`;
     writeFileSync(ended, '#!/bin/sh\nkill -TERM $$\n', { mode: 0o755 });
     for (const other of [{ etcd: ended }, { etcdutl: ended }, { etcdutl: '/nonexistent' }]) {
@@ -412,11 +441,11 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     }
     await withScratchFolder(etcd.scratch, async (own) => {
       writeFileSync(join(own, 'snapshot'), await read(good));
-      const endIt = async () => {
+      const killEtcd = async () => {
         process.kill(Number(readFileSync(join(own, 'etcd.pid'), 'utf8')), 'SIGKILL');
       };
       await assert.rejects(
-        withRestoredEtcd(etcd.scratch, own, join(own, 'snapshot'), signal, endIt),
+        withRestoredEtcd(etcd.scratch, own, join(own, 'snapshot'), signal, killEtcd),
         /ended by SIGKILL/,
       );
     });

@@ -1,4 +1,4 @@
-/** Operations that were ended from outside, on a real Temporal server and the emulated cloud: the bake is terminated in the middle. */
+/** Terminates a bake halfway and cleans up after it, with a real Temporal server and emulated AWS. */
 import { DescribeInstancesCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import type { WorkflowHandle } from '@temporalio/client';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
@@ -22,9 +22,9 @@ import { eventually, explain, quieten } from '../workflows/frame.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
 
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
-suite('cleaning up after operations that were cut off', () => {
+suite('cleaning up after terminated operations', () => {
   let cloud: Cloud;
   let env: TestWorkflowEnvironment;
   let workers: Worker[];
@@ -54,7 +54,7 @@ suite('cleaning up after operations that were cut off', () => {
     ]);
     running = Promise.all(workers.map((worker) => worker.run()));
     bake = await bakeUntilItWaits();
-    await bake.terminate('nobody needs it');
+    await bake.terminate('no longer needed');
   });
   after(async () => {
     for (const worker of workers) worker.shutdown();
@@ -63,7 +63,7 @@ suite('cleaning up after operations that were cut off', () => {
     await cloud.stop();
   });
 
-  /** Its builder never says anything. */
+  /** Starts a bake and returns once it waits for its builder instance, which never reports. */
   async function bakeUntilItWaits(): Promise<WorkflowHandle> {
     const digest = 'a'.repeat(64);
     const content = {
@@ -86,7 +86,7 @@ suite('cleaning up after operations that were cut off', () => {
     await eventually(
       waits,
       ({ waits: all }) => all.some(({ what }) => what.startsWith('builder')),
-      PATIENCE_MS,
+      TIMEOUT_MS,
     );
     return handle;
   }
@@ -94,10 +94,10 @@ suite('cleaning up after operations that were cut off', () => {
   const start = (type: string, workflowId: string, input: object) =>
     env.client.workflow.start(type, { taskQueue: QUEUES.workflows, workflowId, args: [input] });
   const cleanUp = async (input: Partial<StartInput<'CleanUp'>>): Promise<CleanUpResult> => {
-    const asked = { actor: 'schedule:clean-up', environment: 'test', ...input };
-    return (await start('CleanUp', 'clean-up', asked)).result() as Promise<CleanUpResult>;
+    const request = { actor: 'schedule:clean-up', environment: 'test', ...input };
+    return (await start('CleanUp', 'clean-up', request)).result() as Promise<CleanUpResult>;
   };
-  const there = async (): Promise<number> => {
+  const countResources = async (): Promise<number> => {
     const Filters = [{ Name: 'tag-key', Values: ['zonewright:operation'] }];
     const [{ Vpcs = [] }, { Reservations = [] }] = await Promise.all([
       cloud.clients.ec2.send(new DescribeVpcsCommand({ Filters })),
@@ -110,11 +110,11 @@ suite('cleaning up after operations that were cut off', () => {
     return Vpcs.length + Reservations.length;
   };
 
-  test('what a terminated bake left is named, and nothing is touched', async () => {
+  test('lists the leftovers of a terminated bake without deleting them', async () => {
     const found = await eventually(
       () => cleanUp({}),
       ({ cutOff }) => cutOff.length > 0,
-      PATIENCE_MS,
+      TIMEOUT_MS,
     );
     assert.deepEqual(
       found.cutOff.map(({ operation, outcome }) => [operation.split('.')[0], outcome]),
@@ -122,28 +122,28 @@ suite('cleaning up after operations that were cut off', () => {
     );
     const kinds = new Set(found.left.map(({ kind }) => kind));
     assert.ok(kinds.has('vpc') && kinds.has('instance'), [...kinds].join());
-    assert.deepEqual([found.removed, await there()], [0, 2]);
+    assert.deepEqual([found.removed, await countResources()], [0, 2]);
   });
 
-  test('it has the record that it could not write', async () => {
+  test('writes the operation record that the bake could not write', async () => {
     const record = await findRecord(cloud.clients, bucket, bake.workflowId);
     assert.equal(record?.outcome, 'terminated');
-    assert.match(record.error ?? '', /: nobody needs it$/);
+    assert.match(record.error ?? '', /: no longer needed$/);
     assert.equal(record.input.actor, 'alice');
     const states = new Map(record.steps.map(({ step, state }) => [step, state]));
     assert.deepEqual(new Set(states.values()), new Set(['done']));
     assert.ok(states.size >= 5, [...states.keys()].join());
   });
 
-  test('when told so it removes all of it; the next time there is nothing', async () => {
+  test('deletes all leftovers on request, and finds none on the next run', async () => {
     const first = await cleanUp({ remove: true });
-    assert.deepEqual([first.left, await there()], [[], 0]);
+    assert.deepEqual([first.left, await countResources()], [[], 0]);
     assert.ok(first.removed >= 5);
     const second = await cleanUp({ remove: true });
     assert.deepEqual([second.left, second.removed], [[], 0]);
   });
 
-  test('what Temporal has forgotten is named, and removed where its record says that nobody wants it', async () => {
+  test('lists leftovers of operations that Temporal no longer has, and deletes those of rolled-back ones', async () => {
     const runner = effectRunner('vpc', vpcHandler(cloud.clients));
     const outcomes = { 'bake-a.00000000': 'rolled back', 'bake-b.00000000': 'kept', 'bake-c.00000000': '' };
     for (const [operation, outcome] of Object.entries(outcomes)) {

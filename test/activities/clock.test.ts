@@ -1,4 +1,4 @@
-/** A worker whose clock is wrong waits as long as any other. */
+/** Clock skew between a Temporal worker and the server must not shorten the consistency window. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
@@ -9,18 +9,18 @@ import { someOwner } from './run-effect.ts';
 const settings = { consistencyWindowMs: 60_000, pollMs: 1 };
 const input = { owner: someOwner(), plan: { cidr: '10.0.0.0/16' } };
 
-/** What an earlier attempt has asked for is seen at the third look. */
+/** A handler whose VPC, created by an earlier attempt, becomes visible at the third describe call. */
 function lateVpc() {
-  let looks = 0;
+  let calls = 0;
   const found = { ref: { id: 'vpc-first' }, owned: true, attempt: 1, mismatch: [] };
   return {
-    describe: async () => (++looks < 3 ? [] : [found]),
+    describe: async () => (++calls < 3 ? [] : [found]),
     create: async () => ({ id: 'vpc-second' }),
   } as never;
 }
 
 for (const aheadMs of [240_000, -240_000])
-  test(`with a clock that is ${aheadMs / 1_000} s ahead of Temporal's, nothing is made twice or left behind`, async () => {
+  test(`neither duplicates nor leaks a resource with a clock ${aheadMs / 1_000} s ahead of Temporal's`, async () => {
     const now = Date.now() - aheadMs;
     const attempt = new MockActivityEnvironment({
       attempt: 2,
@@ -32,12 +32,12 @@ for (const aheadMs of [240_000, -240_000])
       assert.equal((await createResourceOnce('vpc', lateVpc(), settings, input, input.plan)).id, 'vpc-first');
       await assert.rejects(
         deleteStepResources('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan),
-        /can no longer appear/,
+        /waiting for in-flight requests that may still create/,
       );
     });
   });
 
-test('an attempt that a restarted Temporal begins before its time cuts no wait short', async () => {
+test('does not shorten the wait if a restarted Temporal server starts an attempt early', async () => {
   const attempt = new MockActivityEnvironment({
     attempt: 2,
     scheduledTimestampMs: Date.now(),
@@ -47,6 +47,6 @@ test('an attempt that a restarted Temporal begins before its time cuts no wait s
     attempt.run(() =>
       deleteStepResources('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan),
     ),
-    /can no longer appear/,
+    /waiting for in-flight requests that may still create/,
   );
 });

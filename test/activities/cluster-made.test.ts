@@ -1,4 +1,4 @@
-/** What a cluster has made in the account is found, and taken away by those who have made it. Here the test is these. */
+/** Finding and deleting the volumes and load balancers that a cluster created. The test plays the controllers' part. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { clusterResourceMutations } from '../../activities/zone/cluster-resource-mutations.ts';
@@ -9,10 +9,10 @@ import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 
 const namespace = 'default';
-const BY = { 'pv.kubernetes.io/provisioned-by': 'ebs.csi.aws.com' };
+const PROVISIONED_BY = { 'pv.kubernetes.io/provisioned-by': 'ebs.csi.aws.com' };
 const size = { storage: '1Gi' };
 
-suite('what a cluster has made in the account', () => {
+suite('AWS resources that a cluster created', () => {
   let plane: ControlPlane;
   before(async () => {
     plane = await startControlPlane();
@@ -24,7 +24,8 @@ suite('what a cluster has made in the account', () => {
   const notYet = () => {
     throw Object.assign(new Error('not yet'), { type: 'NotYet' });
   };
-  const look = () => inActivity(() => clusterResourceQueries(plane.access.kubernetes)['cluster.made']({}));
+  const describe = () =>
+    inActivity(() => clusterResourceQueries(plane.access.kubernetes)['cluster.made']({}));
   const release = () =>
     inActivity(() => clusterResourceMutations(plane.access.kubernetes)['cluster.released']({}));
 
@@ -51,21 +52,21 @@ suite('what a cluster has made in the account', () => {
     });
   const unprotect = { metadata: { finalizers: null } } as unknown as object;
 
-  test('nothing is made: there is nothing to wait for', async () => {
-    assert.deepEqual(await look(), { volumes: 0, loadBalancers: 0 });
+  test('does not wait if the cluster created none', async () => {
+    assert.deepEqual(await describe(), { volumes: 0, loadBalancers: 0 });
     await release();
   });
 
-  test('a volume may be lost once it or its claim says so', async () => {
-    await addVolume('data', 'Delete', BY);
-    await addVolume('cache', 'Delete', BY);
-    await addVolume('ledger', 'Retain', { ...BY, [RECREATABLE_ANNOTATION]: 'true' });
+  test('treats a volume as recreatable if it or its claim is annotated', async () => {
+    await addVolume('data', 'Delete', PROVISIONED_BY);
+    await addVolume('cache', 'Delete', PROVISIONED_BY);
+    await addVolume('ledger', 'Retain', { ...PROVISIONED_BY, [RECREATABLE_ANNOTATION]: 'true' });
     for (const name of ['claim-data', 'claim-ledger']) await addClaim(name);
     await addClaim('claim-cache', { [RECREATABLE_ANNOTATION]: 'true' });
-    assert.deepEqual(await look(), { volumes: 3, loadBalancers: 0, kept: 'data of default/claim-data' });
+    assert.deepEqual(await describe(), { volumes: 3, loadBalancers: 0, kept: 'data of default/claim-data' });
   });
 
-  test('load balancers and volumes go with what uses them, and what is to be retained stays', async () => {
+  test('deletes load balancers and volumes with the pods that use them, and keeps retained volumes', async () => {
     const { core } = api();
     await core.createNamespacedService({
       namespace,
@@ -86,10 +87,10 @@ suite('what a cluster has made in the account', () => {
       });
     await assert.rejects(release(), { type: 'NotYet' });
     const quota = { name: 'zonewright-no-claims', namespace };
-    const made = await core.readNamespacedResourceQuota(quota);
-    const hard = made.spec?.hard ?? {};
+    const created = await core.readNamespacedResourceQuota(quota);
+    const hard = created.spec?.hard ?? {};
     const status = { hard, used: { persistentvolumeclaims: '3' } };
-    await core.replaceNamespacedResourceQuotaStatus({ ...quota, body: Object.assign(made, { status }) });
+    await core.replaceNamespacedResourceQuotaStatus({ ...quota, body: Object.assign(created, { status }) });
     await assert.rejects(release(), {
       message: /load balancer of default\/shop, volume cache \(vol-cache\)$/,
     });
@@ -104,14 +105,14 @@ suite('what a cluster has made in the account', () => {
     await assert.rejects(
       release(),
       { message: /volume cache \(vol-cache\)$/ },
-      'also once its claim is gone',
+      'still waits after the claim is deleted',
     );
     await core.deletePersistentVolume({ name: 'cache' });
     await core.patchPersistentVolume({ name: 'cache', body: unprotect }).catch(() => undefined);
     await assert.rejects(release(), { message: /has deleted the load balancer of default\/shop$/ });
     await core.patchNamespacedService({ name: 'shop', namespace, body: unprotect });
     await release();
-    assert.equal((await look()).volumes, 2);
+    assert.equal((await describe()).volumes, 2);
     assert.equal((await core.readPersistentVolume({ name: 'data' })).metadata?.name, 'data');
   });
 });

@@ -4,7 +4,7 @@ import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.
 const named = (name: string) => ({ name });
 const EVICTIONS = { apiGroups: [''], resources: ['pods/eviction'] };
 
-/** Pods whose names begin with "protected" may not be evicted; and of "somebody" one eviction is taken at a time. */
+/** Denies evictions of pods named "protected*", and limits the user "unprivileged" to one eviction at a time. */
 const RULES = [
   {
     apiVersion: 'admissionregistration.k8s.io/v1',
@@ -24,9 +24,9 @@ const RULES = [
   {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind: 'ClusterRoleBinding',
-    metadata: named('somebody'),
+    metadata: named('unprivileged'),
     roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'cluster-admin' },
-    subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'somebody' }],
+    subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'unprivileged' }],
   },
   {
     apiVersion: 'flowcontrol.apiserver.k8s.io/v1',
@@ -46,7 +46,7 @@ const RULES = [
       priorityLevelConfiguration: named('one-at-a-time'),
       rules: [
         {
-          subjects: [{ kind: 'User', user: named('somebody') }],
+          subjects: [{ kind: 'User', user: named('unprivileged') }],
           resourceRules: [{ ...EVICTIONS, verbs: ['create'], namespaces: ['*'] }],
         },
       ],

@@ -15,12 +15,12 @@ import { obtain } from '../../toolchain/index.ts';
 
 export interface ControlPlane {
   readonly access: Omit<ZoneAccess, 'backups'>;
-  /** The same API server, for a user "somebody" of no group: it has no rights, and no precedence. */
+  /** The same API server, as the user "unprivileged", who is in no group and has no permissions or priority. */
   readonly asSomebody: KubernetesAccess;
   stop(): Promise<void>;
 }
 
-/** A real etcd and a real API server on loopback, with certificates on both sides. */
+/** Starts a real etcd and API server on loopback, with mutual TLS. */
 export async function startControlPlane(): Promise<ControlPlane> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-control-plane-'));
   const files = await writeCertificates(folder);
@@ -67,17 +67,17 @@ export async function startControlPlane(): Promise<ControlPlane> {
     access: {
       kubernetes: { server: `https://127.0.0.1:${api}`, ...credentials },
       etcd: { endpoints: [etcdUrl], ...credentials },
-      // Keys of the two do not meet, so one member will do.
+      // Kubernetes and discovery use different keys, so they can share one member.
       discovery: { endpoints: [etcdUrl], ...credentials },
     },
     asSomebody: {
       server: `https://127.0.0.1:${api}`,
       caFile: files.ca,
-      certFile: files.somebodyCert,
-      keyFile: files.somebodyKey,
+      certFile: files.unprivilegedCert,
+      keyFile: files.unprivilegedKey,
     },
     stop: async () => {
-      // The API server first: without etcd it waits a minute for it.
+      // Stop the API server first: it would wait a minute for a missing etcd.
       for (const child of children.toReversed()) {
         if (child.exitCode === null && child.signalCode === null) {
           child.kill('SIGKILL');
@@ -89,7 +89,7 @@ export async function startControlPlane(): Promise<ControlPlane> {
   };
 }
 
-/** An authority with a server's and an operator's certificate, as files. */
+/** Creates a CA with server and client certificates, and returns the paths of their files. */
 export async function writeCertificates(folder: string) {
   const authority = await createSelfSignedCa({ commonName: 'test-ca' }, 1);
   const write = (name: string, text: string) => {
@@ -103,15 +103,15 @@ export async function writeCertificates(folder: string) {
     organization: 'system:masters',
     usages: ['client'],
   });
-  const somebody = issue(authority, { commonName: 'somebody', usages: ['client'] });
+  const unprivileged = issue(authority, { commonName: 'unprivileged', usages: ['client'] });
   return {
     ca: write('ca.crt', authority.certificatePem),
     serverCert: write('server.crt', server.certificatePem),
     serverKey: write('server.key', server.keyPem),
     clientCert: write('client.crt', client.certificatePem),
     clientKey: write('client.key', client.keyPem),
-    somebodyCert: write('somebody.crt', somebody.certificatePem),
-    somebodyKey: write('somebody.key', somebody.keyPem),
+    unprivilegedCert: write('unprivileged.crt', unprivileged.certificatePem),
+    unprivilegedKey: write('unprivileged.key', unprivileged.keyPem),
   };
 }
 

@@ -1,4 +1,4 @@
-/** Copies that S3 makes by itself, also of what is too large for one call. */
+/** Server-side S3 copies of objects that exceed the size limit of CopyObject. */
 import { GetObjectCommand, ListMultipartUploadsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
@@ -16,7 +16,7 @@ before(async () => {
 });
 after(() => cloud.stop());
 
-test('a snapshot that is too large for one call is copied in parts, once, and none of them stays', async () => {
+test('copies a large snapshot in parts, once, and leaves no incomplete upload', async () => {
   const { s3 } = cloud.clients;
   const bucket = await cloud.bucket('copies');
   const Body = randomBytes(12 * MIB);
@@ -40,12 +40,12 @@ test('a snapshot that is too large for one call is copied in parts, once, and no
     message: /larger than the maximum allowable size for a copy source: 6291456/,
   });
 
-  const effect = snapshotCopyHandler({ s3 }, { bucket }, 5 * MIB);
-  const copies = effectRunner('snapshot-copy', effect);
+  const handler = snapshotCopyHandler({ s3 }, { bucket }, 5 * MIB);
+  const copies = effectRunner('snapshot-copy', handler);
   const input = { owner: someOwner('snapshot'), plan };
   const ref = await copies.create(input);
   assert.deepEqual(await copies.create(input, { attempt: 2 }), ref);
-  const late = effect.create(plan, { tags: {}, signal } as never);
+  const late = handler.create(plan, { tags: {}, signal } as never);
   await assert.rejects(late, { name: 'PreconditionFailed' });
   const copy = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: ref.id }));
   assert.ok(Body.equals((await copy.Body?.transformToByteArray()) ?? new Uint8Array()));

@@ -16,7 +16,7 @@ import { inActivity, untilSettled } from './run-effect.ts';
 
 const SERVERS = ['ns-1.zonewright.test', 'ns-2.zonewright.test'];
 
-/** The parent's zone: it delegates zone03, has an apex of its own, and long texts that need a stream. */
+/** The parent DNS zone. It delegates zone03, and its TXT records are long enough to require TCP. */
 const zoneFile = (delegation: readonly string[]): string =>
   [
     '$ORIGIN prod.example.com.',
@@ -59,7 +59,7 @@ suite('DNS checks', () => {
   const delegated = (nameServers: readonly string[]) =>
     inActivity(() => checks()['dns.delegated']({ domain: 'zone03.prod.example.com', nameServers }));
 
-  test('a delegation is what the parent itself refers to, in whatever order', async () => {
+  test("accepts the parent's NS records in any order and case", async () => {
     await serve(SERVERS);
     assert.deepEqual(await delegated(SERVERS.toReversed().map((name) => `${name.toUpperCase()}.`)), {
       parent: 'prod.example.com',
@@ -67,7 +67,7 @@ suite('DNS checks', () => {
     });
   });
 
-  test('a missing or wrong delegation is waited for with the records to add', async () => {
+  test('waits for a missing or wrong delegation and lists the records to add', async () => {
     await serve([]);
     await assert.rejects(delegated(SERVERS), (error: Error & { type?: string; nextRetryDelay?: number }) => {
       assert.equal(error.type, 'NotYet');
@@ -78,10 +78,10 @@ suite('DNS checks', () => {
       return true;
     });
     await serve([SERVERS[0] ?? '', 'ns.elsewhere.test']);
-    await assert.rejects(delegated(SERVERS), /it names ns-1.zonewright.test, ns.elsewhere.test/);
+    await assert.rejects(delegated(SERVERS), /it returns ns-1.zonewright.test, ns.elsewhere.test/);
   });
 
-  test('a plan says what the parent names today, what it shall name, and who changes that', async () => {
+  test('shows the current and the required NS records in a plan, and who must add them', async () => {
     const domain = 'zone03.prod.example.com';
     const settings = { resolvers: [`127.0.0.1:${port}`], port };
     const set = { id: 'N1', nameServers: SERVERS };
@@ -92,41 +92,41 @@ suite('DNS checks', () => {
     const lines = delegationLines(wrong, false).join('\n');
     for (const line of [`  ${here}\n`, '- ns.elsewhere.test\n', `+ ${missing}\n`])
       assert.ok(lines.includes(line), lines);
-    assert.match(lines, /whoever keeps the records of prod\.example\.com/);
+    assert.match(lines, /the DNS administrator of prod\.example\.com/);
     assert.ok(lines.includes(`${domain}. 3600 IN NS ${missing}.`));
     assert.match(delegationLines(wrong, true).join('\n'), /added by +this plan, in the hosted zone of prod/);
     await serve(SERVERS);
     assert.match(
       delegationLines(await lookUpDelegation(settings, domain, set), false).join('\n'),
-      /nobody: it is there$/,
+      /not needed: the records already exist$/,
     );
-    // The nearest domain that anybody serves is the parent, however far above it is.
+    // The parent is the nearest ancestor domain that has name servers.
     const deeper = await lookUpDelegation(settings, 'zone03.dev.prod.example.com', null);
     assert.equal(deeper.parent?.name, 'prod.example.com');
-    const nobody = await lookUpDelegation({ resolvers: ['127.0.0.1:1'] }, domain, set);
-    assert.match(nobody.unseen ?? '', /unknown: Cannot look up "prod\.example\.com"/);
+    const unreachable = await lookUpDelegation({ resolvers: ['127.0.0.1:1'] }, domain, set);
+    assert.match(unreachable.unseen ?? '', /unknown: Cannot look up "prod\.example\.com"/);
   });
 
-  test('names lead somewhere once every name server says so, and nobody remembers another answer', async () => {
+  test('waits until every name server returns the new record and cached answers have expired', async () => {
     await serve(SERVERS);
     const domain = 'prod.example.com';
-    const leads = (target: string, forgottenInMs = 0) => {
+    const pointsAt = (target: string, forgottenInMs = 0) => {
       const answers = [{ name: `*.apps.${domain}`, type: 'CNAME', values: [`${target}.${domain}`] }] as const;
       const forgottenAt = new Date(Date.now() + forgottenInMs).toISOString();
       return inActivity(() => checks()['dns.leads']({ domain, answers, forgottenAt }));
     };
-    assert.deepEqual(await leads('border'), { nameServers: ['ns1.prod.example.com'] });
-    await assert.rejects(leads('other'), {
+    assert.deepEqual(await pointsAt('border'), { nameServers: ['ns1.prod.example.com'] });
+    await assert.rejects(pointsAt('other'), {
       type: 'NotYet',
       message: /^ns1\.\S+ answers border\.prod\S+ for "\*\.apps\.prod\S+", expected other\.prod/,
     });
-    await assert.rejects(leads('border', 60_000), (error: Error & { nextRetryDelay?: number }) => {
-      assert.match(error.message, /^resolvers may remember the old answer until/);
+    await assert.rejects(pointsAt('border', 60_000), (error: Error & { nextRetryDelay?: number }) => {
+      assert.match(error.message, /^resolvers may cache the old answer until/);
       return (error.nextRetryDelay ?? 0) > 59_000;
     });
   });
 
-  test('names are looked up at a resolver or at name servers, with answers of any length', async () => {
+  test('queries resolvers and authoritative servers, and handles long responses', async () => {
     await serve(SERVERS);
     const border = 'border.prod.example.com';
     const addresses = ['192.0.2.1', '192.0.2.2'];
@@ -134,10 +134,10 @@ suite('DNS checks', () => {
     const { answers } = await lookup().askAuthority(['ns1.prod.example.com'], border, 'A', signal);
     assert.deepEqual(valuesOfType(answers, 'A', border), addresses);
     assert.equal((await lookup().resolve('long.prod.example.com', 'TXT', signal)).length, 40);
-    assert.deepEqual(await lookup().resolve('nobody.prod.example.com', 'A', signal), []);
+    assert.deepEqual(await lookup().resolve('missing.prod.example.com', 'A', signal), []);
   });
 
-  test('a server that does not answer can be tried again', async () => {
+  test('fails with a retryable error if the server does not respond', async () => {
     await stop(server);
     await assert.rejects(delegated(SERVERS), { type: 'CloudUnavailable' });
   });

@@ -1,9 +1,9 @@
-/** What may lie on a node when it is drained, and what becomes of each pod after one attempt. */
+/** Drain scenarios: the pods on a node, and the expected state of each after one drain attempt. */
 import type { V1PodDisruptionBudgetSpec, V1PodDisruptionBudgetStatus } from '@kubernetes/client-node';
 
 export interface PodWish {
   readonly labels?: Readonly<Record<string, string>>;
-  /** Kind of its controller; `ReplicaSet` without it, none where it is empty. */
+  /** Kind of the pod's controller. Default: `ReplicaSet`. An empty string means no controller. */
   readonly controller?: string;
   readonly phase?: string;
   readonly ready?: boolean;
@@ -12,17 +12,17 @@ export interface PodWish {
   readonly annotations?: Readonly<Record<string, string>>;
   readonly emptyDir?: true;
   readonly claim?: string;
-  /** Asked to end before. */
+  /** The pod is already terminating when the drain starts. */
   readonly ending?: true;
 }
 
 export interface BudgetWish {
   readonly spec?: Partial<V1PodDisruptionBudgetSpec>;
-  /** What the controller would have counted: one healthy pod, one needed, without it. */
+  /** The status that the disruption controller would write. Default: one healthy pod, one required. */
   readonly status?: Partial<V1PodDisruptionBudgetStatus>;
 }
 
-/** `gone`, `ending` within its time, `untouched`: it has not to go; anything else is why it stays. */
+/** `ending`: in its grace period. `untouched`: ignored by the drain. Any other text: why the eviction is blocked. */
 export type Fate = 'gone' | 'ending' | 'untouched' | (string & {});
 
 export interface DrainCase {
@@ -33,55 +33,63 @@ export interface DrainCase {
   readonly cordonedAt?: string;
   readonly namespace?: 'is being deleted';
   readonly then: Readonly<Record<string, Fate>>;
-  /** What only the API server can know is in no plan. */
+  /** Only the API server knows this outcome, so the plan cannot predict it. */
   readonly unforeseen?: true;
 }
 
-const NEEDS = 'The disruption budget b needs 1 healthy pods and has 1 currently';
-const SEVERAL = 'It has more than one disruption budget, with which nothing is evicted: a, b';
-const AT_ONCE = { spec: { unhealthyPodEvictionPolicy: 'AlwaysAllow' } };
+const BLOCKED_BY_BUDGET = 'The disruption budget b needs 1 healthy pods and has 1 currently';
+const SEVERAL_BUDGETS = 'It has more than one disruption budget, so it cannot be evicted: a, b';
+const ALWAYS_ALLOW = { spec: { unhealthyPodEvictionPolicy: 'AlwaysAllow' } };
 
 export const DRAIN_CASES: readonly DrainCase[] = [
-  { when: 'its controller makes it anew', pods: { web: {} }, then: { web: 'gone' } },
-  { when: 'nobody makes it anew', pods: { lone: { controller: '' } }, then: { lone: 'gone' } },
-  { when: 'it has local data', pods: { web: { emptyDir: true } }, then: { web: 'gone' } },
-  { when: 'it is of a DaemonSet', pods: { log: { controller: 'DaemonSet' } }, then: { log: 'untouched' } },
+  { when: 'a pod has a controller', pods: { web: {} }, then: { web: 'gone' } },
+  { when: 'a pod has no controller', pods: { lone: { controller: '' } }, then: { lone: 'gone' } },
+  { when: 'a pod has local data', pods: { web: { emptyDir: true } }, then: { web: 'gone' } },
   {
-    when: 'the kubelet made it',
+    when: 'a pod belongs to a DaemonSet',
+    pods: { log: { controller: 'DaemonSet' } },
+    then: { log: 'untouched' },
+  },
+  {
+    when: 'a pod is a static pod',
     pods: { static: { controller: '', annotations: { 'kubernetes.io/config.mirror': 'x' } } },
     then: { static: 'untouched' },
   },
   {
-    when: 'they have ended',
+    when: 'pods have succeeded or failed',
     pods: { done: { phase: 'Succeeded' }, broken: { phase: 'Failed', controller: '' } },
     then: { done: 'untouched', broken: 'untouched' },
   },
   {
-    when: 'it came to a node that takes no pods, and would come again',
+    when: 'a pod was scheduled after the cordon, and so would return',
     pods: { stubborn: {} },
     cordonedAt: '2020-01-01T00:00:00.000Z',
     then: { stubborn: 'untouched' },
   },
 
-  // Time to end.
-  { when: 'it may take ten minutes', pods: { slow: { graceSeconds: 600 } }, then: { slow: 'ending' } },
+  // Termination.
   {
-    when: 'it was asked to end before',
+    when: 'a pod has a ten-minute grace period',
+    pods: { slow: { graceSeconds: 600 } },
+    then: { slow: 'ending' },
+  },
+  {
+    when: 'a pod is already terminating',
     pods: { slow: { graceSeconds: 600, ending: true } },
     then: { slow: 'ending' },
   },
   {
-    when: 'a finalizer holds it',
+    when: 'a pod has a finalizer',
     pods: { held: { finalizers: ['example.net/reporter'] } },
     then: { held: 'ending' },
   },
   {
-    when: 'a finalizer holds what has ended',
+    when: 'a finalizer holds a failed pod',
     pods: { held: { finalizers: ['example.net/reporter'], phase: 'Failed', ending: true } },
     then: { held: 'untouched' },
   },
   {
-    when: 'budgets are skipped, and it may take ten minutes',
+    when: 'budgets are skipped and a pod has a ten-minute grace period',
     pods: { slow: { graceSeconds: 600 } },
     budgets: { b: {} },
     skipBudgets: true,
@@ -90,33 +98,38 @@ export const DRAIN_CASES: readonly DrainCase[] = [
 
   // One budget.
   {
-    when: 'its budget lets one go',
+    when: 'the budget allows one disruption',
     pods: { web: {} },
     budgets: { b: { status: { disruptionsAllowed: 1 } } },
     then: { web: 'gone' },
   },
-  { when: 'its budget lets none go', pods: { web: {} }, budgets: { b: {} }, then: { web: NEEDS } },
   {
-    when: 'its budget lets none go, and another has none',
-    pods: { web: {}, free: { labels: { app: 'free' } } },
+    when: 'the budget allows no disruption',
+    pods: { web: {} },
     budgets: { b: {} },
-    then: { web: NEEDS, free: 'gone' },
+    then: { web: BLOCKED_BY_BUDGET },
   },
   {
-    when: 'its budget is skipped',
+    when: 'the budget blocks one pod and does not select another',
+    pods: { web: {}, free: { labels: { app: 'free' } } },
+    budgets: { b: {} },
+    then: { web: BLOCKED_BY_BUDGET, free: 'gone' },
+  },
+  {
+    when: 'the budget is skipped',
     pods: { web: {} },
     budgets: { b: {} },
     skipBudgets: true,
     then: { web: 'gone' },
   },
   {
-    when: 'its budget was changed a moment ago',
+    when: "the budget's status is out of date",
     pods: { web: {} },
     budgets: { b: { status: { observedGeneration: 0, disruptionsAllowed: 1 } } },
     then: { web: 'The disruption budget b is still being processed by the server.' },
   },
   {
-    when: 'its budget cannot be counted',
+    when: 'the budget failed to sync',
     pods: { web: {} },
     budgets: {
       b: {
@@ -138,47 +151,47 @@ export const DRAIN_CASES: readonly DrainCase[] = [
     },
   },
   {
-    when: 'its budget selects all pods',
+    when: 'the budget selects all pods',
     pods: { web: {} },
     budgets: { b: { spec: { selector: {} } } },
-    then: { web: NEEDS },
+    then: { web: BLOCKED_BY_BUDGET },
   },
   {
-    when: 'its budget selects by expressions',
+    when: 'the budget selects by expressions',
     pods: { web: {}, db: { labels: { app: 'db' } } },
     budgets: {
       b: { spec: { selector: { matchExpressions: [{ key: 'app', operator: 'NotIn', values: ['db'] }] } } },
     },
-    then: { web: NEEDS, db: 'gone' },
+    then: { web: BLOCKED_BY_BUDGET, db: 'gone' },
   },
 
   // Pods that are not ready.
   {
-    when: 'it crashes, and its budget frees what is not ready',
+    when: 'a pod is not ready and the budget always allows evicting unhealthy pods',
     pods: { web: { ready: false } },
-    budgets: { b: AT_ONCE },
+    budgets: { b: ALWAYS_ALLOW },
     then: { web: 'gone' },
   },
   {
-    when: 'it is ready, and its budget frees what is not',
+    when: 'a pod is ready and the budget always allows evicting unhealthy pods',
     pods: { web: {} },
-    budgets: { b: AT_ONCE },
-    then: { web: NEEDS },
+    budgets: { b: ALWAYS_ALLOW },
+    then: { web: BLOCKED_BY_BUDGET },
   },
   {
-    when: 'it crashes, and enough others are healthy',
+    when: 'a pod is not ready and enough other pods are healthy',
     pods: { web: { ready: false } },
     budgets: { b: {} },
     then: { web: 'gone' },
   },
   {
-    when: 'it crashes, and too few others are healthy',
+    when: 'a pod is not ready and too few other pods are healthy',
     pods: { web: { ready: false } },
     budgets: { b: { status: { currentHealthy: 0 } } },
     then: { web: 'The disruption budget b needs 1 healthy pods and has 0 currently' },
   },
   {
-    when: 'it has not started',
+    when: 'a pod is pending',
     pods: { web: { phase: 'Pending', ready: false } },
     budgets: { a: {}, b: {} },
     then: { web: 'gone' },
@@ -186,40 +199,40 @@ export const DRAIN_CASES: readonly DrainCase[] = [
 
   // Several budgets.
   {
-    when: 'two budgets count it, which would both let it go',
+    when: 'two budgets select a pod and both allow a disruption',
     pods: { web: {}, free: { labels: { app: 'free' } } },
     budgets: { a: { status: { disruptionsAllowed: 1 } }, b: { status: { disruptionsAllowed: 1 } } },
-    then: { web: SEVERAL, free: 'gone' },
+    then: { web: SEVERAL_BUDGETS, free: 'gone' },
   },
   {
-    when: 'two budgets count it, and it crashes',
+    when: 'two budgets select a pod that is not ready',
     pods: { web: { ready: false } },
-    budgets: { a: AT_ONCE, b: AT_ONCE },
-    then: { web: SEVERAL },
+    budgets: { a: ALWAYS_ALLOW, b: ALWAYS_ALLOW },
+    then: { web: SEVERAL_BUDGETS },
   },
   {
-    when: 'two budgets count it, and they are skipped',
+    when: 'two budgets select a pod and budgets are skipped',
     pods: { web: {} },
     budgets: { a: {}, b: {} },
     skipBudgets: true,
     then: { web: 'gone' },
   },
 
-  // What only the API server knows.
+  // Outcomes that only the API server knows.
   {
-    when: 'a policy of the cluster protects it',
+    when: 'an admission policy denies the eviction',
     pods: { protected: {}, free: {} },
     unforeseen: true,
     then: { protected: 'it is protected', free: 'gone' },
   },
   {
-    when: 'a policy of the cluster protects it from evictions, and it is deleted',
+    when: 'an admission policy denies the eviction but budgets are skipped',
     pods: { protected: {} },
     skipBudgets: true,
     then: { protected: 'gone' },
   },
   {
-    when: 'its namespace is being deleted',
+    when: "the pod's namespace is being deleted",
     pods: { web: {} },
     namespace: 'is being deleted',
     unforeseen: true,

@@ -7,17 +7,17 @@ import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.
 export interface Cloud {
   readonly clients: Clients;
   readonly front: TestFront;
-  /** Zone in which tests put their subnets. */
+  /** The availability zone for test subnets. */
   readonly zoneA: string;
   readonly zoneB: string;
-  /** How a context names it. */
+  /** The `aws` section of a context that uses this emulator. */
   readonly aws: ContextFile['aws'];
-  /** A bucket that keeps versions. */
+  /** Creates a versioned bucket. */
   bucket(name: string): Promise<string>;
   stop(): Promise<void>;
 }
 
-/** The clients that workers use, against the front with a real emulator and a real S3 server behind it. */
+/** Starts the AWS API proxy with its emulator and S3 server, and connects the same clients that workers use. */
 export async function startCloud(profile?: AwsProfile): Promise<Cloud> {
   const front = await startFront(profile);
   const { accessKeyId, secretAccessKey } = ADMIN;

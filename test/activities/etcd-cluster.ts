@@ -1,4 +1,4 @@
-/** Real etcd members on loopback, started, stopped and frozen one by one, as machines would be. */
+/** Real etcd members on loopback that tests start and kill individually. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -16,12 +16,12 @@ export interface Place {
 }
 
 export interface EtcdCluster {
-  /** Endpoints of all places, whether a member lives there or not. */
+  /** Has the endpoints of all slots, including those without a running member. */
   readonly access: EtcdAccess;
   readonly places: readonly Place[];
-  /** Starts the member of a place; `with`: places of the members that are there already. */
+  /** Starts the member of a slot. `beside` lists the existing members. */
   start(place: Place, beside?: readonly Place[]): Promise<void>;
-  /** Kills it as a power cut would. */
+  /** Kills a member with SIGKILL, like a power failure. */
   kill(place: Place): Promise<void>;
   stop(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** A real etcd of one member on loopback, with certificates on both sides. */
+/** A real single-member etcd on loopback, with mutual TLS. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -15,13 +15,13 @@ import { writeCertificates } from './control-plane.ts';
 export interface TestEtcd {
   readonly access: EtcdAccess;
   readonly client: Etcd3;
-  /** Folder that goes with it. */
+  /** A temporary folder that `stop` deletes. */
   readonly folder: string;
   readonly scratch: ScratchSettings;
   stop(): Promise<void>;
 }
 
-/** @param flags of etcd, beside the usual ones */
+/** @param flags additional etcd flags */
 export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> {
   const folder = mkdtempSync(join(tmpdir(), 'zw-etcd-'));
   const files = await writeCertificates(folder);
@@ -52,7 +52,7 @@ export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> 
     certFile: files.clientCert,
     keyFile: files.clientKey,
   };
-  const client = await answering(access, child);
+  const client = await connectWhenReady(access, child);
   return {
     access,
     client,
@@ -73,7 +73,7 @@ export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> 
   };
 }
 
-async function answering(access: EtcdAccess, child: ChildProcess): Promise<Etcd3> {
+async function connectWhenReady(access: EtcdAccess, child: ChildProcess): Promise<Etcd3> {
   for (let tried = 1; ; tried++) {
     const client = connectEtcd(access, access.endpoints);
     try {

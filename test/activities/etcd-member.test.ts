@@ -1,4 +1,4 @@
-/** Members of a real etcd join as learners, are promoted and leave; each step is one life of the same cluster. */
+/** Adds, promotes and removes members of a real etcd. The tests share one cluster and run in order. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { etcdMemberMutations } from '../../activities/etcd/member-mutations.ts';
@@ -20,7 +20,7 @@ import {
   untilSettled,
 } from './run-effect.ts';
 
-suite('members of etcd', { timeout: 180_000 }, () => {
+suite('etcd membership', { timeout: 180_000 }, () => {
   let etcd: EtcdCluster;
   before(async () => {
     etcd = await openEtcdCluster(4);
@@ -30,12 +30,12 @@ suite('members of etcd', { timeout: 180_000 }, () => {
   after(() => etcd.stop());
 
   const place = (slot: number): Place => etcd.places[slot]!;
-  const of = () => etcdAccessLookup({ kubernetes: etcd.access });
-  const checks = () => etcdMemberQueries(of());
+  const lookUpAccess = () => etcdAccessLookup({ kubernetes: etcd.access });
+  const checks = () => etcdMemberQueries(lookUpAccess());
   const remove = (slot: number) =>
-    inActivity(() => etcdMemberMutations(of())['etcd.remove'](named(place(slot))));
-  const member = () => effectRunner('etcd-member', etcdMemberHandler(of()));
-  const voter = () => effectRunner('etcd-voter', etcdVoterHandler(of(), SETTINGS));
+    inActivity(() => etcdMemberMutations(lookUpAccess())['etcd.remove'](named(place(slot))));
+  const member = () => effectRunner('etcd-member', etcdMemberHandler(lookUpAccess()));
+  const voter = () => effectRunner('etcd-voter', etcdVoterHandler(lookUpAccess(), SETTINGS));
   const named = ({ name, peerUrl }: Place): EtcdMembership => ({ cluster: 'kubernetes', name, peerUrl });
   const beside = (...slots: number[]) =>
     Object.fromEntries(slots.map(place).map(({ name, peerUrl }) => [name, peerUrl]));
@@ -43,72 +43,76 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     owner,
     plan: { ...named(place(slot)), others: beside(...others) },
   });
-  /** A voter is a capital, one that does not answer in brackets, a learner small; `?` has not started. */
-  const word = async (): Promise<string> => {
+  /** Summarizes the members: `V1` is a voter, `1` a learner, `(V1)` is unhealthy, and `?` has not started. */
+  const memberSummary = async (): Promise<string> => {
     const members = await listMembersWithHealth(etcd.access);
-    const letter = ({ name, isLearner, started, healthy }: (typeof members)[number]) => {
+    const symbolOf = ({ name, isLearner, started, healthy }: (typeof members)[number]) => {
       const mark = started ? (isLearner ? name.at(-1) : `V${name.at(-1)}`) : '?';
       return healthy || !started ? mark : `(${mark})`;
     };
     return members
-      .map((one) => letter(one) ?? '')
+      .map((one) => symbolOf(one) ?? '')
       .toSorted((a, b) => (a < b ? -1 : 1))
       .join(' ');
   };
   const until = (expected: string) =>
     untilSettled(async () => {
-      const now = await word();
+      const now = await memberSummary();
       if (now !== expected)
         throw Object.assign(new Error(`${now}, expected ${expected}`), { type: 'NotYet' });
     });
 
-  const lead = async (next: Place): Promise<void> => {
+  const moveLeaderTo = async (next: Place): Promise<void> => {
     const statuses = await getMemberStatuses(etcd.access);
-    const heir = statuses.find(({ endpoint }) => endpoint === next.clientUrl)?.id;
+    const targetId = statuses.find(({ endpoint }) => endpoint === next.clientUrl)?.id;
     const leader = statuses.find(({ id, leader: known }) => id === known);
-    if (heir === undefined || !leader || leader.id === heir) return;
+    if (targetId === undefined || !leader || leader.id === targetId) return;
     const client = connectEtcd(etcd.access, [leader.endpoint]);
-    await client.maintenance.moveLeader({ targetID: heir }).finally(() => client.close());
+    await client.maintenance.moveLeader({ targetID: targetId }).finally(() => client.close());
   };
 
   const joined = { 1: someOwner('join-1'), 2: someOwner('join-2') };
 
-  test('a learner is added once, and taken back as if it had not been', async () => {
+  test('adds a learner once, and the undo removes it completely', async () => {
     const input = inputOf(someOwner('aborted'), 1, 0);
     const ref = await untilSettled(() => member().create(input));
     assert.deepEqual(await member().create(input), ref);
-    assert.equal(await word(), '? V0');
+    assert.equal(await memberSummary(), '? V0');
     await assert.rejects(member().create({ ...input, owner: someOwner('other') }), {
       type: 'ForeignResource',
-      message: /it was not made by this operation/,
+      message: /it was not created by this operation/,
     });
     await member().delete({ ...input, owner: someOwner('other') });
-    assert.equal(await word(), '? V0');
+    assert.equal(await memberSummary(), '? V0');
     await assert.rejects(
       inActivity(() => checks()['etcd.admits'](named(place(2)))),
       { type: 'GateFailed', message: /has not started; remove first: \d+ at http/ },
     );
     await deleteUntilGone(member().delete, input);
     await member().delete(input);
-    assert.equal(await word(), 'V0');
+    assert.equal(await memberSummary(), 'V0');
     const keys = await withEtcd(etcd.access, 'count', (client) =>
       client.getAll().prefix('/zonewright/members/').count(),
     );
     assert.equal(keys, 0);
   });
 
-  test('a member that was planned for another company is not added', async () => {
+  test('refuses to add a member if the other members differ from the plan', async () => {
     await assert.rejects(member().create(inputOf(someOwner(), 1, 0, 2)), {
       type: 'GateFailed',
-      message: /planned beside director-0 .*, director-2 .*; the members are director-0 \(http[^,]*$/,
+      message:
+        /the plan expects the other members to be director-0 .*, director-2 .*; found director-0 \(http[^,]*$/,
     });
-    assert.equal(await word(), 'V0');
+    assert.equal(await memberSummary(), 'V0');
   });
 
-  test('a learner is promoted once it has started and caught up, and not before', async () => {
+  test('promotes a learner only after it has started and caught up', async () => {
     const input = inputOf(joined[1], 1, 0);
     const vote = { owner: { ...joined[1], step: 'vote-1' }, plan: named(place(1)) };
-    await assert.rejects(voter().create(vote), { type: 'GateFailed', message: /there is none at http/ });
+    await assert.rejects(voter().create(vote), {
+      type: 'GateFailed',
+      message: /no member has peer URL http/,
+    });
     const { id } = await untilSettled(() => member().create(input));
     await assert.rejects(voter().create(vote), { type: 'NotYet', message: /has not started/ });
     assert.deepEqual(await voter().describe(vote), []);
@@ -116,11 +120,11 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     assert.deepEqual(await untilSettled(() => voter().create(vote)), { id });
     assert.deepEqual(await voter().create(vote), { id });
     await until('V0 V1');
-    // Once more from the beginning, as after a reset of the operation: it is still its own.
+    // Repeat the first step, as after a workflow reset: the operation still owns the member.
     assert.deepEqual(await member().create(input), { id });
   });
 
-  test('a third comes the same way; one that is called otherwise is nobody’s', async () => {
+  test('adds a third member, and treats one with an unexpected name as foreign', async () => {
     const input = inputOf(joined[2], 2, 0, 1);
     await untilSettled(() => member().create(input));
     await etcd.start({ ...place(2), name: 'stranger' }, [place(0), place(1)]);
@@ -130,15 +134,15 @@ suite('members of etcd', { timeout: 180_000 }, () => {
       message: /name is "?stranger"?, planned "?director-2"?/,
     });
     await member().delete(input);
-    assert.equal(await word(), 'V0 V1 r');
+    assert.equal(await memberSummary(), 'V0 V1 r');
     const stale = { zone: 'zone03', epoch: 1, number: 7, operation: 'remove-zone03-director-2' };
     const permits = cachedLeaseChecks(async () => ({ ...stale, number: 8, operation: 'another' }));
-    const fenced = asMutations(etcdMemberMutations(of()), permits);
+    const fenced = asMutations(etcdMemberMutations(lookUpAccess()), permits);
     await assert.rejects(
       inActivity(() => fenced['etcd.remove']({ ...named(place(2)), lease: stale })),
       { type: 'Fenced', message: /has lost its lease on zone "zone03"/ },
     );
-    assert.equal(await word(), 'V0 V1 r');
+    assert.equal(await memberSummary(), 'V0 V1 r');
     const removed = () => remove(2);
     await untilSettled(removed);
     await removed();
@@ -152,7 +156,7 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     await until('V0 V1 V2');
   });
 
-  test('with one dead, the healthy ones must stay; the dead one may go; nobody comes before', async () => {
+  test('with one member down, allows removing only that member and adding none', async () => {
     const spares = (slot: number) => inActivity(() => checks()['etcd.spares'](named(place(slot))));
     await spares(1);
     await etcd.kill(place(0));
@@ -160,8 +164,7 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     await spares(0);
     await assert.rejects(spares(1), {
       type: 'GateFailed',
-      message:
-        /do without etcd member "director-1" for a while: 1 of 3 voters would be healthy \(director-0 not\)/,
+      message: /take etcd member "director-1" offline: 1 of 3 voters would be healthy \(director-0 not\)/,
     });
     const releases = (slot: number) => inActivity(() => checks()['etcd.releases'](named(place(slot))));
     const refused = {
@@ -181,20 +184,20 @@ suite('members of etcd', { timeout: 180_000 }, () => {
         message: /"director-0" is not healthy; remove first: "director-0"/,
       },
     );
-    assert.equal(await word(), '(V0) V1 V2');
+    assert.equal(await memberSummary(), '(V0) V1 V2');
     assert.equal((await releases(0))?.after.healthy, 2);
-    // The first of all, which no operation took in, goes like any other.
+    // The founding member, which no operation added, is removed like any other.
     await untilSettled(() => remove(0));
     await until('V1 V2');
     assert.equal(await releases(0), undefined);
   });
 
-  test('back to one: a vote that is taken back takes the member out, and the last stays', async () => {
+  test('undoing a promotion removes the member, but the last voter cannot be removed', async () => {
     const vote = { owner: { ...joined[1], step: 'vote-1' }, plan: named(place(1)) };
-    await lead(place(1));
+    await moveLeaderTo(place(1));
     const start = Date.now();
     await deleteUntilGone(voter().delete, vote);
-    // A leader that went without a word would cost the others' next write its time-out of seven seconds.
+    // Without a leadership transfer, the next write would block for etcd's 7 s request timeout.
     assert.ok(Date.now() - start < 5_000, `${Date.now() - start} ms`);
     await voter().delete(vote);
     await deleteUntilGone(member().delete, inputOf(joined[1], 1, 0));
@@ -203,18 +206,18 @@ suite('members of etcd', { timeout: 180_000 }, () => {
       type: 'GateFailed',
       message: /"director-2" is the only voter/,
     });
-    assert.equal(await word(), 'V2');
+    assert.equal(await memberSummary(), 'V2');
   });
 
-  test('without a majority nothing is even projected', async () => {
+  test('waits instead of evaluating a removal if there is no quorum', async () => {
     await etcd.kill(place(2));
     await assert.rejects(
       inActivity(() => checks()['etcd.releases'](named(place(2)))),
       {
         type: 'NotYet',
-        message: /no member answers with a leader/,
+        message: /no member is reachable and has a leader/,
       },
     );
-    assert.throws(() => of()('discovery'), { type: 'InvalidInput' });
+    assert.throws(() => lookUpAccess()('discovery'), { type: 'InvalidInput' });
   });
 });

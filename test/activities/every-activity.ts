@@ -1,4 +1,4 @@
-/** The activities of all workers, and what becomes of a change that each would make first of all. */
+/** Helpers that list the activities of all workers and test whether each may send a mutating request. */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import { Context } from '@temporalio/activity';
@@ -17,7 +17,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 
 export type Activity = (input: object) => Promise<unknown>;
 
-/** By name: acts and effects, which change something, and looks, which may not. */
+/** Returns all activities by name: `looks` are read-only, `changing` are mutations and resource handlers. */
 export function everyActivity(clients: Clients, settings: ActivitySettings) {
   const files = { caFile: 'ca.crt', certFile: 'a.crt', keyFile: 'a.key' };
   const access = {
@@ -34,30 +34,30 @@ export function everyActivity(clients: Clients, settings: ActivitySettings) {
     ...createZoneActivities(access, { ...settings, permits }),
   };
   const looks = { ...createQueries(clients, {}, settings), ...createZoneQueries(access) };
-  const isLook = ([name]: [string, unknown]) => name in looks || /\.(describe|ready)$/.test(name);
+  const isQuery = ([name]: [string, unknown]) => name in looks || /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {
-    looks: Object.fromEntries(entries.filter(isLook)),
-    changing: Object.fromEntries(entries.filter((entry) => !isLook(entry))),
+    looks: Object.fromEntries(entries.filter(isQuery)),
+    changing: Object.fromEntries(entries.filter((entry) => !isQuery(entry))),
   };
 }
 
-/** What an activity hears that makes a change as the first thing that it does. It does nothing else. */
+/** Runs `change` at the start of an activity, aborts the activity, and returns the change's error or "it may". */
 export async function changeWithin(
   [activityType, activity]: readonly [string, Activity],
   lease: Lease,
   change: () => Promise<unknown>,
 ): Promise<string> {
-  let heard: Promise<string> | undefined;
-  let isAtWork = false;
+  let outcome: Promise<string> | undefined;
+  let hasStarted = false;
   const current = mock.method(Context, 'current', () => {
-    if (isAtWork) return { info: { activityType } };
-    isAtWork = true;
-    heard = change().then(() => 'it may', String);
+    if (hasStarted) return { info: { activityType } };
+    hasStarted = true;
+    outcome = change().then(() => 'it may', String);
     throw new Error('enough');
   });
   const ended = activity({ lease });
   current.mock.restore();
   await assert.rejects(ended);
-  return (await heard) ?? 'it was never at work';
+  return (await outcome) ?? 'the activity never started';
 }

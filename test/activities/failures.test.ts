@@ -12,7 +12,7 @@ import { inActivity } from './run-effect.ts';
 const aws = (name: string, status: number, message = name) =>
   Object.assign(new Error(message), { name, $metadata: { httpStatusCode: status } });
 
-/** Type and finality of the failure that an error becomes. */
+/** Returns the failure type that an activity maps the error to, with ", final" if it is non-retryable. */
 async function failureOf(error: unknown): Promise<string> {
   const activity = asActivity('try', () => Promise.reject(error as Error));
   try {
@@ -24,8 +24,8 @@ async function failureOf(error: unknown): Promise<string> {
   return 'none';
 }
 
-suite('failures of activities', () => {
-  test('each answer of a cloud becomes the failure that says whether to try again', async () => {
+suite('activity failures', () => {
+  test('maps each AWS, Kubernetes and network error to a retryable or non-retryable failure', async () => {
     const network = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
     const cases: [unknown, string][] = [
       [aws('UnauthorizedOperation', 403), 'CloudRefused, final'],
@@ -49,7 +49,7 @@ suite('failures of activities', () => {
     for (const [error, expected] of cases) assert.equal(await failureOf(error), expected, String(error));
   });
 
-  test('gone, already there, and turned away are told apart', () => {
+  test('distinguishes not-found, already-exists and rejected requests', () => {
     assert.deepEqual(
       ['InvalidVpcID.NotFound', 'NoSuchEntity', 'NatGatewayNotFound', 'InvalidVpcID.Malformed'].map((code) =>
         isNotFound(aws(code, 400)),
@@ -68,7 +68,7 @@ suite('failures of activities', () => {
     );
   });
 
-  test('the longer a wait has lasted, the later it looks again', async () => {
+  test('polls less often the longer a wait has lasted', async () => {
     const wait = asActivity('wait', () => Promise.reject(new NotYet('waiting', 1_000)));
     const pauseAt = async (age: number) => {
       const failure = await inActivity(wait, { age }).then(
@@ -82,8 +82,8 @@ suite('failures of activities', () => {
     assert.ok(old >= 60_000 && old < 70_000, `${old} ms`);
   });
 
-  test('what is tried again says why in as many words as Temporal keeps of it, and what is final in all', async () => {
-    const saidBy = async (error: Error) => {
+  test('truncates the message of a retryable failure, but not of a non-retryable one', async () => {
+    const messageLength = async (error: Error) => {
       const failure = await inActivity(asActivity('wait', () => Promise.reject(error))).then(
         () => assert.fail('it did not fail'),
         (thrown: unknown) => thrown as ApplicationFailure,
@@ -91,11 +91,11 @@ suite('failures of activities', () => {
       return failure.message.length;
     };
     const long = 'x'.repeat(9_000);
-    assert.ok((await saidBy(new NotYet(long, 1_000))) <= 2_000);
-    assert.equal(await saidBy(new ZonewrightError('GateFailed', long)), 9_000);
+    assert.ok((await messageLength(new NotYet(long, 1_000))) <= 2_000);
+    assert.equal(await messageLength(new ZonewrightError('GateFailed', long)), 9_000);
   });
 
-  test('a request that was cancelled ends its activity as cancelled', async () => {
+  test('reports an activity as cancelled if its request was aborted', async () => {
     const environment = new MockActivityEnvironment({}, { logger: new DefaultLogger('ERROR') });
     const wait = asActivity('wait', async () => {
       const { cancellationSignal } = Context.current();

@@ -20,40 +20,43 @@ import {
 } from './run-effect.ts';
 
 const REQUEST_TIMEOUT_MS = 700;
-/** When what was late or unseen has come to light, milliseconds. */
+/** How long a delayed or invisible change takes to appear. */
 const LATE_MS = 500;
-const unseen: FaultEffect = { kind: 'stale-reads', seconds: LATE_MS / 1_000 };
+const staleReads: FaultEffect = { kind: 'stale-reads', seconds: LATE_MS / 1_000 };
 const FAULTS: Readonly<Record<string, readonly FaultEffect[]>> = {
-  'fails before its effect': [{ kind: 'error', code: 'InternalError', status: 500, when: 'before' }],
-  'fails after its effect': [{ kind: 'error', code: 'InternalError', status: 500, when: 'after' }],
+  'fails before it takes effect': [{ kind: 'error', code: 'InternalError', status: 500, when: 'before' }],
+  'fails after it takes effect': [{ kind: 'error', code: 'InternalError', status: 500, when: 'after' }],
   'is throttled': [{ kind: 'throttle' }],
-  'times out before its effect': [{ kind: 'timeout-before', holdMs: 2_000 }],
-  'times out after its effect': [{ kind: 'timeout-after', holdMs: 2_000 }],
-  'takes effect after it was given up': [{ kind: 'delay-effect', ms: LATE_MS }],
-  'makes what cannot be seen for a while': [unseen],
-  'times out and makes what cannot be seen for a while': [{ kind: 'timeout-after', holdMs: 2_000 }, unseen],
+  'times out before it takes effect': [{ kind: 'timeout-before', holdMs: 2_000 }],
+  'times out after it takes effect': [{ kind: 'timeout-after', holdMs: 2_000 }],
+  'takes effect after the client gave up': [{ kind: 'delay-effect', ms: LATE_MS }],
+  'creates a resource that is not visible yet': [staleReads],
+  'times out and creates a resource that is not visible yet': [
+    { kind: 'timeout-after', holdMs: 2_000 },
+    staleReads,
+  ],
 };
-/** Longer than any fault takes to show, on a busy computer, too. */
+/** The consistency window outlasts every injected fault, even on a busy machine. */
 const settings = { ...SETTINGS, consistencyWindowMs: 2_500 };
 
-/** A kind, the call that creates it, and a plan of which the nth is like no other. */
+/** A resource kind, the API call that creates it, and a function that returns a distinct plan for each `n`. */
 interface Case {
   readonly kind: Kind;
   readonly service: string;
   readonly action: string;
-  /** What tells its call from that of another kind. */
+  /** Request parameters that distinguish this call from that of another kind. */
   readonly params?: Readonly<Record<string, string>>;
   readonly plan: (n: number) => unknown;
 }
 
-suite('effects when the call that creates fails', { concurrency: 4 }, () => {
+suite('resource handlers when the create call fails', { concurrency: 4 }, () => {
   let cloud: Cloud;
   let clients: Clients;
-  let effects: Record<string, ResourceHandler<unknown, { readonly id: string }>>;
+  let handlers: Record<string, ResourceHandler<unknown, { readonly id: string }>>;
   const known: Record<string, string> = {};
 
-  const make = async (kind: Kind, plan: unknown) => {
-    const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
+  const create = async (kind: Kind, plan: unknown) => {
+    const runner = effectRunner(kind, handlers[kind] as never, settings) as unknown as Runner;
     return (await persist(runner, { owner: someOwner(kind), plan } as HandlerInput)).id;
   };
 
@@ -66,32 +69,32 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
     });
     const bucket = await cloud.bucket('zone-store');
-    effects = createAwsHandlers(clients, { bucket }) as never;
+    handlers = createAwsHandlers(clients, { bucket }) as never;
     known['bucket'] = bucket;
-    known['vpcId'] = await make('vpc', { cidr: '10.7.0.0/16' });
+    known['vpcId'] = await create('vpc', { cidr: '10.7.0.0/16' });
     const { vpcId = '' } = known;
     const subnet = { vpcId, cidr: '10.7.0.0/24', availabilityZone: cloud.zoneA };
-    known['subnetId'] = await make('subnet', subnet);
+    known['subnetId'] = await create('subnet', subnet);
     // A VPC has one internet gateway at most.
     for (const n of Object.keys(FAULTS).keys())
-      known[`vpc-${n + 1}`] = await make('vpc', { cidr: `10.6.${n}.0/24` });
-    known['gateway'] = await make('internet-gateway', { vpcId });
+      known[`vpc-${n + 1}`] = await create('vpc', { cidr: `10.6.${n}.0/24` });
+    known['gateway'] = await create('internet-gateway', { vpcId });
     const { NetworkInterface } = await clients.ec2.send(
       new CreateNetworkInterfaceCommand({ SubnetId: known['subnetId'] }),
     );
     known['interface'] = NetworkInterface?.NetworkInterfaceId ?? '';
-    known['address'] = await make('elastic-ip', {});
-    known['natAddress'] = await make('elastic-ip', {});
-    known['natSubnet'] = await make('subnet', { ...subnet, cidr: '10.7.100.0/24' });
-    known['slotSubnet'] = await make('subnet', { ...subnet, cidr: '10.7.101.0/24' });
+    known['address'] = await create('elastic-ip', {});
+    known['natAddress'] = await create('elastic-ip', {});
+    known['natSubnet'] = await create('subnet', { ...subnet, cidr: '10.7.100.0/24' });
+    known['slotSubnet'] = await create('subnet', { ...subnet, cidr: '10.7.101.0/24' });
     const group = { vpcId, groupName: 'faults', description: 'faults' };
-    known['groupId'] = await make('security-group', group);
-    known['routeTableId'] = await make('route-table', { vpcId, subnetIds: [] });
-    await make('role', { roleName: 'faults', statements: [] });
-    await make('instance-profile', { profileName: 'faults', roleName: 'faults' });
-    known['delegationSetId'] = await make('delegation-set', { callerReference: 'faults' });
+    known['groupId'] = await create('security-group', group);
+    known['routeTableId'] = await create('route-table', { vpcId, subnetIds: [] });
+    await create('role', { roleName: 'faults', statements: [] });
+    await create('instance-profile', { profileName: 'faults', roleName: 'faults' });
+    known['delegationSetId'] = await create('delegation-set', { callerReference: 'faults' });
     const zone = { domain: 'faults.example.com', delegationSetId: known['delegationSetId'] };
-    known['hostedZoneId'] = await make('hosted-zone', zone);
+    known['hostedZoneId'] = await create('hosted-zone', zone);
   });
   after(async () => {
     for (const client of Object.values(clients)) client.destroy();
@@ -226,10 +229,10 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
   ];
 
   for (const { kind, service, action, params = {}, plan } of CASES) {
-    test(`there is one ${kind} and then none when ${action}`, async (context) => {
+    test(`creates exactly one ${kind} and deletes it when ${action}`, async (context) => {
       for (const [at, [name, faults]] of Object.entries(FAULTS).entries()) {
         await context.test(name, async () => {
-          const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
+          const runner = effectRunner(kind, handlers[kind] as never, settings) as unknown as Runner;
           const input = { owner: someOwner(kind), plan: plan(at + 1) } as HandlerInput;
           for (const effect of faults)
             await cloud.front.fault({ match: { service, action, params, times: 1 }, effect });
@@ -248,8 +251,8 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
     });
   }
 
-  /** What joins one thing to another, and how AWS says that it did so when it was asked before. */
-  const JOINS: readonly (readonly [Kind, action: string, code: string, plan: () => unknown])[] = [
+  /** Calls that attach one resource to another, with the error code that AWS returns for a repeated call. */
+  const ATTACHMENTS: readonly (readonly [Kind, action: string, code: string, plan: () => unknown])[] = [
     [
       'internet-gateway',
       'AttachInternetGateway',
@@ -279,9 +282,9 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       }),
     ],
   ];
-  for (const [kind, action, code, plan] of JOINS) {
-    test(`however long it takes until an earlier ${action} is seen, it is waited for`, async () => {
-      const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
+  for (const [kind, action, code, plan] of ATTACHMENTS) {
+    test(`waits until an earlier ${action} is visible, even beyond the consistency window`, async () => {
+      const runner = effectRunner(kind, handlers[kind] as never, settings) as unknown as Runner;
       const input = { owner: someOwner(kind), plan: plan() } as HandlerInput;
       const effect = { kind: 'error', code, when: 'before' } as const;
       await cloud.front.fault({ match: { service: 'ec2', action, times: 2 }, effect });

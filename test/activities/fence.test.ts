@@ -25,16 +25,16 @@ suite('fences', () => {
   });
   after(() => cloud.stop());
 
-  /** As the keeper of the zone gives a lease. */
-  const give = async (zone: string, number: number) => {
-    const seen = await readLockRecord(cloud.clients.s3, bucket, zone, signal);
-    const holding = { ...seen.holding, ...fenceOf(zone, number) };
-    return writeLockRecord(cloud.clients.s3, bucket, holding, seen, signal);
+  /** Grants a lease, as the zone's lock manager does. */
+  const grantLease = async (zone: string, number: number) => {
+    const current = await readLockRecord(cloud.clients.s3, bucket, zone, signal);
+    const holding = { ...current.holding, ...fenceOf(zone, number) };
+    return writeLockRecord(cloud.clients.s3, bucket, holding, current, signal);
   };
   const documents = () => {
-    const effect = storeDocumentHandler(cloud.clients, { bucket });
+    const handler = storeDocumentHandler(cloud.clients, { bucket });
     const readFence = fenceReader(cloud.clients.s3, bucket);
-    return effectRunner('store-document', effect, { ...SETTINGS, permits: cachedLeaseChecks(readFence) });
+    return effectRunner('store-document', handler, { ...SETTINGS, permits: cachedLeaseChecks(readFence) });
   };
   const inputOf = (zone: string, number: number) => ({
     owner: someOwner('document'),
@@ -46,19 +46,19 @@ suite('fences', () => {
     return true;
   };
 
-  test('an effect goes on under its own fence, and is refused under any other', async () => {
-    await give('zone1', 3);
+  test('allows a mutation with the current fence and refuses a stale one', async () => {
+    await grantLease('zone1', 3);
     const input = inputOf('zone1', 3);
     const ref = await documents().create(input);
-    await give('zone1', 4);
+    await grantLease('zone1', 4);
     await assert.rejects(documents().delete(input), (error: Error) => {
       assert.match(
         error.message,
-        /^Cannot send DeleteObject: "operation-3" has lost its lease on zone "zone1" \(fence 3\); "operation-4" holds it/,
+        /^Cannot send DeleteObject: "operation-3" has lost its lease on zone "zone1" \(fence 3\); "operation-4" now holds the lock/,
       );
       return isFenced(error);
     });
-    assert.equal((await documents().describe(input)).length, 1, 'it is still there');
+    assert.equal((await documents().describe(input)).length, 1, 'the document still exists');
     await assert.rejects(
       documents().create({ ...inputOf('zone1', 3), plan: { ...input.plan, key: 'zones/zone1/b.json' } }),
       isFenced,
@@ -71,56 +71,55 @@ suite('fences', () => {
     assert.deepEqual(await documents().describe({ ...input, known: ref }), []);
   });
 
-  test('a lease that has ended leaves no version behind, in a bucket that keeps them', async () => {
-    for (const number of [1, 2, 3]) await give('zone6', number);
+  test('leaves no old versions of the lock record in a versioned bucket', async () => {
+    for (const number of [1, 2, 3]) await grantLease('zone6', number);
     const { holding } = await readLockRecord(cloud.clients.s3, bucket, 'zone6', signal);
     assert.equal(holding.number, 3);
     assert.equal((await listObjectVersions(cloud.clients.s3, bucket, 'zones/zone6/', signal)).length, 1);
   });
 
-  test('an undo of what is not there needs no leave', async () => {
-    await give('zone2', 9);
+  test('needs no valid lease to undo a resource that does not exist', async () => {
+    await grantLease('zone2', 9);
     await documents().delete(inputOf('zone2', 3));
   });
 
-  test('without its fence a zone is closed, and so is a worker that cannot read it', async () => {
+  test('refuses mutations if the fence is missing or the worker cannot read fences', async () => {
     await assert.rejects(documents().create(inputOf('zone3', 1)), (error: Error) => {
-      assert.match(error.message, /its fence is gone/);
+      assert.match(error.message, /the fence no longer exists/);
       return isFenced(error);
     });
-    const effect = storeDocumentHandler(cloud.clients, { bucket });
-    const blind = effectRunner('store-document', effect, {
+    const handler = storeDocumentHandler(cloud.clients, { bucket });
+    const blind = effectRunner('store-document', handler, {
       ...SETTINGS,
       permits: cachedLeaseChecks(undefined),
     });
     await assert.rejects(blind.create(inputOf('zone3', 1)), /this worker cannot read fences/);
   });
 
-  test('an effect that works on no zone carries none', async () => {
+  test('needs no lease for a resource outside any zone', async () => {
     const { lease: _none, owner, plan } = inputOf('zone4', 1);
     await documents().create({ owner, plan: { ...plan, key: 'shared/document.json' } });
   });
 
-  test('of those who write who holds a zone one is heard, the others are told to look again', async () => {
-    // What is written a second time as it is has the tag that it had, so each round writes something new.
+  test('lets one of several concurrent lock writers win, and makes the others retry', async () => {
+    // Rewriting identical content keeps the ETag, so each round writes new numbers.
     for (const [round, numbers] of Object.entries({
       'the first lease': [1, 2, 3, 4],
       'a later one': [5, 6, 7, 8],
     })) {
-      const seen = await readLockRecord(cloud.clients.s3, bucket, 'zone5', signal);
+      const current = await readLockRecord(cloud.clients.s3, bucket, 'zone5', signal);
       const write = (number: number) =>
         writeLockRecord(
           cloud.clients.s3,
           bucket,
-          { ...seen.holding, ...fenceOf('zone5', number) },
-          seen,
+          { ...current.holding, ...fenceOf('zone5', number) },
+          current,
           signal,
         );
       const ended = await Promise.allSettled(numbers.map(write));
       const refused = ended.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []));
       assert.equal(refused.length, 3, round);
-      for (const reason of refused)
-        assert.match(reason, /^NotYet: .* was written by somebody else in between/);
+      for (const reason of refused) assert.match(reason, /^NotYet: .* was modified concurrently/);
       const winner = numbers[ended.findIndex(({ status }) => status === 'fulfilled')];
       assert.equal((await fenceReader(cloud.clients.s3, bucket)('zone5', signal))?.number, winner);
     }

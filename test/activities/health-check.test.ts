@@ -1,4 +1,4 @@
-/** Names of an environment lead to two zones by weight, and to the other one alone while one is ill. */
+/** Weighted DNS records split an environment's traffic between two zones and skip an unhealthy one. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
@@ -12,7 +12,7 @@ import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;
 
-suite('names that are shared', () => {
+suite('weighted DNS records', () => {
   let cloud: Cloud;
   let hostedZoneId: string;
   before(async () => {
@@ -24,24 +24,24 @@ suite('names that are shared', () => {
   });
   after(() => cloud.stop());
 
-  test('a health check is made once, found by its owner, and deleted twice', async () => {
-    const effect = healthCheckHandler(cloud.clients);
-    const checks = effectRunner('health-check', effect);
+  test('creates a health check once, finds it by owner, and deletes it idempotently', async () => {
+    const handler = healthCheckHandler(cloud.clients);
+    const checks = effectRunner('health-check', handler);
     const input = { owner: someOwner('check'), plan: { domain: `border.zone03.${DOMAIN}`, port: 80 } };
     const ref = await checks.create(input);
     assert.deepEqual(await checks.create(input, { attempt: 2 }), ref);
-    assert.ok(effect.leftovers !== 'with its parent');
+    assert.ok(handler.leftovers !== 'with its parent');
     const scope = { operation: input.owner.operation };
     assert.deepEqual(
-      (await effect.leftovers(scope, { signal })).map(({ id }) => id),
+      (await handler.leftovers(scope, { signal })).map(({ id }) => id),
       [ref.id],
     );
     await checks.delete(input);
     await checks.delete(input);
-    assert.deepEqual(await effect.leftovers(scope, { signal }), []);
+    assert.deepEqual(await handler.leftovers(scope, { signal }), []);
   });
 
-  test('one record becomes two with weights, and one again', async () => {
+  test('replaces a simple record with two weighted records, and back', async () => {
     const names = effectRunner('environment-names', environmentNamesHandler(cloud.clients));
     const to = (zone: string, weight?: number) => ({
       name: `*.${DOMAIN}`,
@@ -71,29 +71,29 @@ suite('names that are shared', () => {
   });
 });
 
-test('of weighted records one is answered that is healthy, and one without weight only where no other is', () => {
+test('picks a healthy weighted record, and one with weight 0 only if no other is healthy', () => {
   const to = (identifier: string, weight: number): RecordSet => ({
     name: '*.x.',
     type: 'CNAME',
     values: [identifier],
     weighted: { identifier, weight, healthCheckId: identifier },
   });
-  const answered = (drawn: number, records: RecordSet[], ...ill: string[]) =>
+  const pick = (drawn: number, records: RecordSet[], ...unhealthy: string[]) =>
     pickWeightedRecord(
       records,
-      ill.map((id) => ({ id, isHealthy: false })),
+      unhealthy.map((id) => ({ id, isHealthy: false })),
       drawn,
     ).values[0];
   const both = [to('a', 90), to('b', 10)];
   assert.deepEqual(
-    [0, 0.89, 0.91].map((drawn) => answered(drawn, both)),
+    [0, 0.89, 0.91].map((drawn) => pick(drawn, both)),
     ['a', 'a', 'b'],
   );
   assert.deepEqual(
-    [0, 0.99].map((drawn) => answered(drawn, both, 'a')),
+    [0, 0.99].map((drawn) => pick(drawn, both, 'a')),
     ['b', 'b'],
   );
-  assert.equal(answered(0, both, 'a', 'b'), 'a');
+  assert.equal(pick(0, both, 'a', 'b'), 'a');
   const standby = [to('a', 100), to('b', 0)];
-  assert.deepEqual([answered(0.99, standby), answered(0.99, standby, 'a')], ['a', 'b']);
+  assert.deepEqual([pick(0.99, standby), pick(0.99, standby, 'a')], ['a', 'b']);
 });

@@ -1,4 +1,4 @@
-/** A machine that EC2 and the manifest of its zone know, as operations leave them before certificates are signed. */
+/** Fixtures for machines that exist in EC2 and in their zone's manifest, but have no certificates yet. */
 import { CreateSecurityGroupCommand, CreateSubnetCommand, CreateVpcCommand } from '@aws-sdk/client-ec2';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
@@ -18,7 +18,7 @@ import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
 
-/** Machines of one role in a zone of its own; answers what their certificates are made from, by slot. */
+/** Creates machines of one role in a new zone. Returns the input of each one's certificate step, by slot. */
 export async function knownMachines(
   cloud: Cloud,
   bucket: string,
@@ -67,7 +67,7 @@ export async function knownMachines(
         metadataHopLimit: 1,
       },
     };
-    // EC2 sees a new profile only after a while.
+    // A new instance profile takes a while to reach EC2.
     const instance = await untilSettled((attempt) => instances.create(input, { attempt }));
     note(instanceStep(`${role}-${slot}`), 'instance', instance);
     const facts = {
@@ -101,7 +101,7 @@ export async function knownMachines(
   return machines;
 }
 
-/** As the next write of the operation would: the manifest knows what was signed. */
+/** Records signed certificates in the manifest, as the operation's next write would. */
 export async function noteCertificates(
   { clients }: Cloud,
   { owner, plan }: { readonly owner: Owner; readonly plan: object },
@@ -111,21 +111,21 @@ export async function noteCertificates(
   const name = { bucket: (plan as { bucket: string }).bucket, key: manifestKey(owner.zone ?? '') };
   const { manifest } = await mustReadManifest(clients.s3, name, signal);
   const entry = { step: owner.step, kind: 'machine-certificates', owner, plan, ref } as const;
-  const noted = { ...withEntry(manifest, entry, manifest.updatedAt), operation: 'somebody.later' };
+  const noted = { ...withEntry(manifest, entry, manifest.updatedAt), operation: 'another.later' };
   await putObject(clients.s3, name, JSON.stringify(noted), undefined, { signal });
 }
 
-/** Those that `recordServices` gives each service, and those of its instances that a roll is about to end. */
-export const [CREDENTIALS, FORMER] = ['own', 'former'].map(
+/** The credentials of the services of `recordServices`, and those of their previous generation. */
+export const [CREDENTIALS, FORMER_CREDENTIALS] = ['own', 'former'].map(
   (name) =>
     serviceSchema.parse({ service_credentials: [{ name, enable_server: false }] }).service_credentials,
 ) as [Credential[], Credential[]];
 
 /**
- * As an operation writes down where services run: each on one instance.
+ * Writes a services record that places each service on one EC2 instance.
  *
- * @param more of what each of them was specified with
- * @param former of what its older instances were
+ * @param more additional fields for each service's spec
+ * @param former record fields that describe its previous generation
  */
 export async function recordServices(
   { clients: { s3 } }: Cloud,
@@ -133,12 +133,12 @@ export async function recordServices(
   zone: string,
   services: Readonly<Record<string, string>>,
   more: object = { service_credentials: CREDENTIALS },
-  former: object = { formerCredentials: [FORMER] },
+  former: object = { formerCredentials: [FORMER_CREDENTIALS] },
 ): Promise<void> {
   const { signal } = new AbortController();
   const key = manifestKey(zone);
   const { manifest } = await mustReadManifest(s3, { bucket, key }, signal);
-  // Their plans are none here, and no other worker is asked for.
+  // Drop node admissions: these fixtures have no real plans for them.
   const made = manifest.made.filter(({ kind }) => kind !== 'node-admission');
   await putObject(s3, { bucket, key }, JSON.stringify({ ...manifest, made }), undefined, { signal });
   const { createdAt: at } = manifest;

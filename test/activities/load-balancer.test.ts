@@ -1,4 +1,4 @@
-/** A load balancer and the tags of a zone. */
+/** The load balancer handler, and retagging a zone's resources. */
 import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -14,38 +14,38 @@ import { deleteUntilGone, effectRunner, inActivity, someOwner, untilSettled } fr
 
 const { signal } = new AbortController();
 
-suite('a load balancer', () => {
+suite('the load balancer handler', () => {
   let cloud: Cloud;
-  let effects: ReturnType<typeof createAwsHandlers>;
+  let handlers: ReturnType<typeof createAwsHandlers>;
   let plan: PlanOf<'load-balancer'>;
-  const make = async (kind: keyof typeof effects, planned: object, tags = {}) =>
+  const create = async (kind: keyof typeof handlers, planned: object, tags = {}) =>
     (
-      await effectRunner(kind, effects[kind] as never).create({
+      await effectRunner(kind, handlers[kind] as never).create({
         owner: someOwner(kind),
         plan: planned as never,
         tags,
       })
     ).id;
-  const runner = () => effectRunner('load-balancer', effects['load-balancer']);
+  const runner = () => effectRunner('load-balancer', handlers['load-balancer']);
   const portsOf = (arn: string) => new LoadBalancerPorts(cloud.clients.elb, arn, signal).list();
   const inventory = () => cloud.front.get('inventory') as Promise<InventoryItem[]>;
-  const balancing = async () =>
+  const elbResourceNames = async () =>
     (await inventory()).filter(({ id }) => id.includes(':elasticloadbalancing:')).map(({ name }) => name);
 
   before(async () => {
     cloud = await startCloud();
-    effects = createAwsHandlers(cloud.clients, { bucket: await cloud.bucket('store') });
+    handlers = createAwsHandlers(cloud.clients, { bucket: await cloud.bucket('store') });
     const [cidr, availabilityZone] = ['172.16.0.0/26', cloud.zoneA];
-    const vpcId = await make('vpc', { cidr });
-    await make('internet-gateway', { vpcId });
+    const vpcId = await create('vpc', { cidr });
+    await create('internet-gateway', { vpcId });
     plan = {
       name: 'zw-test',
       vpcId,
       ports: [80, 443],
       targets: ['172.16.0.10', '172.16.0.11'],
       showsClients: true,
-      subnetIds: [await make('subnet', { vpcId, cidr, availabilityZone, reserved: borderRanges(cidr) })],
-      securityGroupId: await make('security-group', { vpcId, groupName: 'test', description: 'test' }),
+      subnetIds: [await create('subnet', { vpcId, cidr, availabilityZone, reserved: borderRanges(cidr) })],
+      securityGroupId: await create('security-group', { vpcId, groupName: 'test', description: 'test' }),
     };
   });
   after(() => cloud.stop());
@@ -57,7 +57,7 @@ suite('a load balancer', () => {
     'CreateListener',
     'DeleteListener',
   ])
-    test(`is there once and then not at all, when the answer to ${action} is lost`, async () => {
+    test(`creates and deletes exactly one if the response to ${action} is lost`, async () => {
       const effect = { kind: 'error', code: 'InternalFailure', status: 500, when: 'after' } as const;
       await cloud.front.fault({ match: { service: 'elasticloadbalancing', action, times: 1 }, effect });
       const input = { owner: someOwner(), plan };
@@ -66,18 +66,20 @@ suite('a load balancer', () => {
         (await runner().describe(input)).map((one) => [one.ref, one.mismatch, one.lacks]),
         [[ref, [], undefined]],
       );
-      assert.deepEqual(await balancing(), ['zw-test', 'zw-test-443', 'zw-test-80']);
+      assert.deepEqual(await elbResourceNames(), ['zw-test', 'zw-test-443', 'zw-test-80']);
       await deleteUntilGone(runner().delete, input);
       await runner().delete(input);
-      assert.deepEqual(await balancing(), []);
+      assert.deepEqual(await elbResourceNames(), []);
     });
 
-  test('takes no address of a border, is changed where it stands, and says what it lacks', async () => {
+  test("avoids the borders' addresses, updates in place, and reports a missing listener", async () => {
     const input = { owner: someOwner(), plan };
     const known = await runner().create(input);
-    const card = cloud.front.network.model?.interfaces.find(({ instanceId }) => instanceId === known.id);
-    assert.match(card?.privateIp ?? '', /\.2\d$/);
-    await assert.rejects(runner().create({ ...input, owner: someOwner() }), /not made by this operation/);
+    const networkInterface = cloud.front.network.model?.interfaces.find(
+      ({ instanceId }) => instanceId === known.id,
+    );
+    assert.match(networkInterface?.privateIp ?? '', /\.2\d$/);
+    await assert.rejects(runner().create({ ...input, owner: someOwner() }), /not created by this operation/);
     const next = { ...plan, ports: [80, 6379], targets: ['172.16.0.11'] };
     for (let times = 0; times < 2; times++) await runner().effect.amend?.(known, next, [plan], { signal });
     await untilSettled(() => runner().ready({ ...input, known }));
@@ -93,24 +95,24 @@ suite('a load balancer', () => {
     await deleteUntilGone(runner().delete, input);
   });
 
-  test('that somebody has deleted leaves its groups to the sweep', async () => {
+  test('finds the target groups of an externally deleted load balancer as leftovers', async () => {
     const owner = someOwner();
     const { id } = await runner().create({ owner, plan });
     const left = () =>
-      findLeftovers(effects, { scope: { operation: owner.operation }, kinds: ['load-balancer'] }, signal);
+      findLeftovers(handlers, { scope: { operation: owner.operation }, kinds: ['load-balancer'] }, signal);
     assert.equal((await left()).length, 1);
     await cloud.clients.elb.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }));
     for (const { leftover } of await left())
       await runner().effect.remove(leftover.ref as never, undefined, { signal });
-    assert.deepEqual(await balancing(), []);
+    assert.deepEqual(await elbResourceNames(), []);
   });
 
-  test('gets other tags with all else of its zone, and keeps those that say whose it is', async () => {
+  test("retags it with the zone's other resources and keeps the ownership tags", async () => {
     const tags = { team: 'a', old: 'yes', third: '3', fourth: '4' };
-    await make('load-balancer', plan, tags);
-    await make('role', { roleName: 'test', statements: [] }, tags);
-    await make('instance-profile', { profileName: 'test', roleName: 'test' }, tags);
-    await make(
+    await create('load-balancer', plan, tags);
+    await create('role', { roleName: 'test', statements: [] }, tags);
+    await create('instance-profile', { profileName: 'test', roleName: 'test' }, tags);
+    await create(
       'hosted-zone',
       { domain: 'zone.local', vpc: { id: plan.vpcId, region: cloud.aws.region } },
       tags,
@@ -119,7 +121,7 @@ suite('a load balancer', () => {
     assert.equal((await own()).filter((item) => item.tags['team'] === 'a').length, 6);
     for (const changes of [{ team: 'b' }, { old: null }])
       await inActivity(() =>
-        tagMutations(cloud.clients, effects)['zone.tagged']({
+        tagMutations(cloud.clients, handlers)['zone.tagged']({
           zone: 'zone03',
           environment: 'prod.example.com',
           tags: changes,

@@ -46,7 +46,7 @@ const contextOf = (owner: Owner, attempt: number) => ({
   signal,
 });
 
-suite('effects of machines', () => {
+suite('resource handlers for machines', () => {
   let cloud: Cloud;
   let plan: PlanOf<'instance'>;
 
@@ -79,9 +79,9 @@ suite('effects of machines', () => {
   });
   after(() => cloud.stop());
 
-  test('a role that a crash left without its policy is adopted and gets it', async () => {
-    const effect = roleHandler(cloud.clients);
-    const role = effectRunner('role', effect);
+  test('adopts a role that a crash left without its policy, and adds the policy', async () => {
+    const handler = roleHandler(cloud.clients);
+    const role = effectRunner('role', handler);
     const statements = [
       {
         Effect: 'Allow' as const,
@@ -90,7 +90,7 @@ suite('effects of machines', () => {
       },
     ];
     const input = { owner: someOwner('role'), plan: { roleName: 'zone03-worker', statements } };
-    const bare = await effect.create(input.plan, contextOf(input.owner, 1));
+    const bare = await handler.create(input.plan, contextOf(input.owner, 1));
     assert.deepEqual(await role.create(input, { attempt: 2 }), bare);
     assert.deepEqual(await role.create(input), bare);
     assert.match(bare.arn, new RegExp(`role${IAM_PATH}zone03-worker$`));
@@ -102,15 +102,15 @@ suite('effects of machines', () => {
     await role.delete(other);
     assert.equal((await role.describe(input)).length, 1);
     const scope = { zone: 'zone03', environment: 'prod.example.com' };
-    assert.ok(effect.leftovers !== 'with its parent');
-    const left = await effect.leftovers(scope, { signal });
+    assert.ok(handler.leftovers !== 'with its parent');
+    const left = await handler.leftovers(scope, { signal });
     assert.deepEqual(left.find(({ id }) => id === bare.id)?.step, 'role');
     await role.delete(input);
     await role.delete(input);
     assert.deepEqual(await role.describe(input), []);
   });
 
-  test('a role of that name with our tags but another path is neither adopted nor deleted', async () => {
+  test('neither adopts nor deletes a role with the same name and tags but another path', async () => {
     const role = effectRunner('role', roleHandler(cloud.clients));
     const input = { owner: someOwner('role'), plan: { roleName: 'planted', statements: [] } };
     const command = new CreateRoleCommand({
@@ -127,14 +127,14 @@ suite('effects of machines', () => {
     assert.equal((await role.describe(input)).length, 1);
   });
 
-  test('an instance profile that a crash left empty gets its role', async () => {
-    const effect = instanceProfileHandler(cloud.clients);
-    const profile = effectRunner('instance-profile', effect);
+  test('adds the role to an instance profile that a crash left empty', async () => {
+    const handler = instanceProfileHandler(cloud.clients);
+    const profile = effectRunner('instance-profile', handler);
     const input = {
       owner: someOwner('profile'),
       plan: { profileName: 'zone03-worker', roleName: 'machine' },
     };
-    const empty = await effect.create(input.plan, contextOf(input.owner, 1));
+    const empty = await handler.create(input.plan, contextOf(input.owner, 1));
     assert.deepEqual(await profile.create(input, { attempt: 2 }), empty);
     assert.deepEqual(await profile.create(input), empty);
     const other = { ...input, plan: { ...input.plan, roleName: 'another' } };
@@ -144,7 +144,7 @@ suite('effects of machines', () => {
     assert.deepEqual(await profile.describe(input), []);
   });
 
-  test('a launch that comes too early is sent again by itself, while it is young', async (t) => {
+  test('retries a launch within the attempt while its instance profile is still propagating', async (t) => {
     const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const input = { owner: someOwner('early'), plan };
     const message = 'Invalid IAM Instance Profile name';
@@ -158,7 +158,7 @@ suite('effects of machines', () => {
     await deleteUntilGone(instance.delete, input);
   });
 
-  test('an instance has the tenancy of its plan', async () => {
+  test('launches an instance with the planned tenancy', async () => {
     const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const input = { owner: someOwner('dedicated'), plan: { ...plan, tenancy: 'dedicated' as const } };
     const ref = await untilSettled(() => instance.create(input));
@@ -169,7 +169,7 @@ suite('effects of machines', () => {
     await deleteUntilGone(instance.delete, input);
   });
 
-  test('an instance is created once, is as planned, and is deleted until terminated', async () => {
+  test('creates an instance once, as planned, and waits for its termination on delete', async () => {
     const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const input = { owner: someOwner('instance'), plan: { ...plan, privateIp: '10.8.0.10' } };
     const ref = await instance.create(input);
@@ -192,17 +192,17 @@ suite('effects of machines', () => {
     await assert.rejects(instance.ready({ ...input, known: ref }), { type: 'MachineFailed' });
   });
 
-  test('two requests with one token make one instance', async () => {
-    const effect = instanceHandler(cloud.clients);
+  test('creates one instance for two requests with the same client token', async () => {
+    const handler = instanceHandler(cloud.clients);
     const owner = someOwner('instance');
-    const refs = await Promise.all([1, 2].map(() => effect.create(plan, contextOf(owner, 1))));
+    const refs = await Promise.all([1, 2].map(() => handler.create(plan, contextOf(owner, 1))));
     assert.equal(refs[0]?.id, refs[1]?.id);
-    await deleteUntilGone(effectRunner('instance', effect).delete, { owner, plan });
+    await deleteUntilGone(effectRunner('instance', handler).delete, { owner, plan });
   });
 
-  test('a request for an instance is the same in every attempt', async () => {
+  test('sends the same RunInstances request in every attempt', async () => {
     const sent: unknown[] = [];
-    const effect = instanceHandler({
+    const handler = instanceHandler({
       ec2: {
         send: (command: { input: unknown }) => {
           sent.push(command.input);
@@ -212,7 +212,7 @@ suite('effects of machines', () => {
       s3: cloud.clients.s3,
     });
     const instance = effectRunner('instance', {
-      ...effect,
+      ...handler,
       describe: () => Promise.resolve([]),
     });
     const input = { owner: someOwner('instance'), plan };
@@ -223,7 +223,7 @@ suite('effects of machines', () => {
     assert.equal((sent[0] as { ClientToken: string }).ClientToken.length, 64);
   });
 
-  test('an Elastic IP is associated once and never taken away from another', async () => {
+  test('associates an Elastic IP once and never takes it from another network interface', async () => {
     const addresses = effectRunner('elastic-ip', elasticIpHandler(cloud.clients));
     const associations = effectRunner('elastic-ip-association', elasticIpAssociationHandler(cloud.clients));
     const instance = effectRunner('instance', instanceHandler(cloud.clients));
@@ -247,14 +247,14 @@ suite('effects of machines', () => {
     await deleteUntilGone(instance.delete, machine);
   });
 
-  test('address and data of a machine outlive it, and the next one has them', async () => {
+  test("keeps a machine's network interface and data volume for its replacement", async () => {
     const { clients, front } = cloud;
     const instances = effectRunner('instance', instanceHandler(clients));
     const interfaces = effectRunner('network-interface', networkInterfaceHandler(clients));
     const volumes = effectRunner('data-volume', dataVolumeHandler(clients));
     const { subnetId, securityGroupIds } = plan;
     const { Subnets } = await clients.ec2.send(new DescribeSubnetsCommand({ SubnetIds: [subnetId] }));
-    const place = {
+    const interfaceInput = {
       owner: someOwner('interface'),
       plan: { subnetId, securityGroupIds, privateIp: '10.8.0.40' },
     };
@@ -266,26 +266,26 @@ suite('effects of machines', () => {
         volume: { sizeGib: 8, type: 'io2' as const, iops: 500 },
       },
     };
-    const [networkInterface, volume] = [await interfaces.create(place), await volumes.create(disk)];
-    assert.deepEqual(await interfaces.create(place), networkInterface);
+    const [networkInterface, volume] = [await interfaces.create(interfaceInput), await volumes.create(disk)];
+    assert.deepEqual(await interfaces.create(interfaceInput), networkInterface);
     assert.deepEqual(await volumes.create(disk), volume);
     await untilSettled(() => volumes.ready({ ...disk, known: volume }));
     const slot = { ...plan, networkInterfaceId: networkInterface.id, volumeId: volume.id };
     const ids: string[] = [];
     for (const name of ['first', 'second']) {
       const machine = { owner: someOwner(name), plan: { ...slot, privateIp: '10.8.0.40' } };
-      // EC2 attaches nothing to an instance that is still pending: the activity comes back then.
+      // EC2 cannot attach a volume to a pending instance, so the activity is retried.
       const { id, privateIp } = await untilSettled((attempt) => instances.create(machine, { attempt }));
       assert.equal(privateIp, '10.8.0.40');
       ids.push(id);
       await until(async () => front.machines.attached.length === ids.length);
-      // What is in use stays, and is named by its own step only.
+      // Attached resources cannot be deleted, and are not leftovers of the instance's operation.
       await assert.rejects(volumes.delete(disk), { type: 'NotYet' });
-      await assert.rejects(interfaces.delete(place), { type: 'NotYet' });
+      await assert.rejects(interfaces.delete(interfaceInput), { type: 'NotYet' });
       const scope = { operation: machine.owner.operation };
-      for (const { effect } of [volumes, interfaces]) {
-        assert.ok(effect.leftovers !== 'with its parent');
-        assert.deepEqual(await effect.leftovers(scope, { signal }), []);
+      for (const { effect: handler } of [volumes, interfaces]) {
+        assert.ok(handler.leftovers !== 'with its parent');
+        assert.deepEqual(await handler.leftovers(scope, { signal }), []);
       }
       await deleteUntilGone(instances.delete, machine);
     }
@@ -294,12 +294,12 @@ suite('effects of machines', () => {
       ids.map((id) => `${volume.id} 8 ${id}`),
     );
     await deleteUntilGone(volumes.delete, disk);
-    await deleteUntilGone(interfaces.delete, place);
-    assert.deepEqual([await volumes.describe(disk), await interfaces.describe(place)], [[], []]);
+    await deleteUntilGone(interfaces.delete, interfaceInput);
+    assert.deepEqual([await volumes.describe(disk), await interfaces.describe(interfaceInput)], [[], []]);
     assert.ok(front.machines.removed.includes(volume.id));
   });
 
-  test('an image is made of a stopped instance, verified, found, and deleted with its snapshots', async () => {
+  test('creates an image from a stopped instance, verifies and finds it, and deletes it with its snapshots', async () => {
     const { ec2 } = cloud.clients;
     const instances = effectRunner('instance', instanceHandler(cloud.clients));
     const images = effectRunner('image', imageHandler(cloud.clients));
@@ -365,13 +365,13 @@ suite('effects of machines', () => {
     await deleteUntilGone(instances.delete, machine);
   });
 
-  test('snapshots that a crash left after their image was deregistered are deleted', async () => {
+  test('deletes snapshots that a crash left after their image was deregistered', async () => {
     const { ec2 } = cloud.clients;
     const instances = effectRunner('instance', instanceHandler(cloud.clients));
     const images = effectRunner('image', imageHandler(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
     const builder = await instances.create(machine);
-    // EC2 takes no image of an instance that is still pending.
+    // EC2 cannot create an image from a pending instance.
     await untilSettled(() => instances.ready({ ...machine, known: builder }));
     const input = {
       owner: someOwner('image'),
@@ -392,7 +392,7 @@ suite('effects of machines', () => {
     await deleteUntilGone(instances.delete, machine);
   });
 
-  test('a builder that powered itself off before anybody looked was ready; one that EC2 lost was not', async () => {
+  test('treats a builder that already powered itself off as ready, unless shutdown should terminate it', async () => {
     const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const { machines } = cloud.front;
     const builder = { owner: someOwner('builder'), plan };
@@ -405,12 +405,12 @@ suite('effects of machines', () => {
     );
     assert.equal(stopped.code, 'Client.InstanceInitiatedShutdown');
     await instance.ready({ ...builder, known: ref });
-    const fleeting = { ...builder, plan: { ...plan, shutdownBehavior: 'terminate' as const } };
-    await assert.rejects(instance.ready({ ...fleeting, known: ref }), { type: 'MachineFailed' });
+    const terminating = { ...builder, plan: { ...plan, shutdownBehavior: 'terminate' as const } };
+    await assert.rejects(instance.ready({ ...terminating, known: ref }), { type: 'MachineFailed' });
     await deleteUntilGone(instance.delete, builder);
   });
 
-  test('a machine that somebody changed since is deleted, not forgotten', async () => {
+  test('deletes a recorded instance even if it was modified externally', async () => {
     const { ec2 } = cloud.clients;
     const instances = effectRunner('instance', instanceHandler(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
@@ -430,7 +430,7 @@ suite('effects of machines', () => {
     assert.equal(Reservations?.[0]?.Instances?.[0]?.State?.Name, 'terminated');
   });
 
-  test('console output is kept in the store', async () => {
+  test('saves the console output in the zone store', async () => {
     const { ec2, s3 } = cloud.clients;
     await cloud.bucket('console');
     const instances = effectRunner('instance', instanceHandler(cloud.clients));

@@ -10,7 +10,7 @@ import { inActivity, SETTINGS } from './run-effect.ts';
 
 const { signal } = new AbortController();
 
-test('a manifest of more than a megabyte is read and changed', async (t) => {
+test('reads and updates a manifest larger than one megabyte', async (t) => {
   const cloud = await startCloud();
   t.after(() => cloud.stop());
   const name = { bucket: await cloud.bucket('store'), key: manifestKey('zone03') };

@@ -22,7 +22,7 @@ const contextOf = (owner: Owner, attempt: number) => ({
   signal,
 });
 
-suite('effects of names', () => {
+suite('resource handlers for DNS', () => {
   let cloud: Cloud;
   let delegationSetId: string;
   let nameServers: readonly string[];
@@ -37,7 +37,7 @@ suite('effects of names', () => {
   });
   after(() => cloud.stop());
 
-  test('the delegation set of an account is the same for every zone, and never deleted', async () => {
+  test('shares one delegation set between all zones of an account and never deletes it', async () => {
     const sets = effectRunner('delegation-set', delegationSetHandler(cloud.clients));
     const input = { owner: someOwner('set'), plan: { callerReference: 'zonewright-123456789012' } };
     assert.deepEqual(await sets.create(input), { id: delegationSetId, nameServers });
@@ -46,14 +46,14 @@ suite('effects of names', () => {
     assert.equal((await sets.describe(input)).length, 1);
   });
 
-  test('a hosted zone is created once, tagged after a crash, and deleted with its records', async () => {
-    const effect = hostedZoneHandler(cloud.clients);
-    const zones = effectRunner('hosted-zone', effect);
+  test('creates a hosted zone once, tags it after a crash, and deletes it with its records', async () => {
+    const handler = hostedZoneHandler(cloud.clients);
+    const zones = effectRunner('hosted-zone', handler);
     const input = {
       owner: someOwner('zone'),
       plan: { domain: 'zone03.prod.example.com', delegationSetId },
     };
-    const bare = await effect.create(input.plan, contextOf(input.owner, 1));
+    const bare = await handler.create(input.plan, contextOf(input.owner, 1));
     assert.deepEqual(bare.nameServers, nameServers);
     assert.deepEqual(await zones.create(input, { attempt: 2 }), bare);
     assert.deepEqual(await zones.create(input), bare);
@@ -64,10 +64,10 @@ suite('effects of names', () => {
       { operation: input.owner.operation },
       { zone: 'zone03', environment: 'prod.example.com' },
     ];
-    assert.ok(effect.leftovers !== 'with its parent');
+    assert.ok(handler.leftovers !== 'with its parent');
     for (const scope of scopes) {
       assert.deepEqual(
-        (await effect.leftovers(scope, { signal })).map(({ id, step }) => [id, step]),
+        (await handler.leftovers(scope, { signal })).map(({ id, step }) => [id, step]),
         [[bare.id, 'zone']],
       );
     }
@@ -94,7 +94,7 @@ suite('effects of names', () => {
     assert.deepEqual(await zones.describe(input), []);
   });
 
-  test('a hosted zone goes with however many records it has', async () => {
+  test('deletes a hosted zone with more records than fit in one request', async () => {
     const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const domain = 'zone09.prod.example.com';
     const input = { owner: someOwner('zone'), plan: { domain, delegationSetId } };
@@ -118,7 +118,7 @@ suite('effects of names', () => {
         }),
       );
     await add(900, () => ({}), '192.0.2.1');
-    // More than a page of one name, more records than a request takes, and more characters.
+    // Exceed three limits: a page of records with one name, records per request, and characters per request.
     await add(310, (at) => ({ Name: `web.${domain}`, SetIdentifier: `s${at}`, Weight: 1 }), '192.0.2.2');
     const text = `"${'x'.repeat(150)}"`;
     for (const part of ['a', 'b'])
@@ -127,7 +127,7 @@ suite('effects of names', () => {
     assert.deepEqual(await zones.describe(input), []);
   });
 
-  test('a hosted zone of that name that somebody else made is neither adopted nor deleted', async () => {
+  test('neither adopts nor deletes a foreign hosted zone with the same name', async () => {
     const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const create = new CreateHostedZoneCommand({
       Name: 'zone04.prod.example.com',
@@ -143,7 +143,7 @@ suite('effects of names', () => {
     assert.equal((await zones.describe(input)).length, 1);
   });
 
-  test('records are written as one batch, wait for all name servers, and go as they came', async () => {
+  test('writes records in one batch, waits for propagation, and deletes only matching records', async () => {
     const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const records = effectRunner('dns-records', dnsRecordsHandler(cloud.clients));
     const zone = { owner: someOwner('zone'), plan: { domain: 'zone05.prod.example.com', delegationSetId } };
@@ -193,9 +193,9 @@ suite('effects of names', () => {
     await records.delete(input);
   });
 
-  test('a delegation that was forgotten in the parent is left over of its zone', async () => {
-    const effect = dnsRecordsHandler(cloud.clients);
-    const records = effectRunner('dns-records', effect);
+  test("reports a delegation that remains in the parent hosted zone as the zone's leftover", async () => {
+    const handler = dnsRecordsHandler(cloud.clients);
+    const records = effectRunner('dns-records', handler);
     const create = new CreateHostedZoneCommand({ Name: 'prod.example.com', CallerReference: 'parent' });
     const { HostedZone } = await cloud.clients.route53.send(create);
     const hostedZoneId = HostedZone?.Id?.split('/').at(-1) ?? '';
@@ -207,15 +207,15 @@ suite('effects of names', () => {
     };
     const input = { owner: someOwner('delegation'), plan: { hostedZoneId, records: [delegation] } };
     await records.create(input);
-    assert.ok(effect.leftovers !== 'with its parent');
-    const find = effect.leftovers;
+    assert.ok(handler.leftovers !== 'with its parent');
+    const find = handler.leftovers;
     const scope = { zone: 'zone06', environment: 'prod.example.com' };
     const left = await find(scope, { signal });
     assert.deepEqual(
       left.map(({ id }) => id),
       [`${hostedZoneId}/zone06.prod.example.com NS`],
     );
-    for (const { ref } of left) await effect.remove(ref, undefined, { signal });
+    for (const { ref } of left) await handler.remove(ref, undefined, { signal });
     assert.deepEqual(await find(scope, { signal }), []);
     assert.deepEqual(await records.describe(input), []);
   });

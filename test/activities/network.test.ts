@@ -55,7 +55,7 @@ const contextOf = (owner: Owner, attempt: number) => ({
   signal,
 });
 
-suite('effects of the network', () => {
+suite('resource handlers for the network', () => {
   let cloud: Cloud;
   let vpcId: string;
   let subnetId: string;
@@ -71,7 +71,7 @@ suite('effects of the network', () => {
   });
   after(() => cloud.stop());
 
-  test('a VPC is created once, deleted twice, and has DNS names', async () => {
+  test('creates a VPC once, with DNS hostnames, and deletes it idempotently', async () => {
     const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.0.0/23' } };
     const ref = await vpc.create(input);
@@ -84,7 +84,7 @@ suite('effects of the network', () => {
     assert.deepEqual(await vpc.describe(input), []);
   });
 
-  test('a planted VPC is neither adopted nor deleted', async () => {
+  test('neither adopts nor deletes a VPC that has our tags but differs from the plan', async () => {
     const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.2.0/23' } };
     const { Vpc } = await cloud.clients.ec2.send(
@@ -108,13 +108,13 @@ suite('effects of the network', () => {
     assert.equal(Vpcs.length, 1);
   });
 
-  test('of two VPCs the one that the history knows stays, else that of the lowest attempt', async () => {
-    const effect = vpcHandler(cloud.clients);
-    const vpc = effectRunner('vpc', effect);
+  test('keeps the recorded one of two duplicate VPCs, or else the one from the earliest attempt', async () => {
+    const handler = vpcHandler(cloud.clients);
+    const vpc = effectRunner('vpc', handler);
     for (const known of [false, true]) {
       const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.4.0/23' } };
-      const late = await effect.create(input.plan, contextOf(input.owner, 2));
-      const early = await effect.create(input.plan, contextOf(input.owner, 1));
+      const late = await handler.create(input.plan, contextOf(input.owner, 2));
+      const early = await handler.create(input.plan, contextOf(input.owner, 1));
       const expected = known ? late : early;
       assert.deepEqual(await vpc.create(known ? { ...input, known: late } : input, { attempt: 3 }), expected);
       const left = await vpc.describe(input);
@@ -126,30 +126,30 @@ suite('effects of the network', () => {
   });
 
   for (const [what, attempt] of Object.entries({
-    'after an answer that was lost': { attempt: 2 },
-    'after a worker that died when an earlier request was refused': {
+    'after a lost response': { attempt: 2 },
+    'after a rejected request followed by a worker crash': {
       attempt: 3,
       heartbeatDetails: { clearAfter: 1 },
     },
   }))
-    test(`${what}, nothing is created before the consistency window closes`, async () => {
-      const effect = vpcHandler(cloud.clients);
+    test(`waits for the consistency window before creating again ${what}`, async () => {
+      const handler = vpcHandler(cloud.clients);
       const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
-      const made: { id: string }[] = [];
-      let looks = 0;
-      const late: typeof effect = {
-        ...effect,
+      const created: { id: string }[] = [];
+      let describeCalls = 0;
+      const late: typeof handler = {
+        ...handler,
         describe: async (plan, context) => {
-          if (++looks === 3) made.push(await effect.create(plan, contextOf(input.owner, 1)));
-          return effect.describe(plan, context);
+          if (++describeCalls === 3) created.push(await handler.create(plan, contextOf(input.owner, 1)));
+          return handler.describe(plan, context);
         },
       };
       const settings = { ...SETTINGS, consistencyWindowMs: 60_000 };
-      assert.deepEqual(await effectRunner('vpc', late, settings).create(input, attempt), made[0]);
-      assert.equal((await effectRunner('vpc', effect).describe(input)).length, 1);
+      assert.deepEqual(await effectRunner('vpc', late, settings).create(input, attempt), created[0]);
+      assert.equal((await effectRunner('vpc', handler).describe(input)).length, 1);
     });
 
-  test('after a refusal nothing is waited for', async () => {
+  test('does not wait for the consistency window after a rejected request', async () => {
     const vpc = effectRunner('vpc', vpcHandler(cloud.clients), {
       ...SETTINGS,
       consistencyWindowMs: 3_600_000,
@@ -158,7 +158,7 @@ suite('effects of the network', () => {
     await vpc.create(input, { attempt: 2, heartbeatDetails: { clearAfter: 1 } });
   });
 
-  test('nor after attempts that were refused before they could create anything', async () => {
+  test('does not wait for the consistency window after throttled attempts', async () => {
     const settings = { ...SETTINGS, consistencyWindowMs: 3_600_000 };
     const vpc = effectRunner('vpc', vpcHandler(cloud.clients), settings) as unknown as Runner;
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
@@ -170,7 +170,7 @@ suite('effects of the network', () => {
     await persist(vpc, input);
   });
 
-  test('what is known is deleted also when somebody took its tags away', async () => {
+  test('deletes a recorded resource even if its tags were removed', async () => {
     const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
     const known = await vpc.create(input);
@@ -181,39 +181,39 @@ suite('effects of the network', () => {
     await vpc.delete({ ...input, known });
   });
 
-  test('an abort does not give up a request that is under way: its answer says what has to be undone', async () => {
+  test('completes an in-flight create request on cancellation, so that its result can be undone', async () => {
     const environment = new MockActivityEnvironment();
-    const effect = vpcHandler(cloud.clients);
-    const interrupted: typeof effect = {
-      ...effect,
+    const handler = vpcHandler(cloud.clients);
+    const interrupted: typeof handler = {
+      ...handler,
       create: async (plan, context) => {
         environment.cancel();
         await sleep(20);
         assert.equal(context.signal.aborted, false);
-        return effect.create(plan, context);
+        return handler.create(plan, context);
       },
     };
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.12.0/23' }, lease: { none: 'test' } };
     const { 'vpc.create': create } = handlerActivities('vpc', interrupted, SETTINGS);
-    const made = await environment.run(() =>
+    const created = await environment.run(() =>
       (create as (given: typeof input) => Promise<{ id: string }>)(input),
     );
-    const found = await effectRunner('vpc', effect).describe(input);
+    const found = await effectRunner('vpc', handler).describe(input);
     assert.deepEqual(
       found.map(({ ref }) => ref),
-      [made],
+      [created],
     );
   });
 
-  test('the undo of a step that has not answered waits until nothing can appear any more', async () => {
-    const effect = vpcHandler(cloud.clients);
+  test('waits for in-flight requests when undoing a step that never returned', async () => {
+    const handler = vpcHandler(cloud.clients);
     const settings = { ...SETTINGS, requestTimeoutMs: 600 };
-    const vpc = effectRunner('vpc', effect, settings);
+    const vpc = effectRunner('vpc', handler, settings);
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.14.0/23' }, mayAppear: true };
     const began = Date.now();
-    // The request took all its time, and what it made appears within the window after that.
+    // The request uses its whole timeout, and the VPC then appears within the consistency window.
     const late = sleep(settings.requestTimeoutMs + settings.consistencyWindowMs / 3).then(() =>
-      effect.create(input.plan, contextOf(input.owner, 1)),
+      handler.create(input.plan, contextOf(input.owner, 1)),
     );
     await untilSettled((attempt) => vpc.delete(input, { attempt, age: Date.now() - began }));
     await late;
@@ -221,7 +221,7 @@ suite('effects of the network', () => {
     assert.ok(Date.now() - began >= settings.requestTimeoutMs + settings.consistencyWindowMs);
   });
 
-  test('a VPC that is not empty names what stands in it', async () => {
+  test('names the resources that block the deletion of a VPC', async () => {
     const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
     const { id } = await vpc.create(input);
@@ -239,7 +239,7 @@ suite('effects of the network', () => {
       assert.equal(error.type, 'NotYet');
       assert.match(
         error.message,
-        new RegExp(`network interface "${NetworkInterfaceId}" \\(ELB app/web\\) of "`),
+        new RegExp(`network interface "${NetworkInterfaceId}" \\(ELB app/web\\) owned by "`),
       );
       return true;
     });
@@ -248,7 +248,7 @@ suite('effects of the network', () => {
     await vpc.delete(input);
   });
 
-  test('subnets are created once and deleted twice', async () => {
+  test('creates a subnet once and deletes it idempotently', async () => {
     const subnet = effectRunner('subnet', subnetHandler(cloud.clients));
     const plan = { vpcId, cidr: '10.9.1.0/26', availabilityZone: cloud.zoneB };
     const input = { owner: someOwner('subnet'), plan };
@@ -262,24 +262,24 @@ suite('effects of the network', () => {
     assert.deepEqual(await subnet.describe(input), []);
   });
 
-  test('an internet gateway that a crash left loose is adopted and attached', async () => {
-    const effect = internetGatewayHandler(cloud.clients);
-    const gateway = effectRunner('internet-gateway', effect);
+  test('adopts and attaches an internet gateway that a crash left detached', async () => {
+    const handler = internetGatewayHandler(cloud.clients);
+    const gateway = effectRunner('internet-gateway', handler);
     const input = { owner: someOwner('igw'), plan: { vpcId } };
-    const loose = await effect.create(input.plan, contextOf(input.owner, 1));
-    assert.deepEqual(await gateway.create(input, { attempt: 2 }), loose);
-    assert.deepEqual(await gateway.create(input), loose);
-    const command = new DescribeInternetGatewaysCommand({ InternetGatewayIds: [loose.id] });
+    const detached = await handler.create(input.plan, contextOf(input.owner, 1));
+    assert.deepEqual(await gateway.create(input, { attempt: 2 }), detached);
+    assert.deepEqual(await gateway.create(input), detached);
+    const command = new DescribeInternetGatewaysCommand({ InternetGatewayIds: [detached.id] });
     const { InternetGateways } = await cloud.clients.ec2.send(command);
     assert.equal(InternetGateways?.[0]?.Attachments?.[0]?.VpcId, vpcId);
     const scope = { operation: input.owner.operation };
-    assert.deepEqual(await leftoversOf(effect, scope), [loose.id]);
+    assert.deepEqual(await leftoversOf(handler, scope), [detached.id]);
     await gateway.delete(input);
     await gateway.delete(input);
-    assert.deepEqual(await leftoversOf(effect, scope), []);
+    assert.deepEqual(await leftoversOf(handler, scope), []);
   });
 
-  test('a route table is associated after a crash, its routes come and go', async () => {
+  test('associates a route table after a crash, and creates and deletes its routes', async () => {
     const tables = effectRunner('route-table', routeTableHandler(cloud.clients));
     const routes = effectRunner('route', routeHandler(cloud.clients));
     const gateways = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
@@ -315,9 +315,9 @@ suite('effects of the network', () => {
     await routes.delete(route);
   });
 
-  test('a network ACL that is half made says what it lacks, is finished, and gives its subnet back', async () => {
-    const effect = networkAclHandler(cloud.clients);
-    const acls = effectRunner('network-acl', effect);
+  test('reports the missing parts of a half-created network ACL, completes it, and deletes it', async () => {
+    const handler = networkAclHandler(cloud.clients);
+    const acls = effectRunner('network-acl', handler);
     const deny = { action: 'deny', cidr: '192.0.2.0/24' } as const;
     const ingress = [
       { ...deny, protocol: 'tcp' as const, ports: [22, 22] },
@@ -325,7 +325,7 @@ suite('effects of the network', () => {
     ];
     const plan = { vpcId, subnetIds: [subnetId], ingress, egress: [{ ...deny, protocol: 'all' as const }] };
     const input = { owner: someOwner('acl'), plan };
-    const ref = await effect.create(plan, contextOf(input.owner, 1));
+    const ref = await handler.create(plan, contextOf(input.owner, 1));
     assert.equal((await acls.describe(input))[0]?.lacks?.length, 4);
     assert.deepEqual(await acls.create(input), ref);
     assert.deepEqual(await acls.describe(input), [{ ref, owned: true, attempt: 1, mismatch: [] }]);
@@ -338,7 +338,7 @@ suite('effects of the network', () => {
     await acls.delete({ ...input, known: ref });
   });
 
-  test('an endpoint gives private subnets their way to S3, and takes it away again', async () => {
+  test('adds an S3 route with a VPC endpoint, and removes the route with it', async () => {
     const tables = effectRunner('route-table', routeTableHandler(cloud.clients));
     const endpoints = effectRunner('s3-endpoint', s3EndpointHandler(cloud.clients));
     const table = { owner: someOwner('rtb'), plan: { vpcId, subnetIds: [] } };
@@ -363,11 +363,11 @@ suite('effects of the network', () => {
     await tables.delete(table);
   });
 
-  test('an Elastic IP serves a NAT gateway, which becomes ready', async () => {
+  test('recreates a failed NAT gateway with the same Elastic IP and waits until it is ready', async () => {
     const addresses = effectRunner('elastic-ip', elasticIpHandler(cloud.clients));
     const gateways = effectRunner('nat-gateway', natGatewayHandler(cloud.clients));
     const internet = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
-    const way = { owner: someOwner('igw'), plan: { vpcId } };
+    const internetInput = { owner: someOwner('igw'), plan: { vpcId } };
     const address = { owner: someOwner('eip'), plan: {} };
     const { id: allocationId, publicIp } = await addresses.create(address);
     assert.match(publicIp, /^\d+\.\d+\.\d+\.\d+$/);
@@ -382,9 +382,9 @@ suite('effects of the network', () => {
       untilSettled(() => gateways.ready({ ...early, known: failed })),
       broken,
     );
-    // As an operation goes on when somebody says: retry.
+    // This is what an operation does when a user answers "retry".
     await deleteUntilGone(gateways.delete, { ...early, known: failed });
-    await internet.create(way);
+    await internet.create(internetInput);
     const input = { ...early, owner: { ...early.owner, incarnation: 2 } };
     const ref = await gateways.create(input);
     assert.notEqual(ref.id, failed.id);
@@ -394,17 +394,17 @@ suite('effects of the network', () => {
     await deleteUntilGone(gateways.delete, input);
     await deleteUntilGone(addresses.delete, address);
     await addresses.delete(address);
-    await internet.delete(way);
+    await internet.delete(internetInput);
   });
 
-  test('a security group loses the default rule, gets its own, and gives up what a crash left', async () => {
+  test("replaces a security group's default rule with the planned rules, idempotently", async () => {
     const groups = effectRunner('security-group', securityGroupHandler(cloud.clients));
     const rules = effectRunner('security-group-rules', securityGroupRulesHandler(cloud.clients));
     const plan = { vpcId, groupName: 'zone03-director', description: 'directors' };
     const input = { owner: someOwner('group'), plan };
     const ref = await groups.create(input);
     assert.deepEqual(await ruleCount(cloud, ref.id), [0, 0]);
-    const ruled = {
+    const rulesInput = {
       owner: someOwner('rules'),
       plan: {
         groupId: ref.id,
@@ -421,17 +421,20 @@ suite('effects of the network', () => {
         egress: [{ protocol: '-1' as const, peer: { cidr: '0.0.0.0/0' }, description: 'everything' }],
       },
     };
-    assert.deepEqual(await rules.create(ruled), { id: ref.id });
-    assert.deepEqual(await rules.create(ruled), { id: ref.id });
+    assert.deepEqual(await rules.create(rulesInput), { id: ref.id });
+    assert.deepEqual(await rules.create(rulesInput), { id: ref.id });
     assert.deepEqual(await ruleCount(cloud, ref.id), [2, 1]);
-    // A repeated create of the group leaves the planned rule that looks like the default one.
+    // Creating the group again must keep the planned rule that is identical to the default rule.
     assert.deepEqual(await groups.create(input), ref);
     assert.deepEqual(await ruleCount(cloud, ref.id), [2, 1]);
-    // An earlier request may take effect after a later one has looked, long after the cloud should agree with itself.
+    // An earlier request can take effect after a later describe, even long after the consistency window.
     const more = { cidr: '10.8.0.0/16' };
     const grown = {
-      ...ruled,
-      plan: { ...ruled.plan, ingress: [...ruled.plan.ingress, { ...ruled.plan.ingress[0]!, peer: more }] },
+      ...rulesInput,
+      plan: {
+        ...rulesInput.plan,
+        ingress: [...rulesInput.plan.ingress, { ...rulesInput.plan.ingress[0]!, peer: more }],
+      },
     };
     await cloud.front.fault({
       match: { service: 'ec2', action: 'AuthorizeSecurityGroupIngress', times: 1 },
@@ -440,25 +443,25 @@ suite('effects of the network', () => {
     await assert.rejects(rules.create(grown, { age: 3_600_000 }), { type: 'NotYet' });
     assert.deepEqual(await untilSettled((attempt) => rules.create(grown, { attempt })), { id: ref.id });
     await rules.delete(grown);
-    assert.deepEqual(await rules.create(ruled), { id: ref.id });
-    const fewer = { ...ruled, plan: { ...ruled.plan, egress: [] } };
+    assert.deepEqual(await rules.create(rulesInput), { id: ref.id });
+    const fewer = { ...rulesInput, plan: { ...rulesInput.plan, egress: [] } };
     await assert.rejects(rules.create(fewer), /rule "egress -1 0.0.0.0\/0" is not planned/);
-    await rules.delete(ruled);
-    await rules.delete(ruled);
+    await rules.delete(rulesInput);
+    await rules.delete(rulesInput);
     assert.deepEqual(await ruleCount(cloud, ref.id), [0, 0]);
     await groups.delete(input);
     await groups.delete(input);
-    await rules.delete(ruled);
+    await rules.delete(rulesInput);
   });
 
-  test('a security group of the same name that somebody else made is refused', async () => {
+  test('refuses a foreign security group with the same name', async () => {
     const groups = effectRunner('security-group', securityGroupHandler(cloud.clients));
     const plan = { vpcId, groupName: 'zone03-taken', description: 'theirs' };
     const theirs = { owner: someOwner('group'), plan };
     await groups.create(theirs);
     await assert.rejects(
       groups.create({ owner: someOwner('group'), plan }),
-      /was not made by this operation/,
+      /was not created by this operation/,
     );
     await groups.delete(theirs);
   });
@@ -476,9 +479,9 @@ async function ruleCount(cloud: Cloud, id: string): Promise<number[]> {
 }
 
 async function leftoversOf(
-  effect: ReturnType<typeof internetGatewayHandler>,
+  handler: ReturnType<typeof internetGatewayHandler>,
   scope: { operation: string },
 ): Promise<string[]> {
-  assert.ok(effect.leftovers !== 'with its parent');
-  return (await effect.leftovers(scope, { signal })).map(({ id }) => id);
+  assert.ok(handler.leftovers !== 'with its parent');
+  return (await handler.leftovers(scope, { signal })).map(({ id }) => id);
 }

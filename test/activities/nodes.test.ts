@@ -39,8 +39,8 @@ suite('draining a node', () => {
   let uid = '';
   before(async () => {
     plane = await startControlPlane();
-    uid = await untilSettled(async () => (await makeNode()).metadata?.uid ?? '').catch(async () => {
-      throw new Error('The API server takes no node');
+    uid = await untilSettled(async () => (await createNode()).metadata?.uid ?? '').catch(async () => {
+      throw new Error('The API server did not accept the node');
     });
     await makeClusterRules(access());
     await untilSettled(() => protectedFromEviction());
@@ -50,7 +50,7 @@ suite('draining a node', () => {
   const access = () => plane.access.kubernetes;
   const api = () => connectKubernetes(access(), signal);
   const checks = () => nodeQueries(access());
-  const makeNode = async (): Promise<V1Node> => {
+  const createNode = async (): Promise<V1Node> => {
     try {
       const spec = { providerID: `aws:///us-east-1a/${INSTANCE}` };
       return await api().core.createNode({ body: { metadata: { name: NODE }, spec } });
@@ -60,7 +60,7 @@ suite('draining a node', () => {
   };
   const readNode = () => api().core.readNode({ name: NODE });
 
-  test('only the Node object of the very instance is waited for and deleted', async () => {
+  test('waits for and deletes only the Node object of the planned instance', async () => {
     const node = effectRunner('node', nodeHandler(access(), SETTINGS));
     const input = { owner: someOwner('node'), plan };
     assert.deepEqual(await node.create(input), { id: uid });
@@ -73,7 +73,7 @@ suite('draining a node', () => {
     await node.delete(absent);
   });
 
-  test('a cordon is undone by who made it, and leaves a node cordoned that was so before', async () => {
+  test('undoes only its own cordon, and leaves an already cordoned node cordoned', async () => {
     const cordon = effectRunner('node-cordon', nodeCordonHandler(access(), SETTINGS));
     const mine = { owner: someOwner('cordon'), plan };
     const theirs = { owner: someOwner('cordon'), plan };
@@ -93,8 +93,8 @@ suite('draining a node', () => {
     await api().core.patchNode({ name: NODE, body: { spec: { unschedulable: null } } });
   });
 
-  test('labels are set and taken away once, and an undo restores what was there', async () => {
-    const effect = effectRunner('node-labels', nodeLabelsHandler(access(), SETTINGS));
+  test('sets and removes labels idempotently, and the undo restores the previous values', async () => {
+    const labelsRunner = effectRunner('node-labels', nodeLabelsHandler(access(), SETTINGS));
     const keys = ['example.com/a', 'example.com/b'];
     const now = () => inActivity(() => checks()['node.labels']({ ...plan, keys }));
     const byHand = (value: string) =>
@@ -103,29 +103,29 @@ suite('draining a node', () => {
     const [labels, before_] = [{ 'example.com/a': 'new', 'example.com/b': null }, await now()];
     assert.deepEqual(before_, { 'example.com/a': null, 'example.com/b': 'there' });
     const input = { owner: someOwner('labels'), plan: { ...plan, labels, before: before_ } };
-    const ref = await effect.create(input);
-    assert.deepEqual(await effect.create(input), ref);
+    const ref = await labelsRunner.create(input);
+    assert.deepEqual(await labelsRunner.create(input), ref);
     assert.deepEqual(await now(), labels);
-    await effect.delete({ ...input, known: ref });
-    await effect.delete({ ...input, known: ref });
+    await labelsRunner.delete({ ...input, known: ref });
+    await labelsRunner.delete({ ...input, known: ref });
     assert.deepEqual(await now(), before_);
 
     await byHand('changed');
-    await assert.rejects(effect.create(input), {
+    await assert.rejects(labelsRunner.create(input), {
       type: 'ForeignResource',
-      message: /somebody else has labelled it/,
+      message: /its labels were changed outside this operation/,
     });
-    await effect.delete({ ...input, known: ref });
+    await labelsRunner.delete({ ...input, known: ref });
     assert.equal((await now())['example.com/b'], 'changed');
     const malformed = {
       ...plan,
       labels: { 'example.com/a': 'not a value' },
       before: { 'example.com/a': null },
     };
-    await assert.rejects(effect.create({ ...input, plan: malformed }), /a valid label must be/i);
+    await assert.rejects(labelsRunner.create({ ...input, plan: malformed }), /a valid label must be/i);
   });
 
-  test('an out-of-service taint comes and goes, beside the others', async () => {
+  test('adds and removes the out-of-service taint without changing other taints', async () => {
     const off = effectRunner('node-out-of-service', nodeOutOfServiceHandler(access(), SETTINGS));
     const input = { owner: someOwner('off'), plan };
     const taints = async () => (await readNode()).spec?.taints?.map(({ key }) => key) ?? [];
@@ -151,50 +151,53 @@ suite('draining a node', () => {
       { age },
     );
 
-  suite('what becomes of a pod when', () => {
+  suite('has the expected outcome when', () => {
     for (const [at, one] of DRAIN_CASES.entries())
       test(one.when, async () => {
-        const { namespace: own, ...there } = await layOut(api(), at, one);
-        const seen = await inActivity(() => checks()['node.look'](there));
+        const { namespace: own, ...target } = await layOut(api(), at, one);
+        const seen = await inActivity(() => checks()['node.look'](target));
         const { skipBudgets = false, cordonedAt = new Date().toISOString() } = one;
-        const drained = await drain({ ...there, skipBudgets, cordonedAt });
+        const drained = await drain({ ...target, skipBudgets, cordonedAt });
         const left = (await api().core.listNamespacedPod({ namespace: own })).items;
-        const why = new Map(drained.blocked.map(({ pod, because }) => [pod.split('/')[1], because]));
-        for (const [name, fate] of Object.entries(one.then)) {
+        const blockers = new Map(drained.blocked.map(({ pod, because }) => [pod.split('/')[1], because]));
+        for (const [name, expected] of Object.entries(one.then)) {
           const pod = left.find(({ metadata }) => metadata?.name === name);
           const isEnding = pod?.metadata?.deletionTimestamp !== undefined && drained.state === 'left';
-          const became = !pod ? 'gone' : (why.get(name) ?? (isEnding ? 'ending' : 'untouched'));
-          assert.ok(became === fate || (one.unforeseen && became.includes(fate)), `${name}: ${became}`);
-          if (became === 'ending') assert.ok(Date.parse(drained.until ?? '') > Date.now());
+          const actual = !pod ? 'gone' : (blockers.get(name) ?? (isEnding ? 'ending' : 'untouched'));
+          assert.ok(
+            actual === expected || (one.unforeseen && actual.includes(expected)),
+            `${name}: ${actual}`,
+          );
+          if (actual === 'ending') assert.ok(Date.parse(drained.until ?? '') > Date.now());
         }
-        // The plan has said the same, word for word, before anything was asked of the API server.
+        // The plan must have predicted exactly the same blocked pods and reasons.
         if (!one.unforeseen && !skipBudgets) assert.deepEqual(seen.blocked, drained.blocked);
       });
   });
 
-  test('an API server that has too much to do is no budget: each pod gets its turn', async () => {
+  test('retries evictions that the API server throttles, and does not blame a disruption budget', async () => {
     const pods = Object.fromEntries(Array.from({ length: 6 }, (_, at) => [`web-${at}`, {}]));
-    const there = await layOut(api(), 900, { when: '', pods, then: {} });
+    const target = await layOut(api(), 900, { when: '', pods, then: {} });
     const { core } = connectKubernetes(plane.asSomebody, signal);
     const body = { metadata: { name: 'web-0' } };
     const eviction = { name: 'web-0', namespace: 'case-900', body, dryRun: 'All' };
-    const ask = () => core.createNamespacedPodEviction(eviction).catch((error: unknown) => error);
+    const dryRunEviction = () => core.createNamespacedPodEviction(eviction).catch((error: unknown) => error);
     const refusal = await untilSettled(async () => {
-      const answers = await Promise.all(Object.keys(pods).map(ask));
+      const answers = await Promise.all(Object.keys(pods).map(dryRunEviction));
       const refused = answers.find((answer) => answer instanceof Error);
       if (refused !== undefined) return refused;
-      throw Object.assign(new Error('it took them all'), { type: 'NotYet' });
+      throw Object.assign(new Error('no eviction was throttled'), { type: 'NotYet' });
     });
     assert.match(kubernetesErrorReason(refusal), /^429: Too many requests/);
     assert.ok(retryAfterMs(refusal) >= 1_000);
     await untilSettled(async () => {
-      const { state, blocked } = await drain(there, { as: plane.asSomebody });
+      const { state, blocked } = await drain(target, { as: plane.asSomebody });
       for (const { because } of blocked) assert.match(because, /^429: /);
       if (state !== 'empty') throw Object.assign(new Error(state), { type: 'NotYet' });
     });
   });
 
-  test('a pod that took the name of another since is not touched; one that is gone blocks nothing', async () => {
+  test('does not evict a new pod with the same name, and is not blocked by a deleted pod', async () => {
     const place = { namespace, node: NODE, name: 'again' };
     await addPod(api(), place, {});
     const first = await api().core.readNamespacedPod(place);
@@ -209,42 +212,42 @@ suite('draining a node', () => {
     await api().core.deleteNamespacedPod(place);
   });
 
-  test('a drain answers when other pods than known are blocked, and otherwise waits', async () => {
-    const there = await layOut(api(), 901, { when: '', pods: { web: {} }, budgets: { b: {} }, then: {} });
+  test('returns when the set of blocked pods changes, and otherwise keeps waiting', async () => {
+    const target = await layOut(api(), 901, { when: '', pods: { web: {} }, budgets: { b: {} }, then: {} });
     const unknown = { ready: false, blocked: '' };
     await assert.rejects(
-      drain({ ...there, known: unknown }),
+      drain({ ...target, known: unknown }),
       /waiting for 1 pod to .*The disruption budget b/,
     );
-    const told = await drain({ ...there, known: unknown }, { age: 30_000 });
-    const known = { ready: false, blocked: blockedKey(told.blocked) };
-    await assert.rejects(drain({ ...there, known }, { age: 30_000 }), { type: 'NotYet' });
+    const result = await drain({ ...target, known: unknown }, { age: 30_000 });
+    const known = { ready: false, blocked: blockedKey(result.blocked) };
+    await assert.rejects(drain({ ...target, known }, { age: 30_000 }), { type: 'NotYet' });
     const gone = { state: 'gone', ready: false, blocked: [] };
-    assert.deepEqual(await drain({ ...there, uid: 'of-another' }), gone);
+    assert.deepEqual(await drain({ ...target, uid: 'of-another' }), gone);
   });
 
-  test('a node is empty once its kubelet has unmounted the volumes of the pods that left', async () => {
-    const there = await layOut(api(), 910, { when: '', pods: {}, then: {} });
+  test('treats a node as empty once the kubelet has unmounted the volumes of evicted pods', async () => {
+    const target = await layOut(api(), 910, { when: '', pods: {}, then: {} });
     const reports = (ready: string, volumesInUse: string[]) =>
       api().core.patchNodeStatus({
-        name: there.node,
+        name: target.node,
         body: { status: { conditions: [{ type: 'Ready', status: ready }], volumesInUse } },
       });
-    const waits = () => drain({ ...there, known: { ready: true, blocked: '' } });
+    const waits = () => drain({ ...target, known: { ready: true, blocked: '' } });
     await reports('True', ['vol-1']);
     await assert.rejects(waits(), /to unmount vol-1/);
-    assert.equal((await drain(there)).state, 'empty', 'not past the deadline');
+    assert.equal((await drain(target)).state, 'empty', 'does not wait past the deadline');
     await reports('Unknown', ['vol-1']);
-    assert.equal((await waits()).state, 'empty', 'nor for a kubelet that says nothing');
+    assert.equal((await waits()).state, 'empty', 'does not wait for an unresponsive kubelet');
     await reports('True', []);
     assert.equal((await waits()).state, 'empty');
     await reports('True', ['vol-1']);
-    const place = { ...there, name: 'log' };
+    const place = { ...target, name: 'log' };
     await addPod(api(), place, { controller: 'DaemonSet', claim: 'logs' });
-    assert.equal((await waits()).state, 'empty', 'nor for that of a pod which stays');
+    assert.equal((await waits()).state, 'empty', 'does not wait for the volume of a DaemonSet pod');
   });
 
-  suite('an instance of a service', () => {
+  suite('a service instance', () => {
     const SERVICE = { [SERVICE_LABEL]: 'web' };
     const numbered = (number: number) => ({ ...SERVICE, [NUMBER_LABEL]: String(number) });
     const budgets = {
@@ -259,7 +262,7 @@ suite('draining a node', () => {
       then: {},
       pods: Object.fromEntries([1, 2, 3].map((number) => [`web-${number}`, { labels: numbered(number) }])),
     };
-    /** What projector and router would write; the router is as far as it says, else up to date. */
+    /** Writes what the projector and a router would. `drained` is the router's drained revision (default: the latest). */
     async function route(hosts: readonly number[], drainSeconds: number, drained?: number): Promise<number> {
       return withDiscovery(plane.access.discovery, async (client) => {
         const definition = { scheme: 'http', port: 80, drainSeconds };
@@ -275,7 +278,7 @@ suite('draining a node', () => {
         return revision;
       });
     }
-    test('is seen on its node, beside what else runs there, however many pages the pods are', async () => {
+    test("is listed with the node's other pods, regardless of page size", async () => {
       const others = { job: { phase: 'Succeeded' }, dns: { controller: 'DaemonSet' } };
       const { node } = await layOut(api(), 904, { ...three, pods: { ...three.pods, ...others } });
       const seen = await inActivity(() => checks()['nodes.look']({}));
@@ -285,65 +288,65 @@ suite('draining a node', () => {
         mine.instances.map(({ instance, ready }) => [instance, ready]),
         [1, 2, 3].map((number) => [`web@${number}`, true]),
       );
-      assert.equal(mine.unready, 'it has not reported yet');
+      assert.equal(mine.unready, 'the kubelet has not reported yet');
       const names = async (page?: number) =>
         ((await podsByNode(api(), page)).get(node) ?? []).map(({ pod }) => pod);
       assert.deepEqual(await names(2), await names());
     });
 
-    const why = ({ blocked }: DrainResult) => blocked.map(({ pod, by }) => `${pod.split('/')[1]} ${by}`);
+    const blockers = ({ blocked }: DrainResult) => blocked.map(({ pod, by }) => `${pod.split('/')[1]} ${by}`);
     const podsOf = async (own: string) => (await api().core.listNamespacedPod({ namespace: own })).items;
 
-    test('goes once routers have forgotten it and nobody needs it, or its time is over', async () => {
-      const { namespace: own, ...there } = await layOut(api(), 902, three);
+    test('is evicted once routers have dropped it and its connections have closed', async () => {
+      const { namespace: own, ...target } = await layOut(api(), 902, three);
       await route([1, 2, 3], 300);
-      // The budget is told late that one is withdrawn: no second one follows.
-      for (const reason of [/just been withdrawn/, /still announced/]) {
-        const drained = await drain(there);
-        assert.deepEqual(why(drained), ['web-1 routers', 'web-2 eviction', 'web-3 eviction']);
+      // The budget's status lags behind the deregistration, but no second instance may be deregistered.
+      for (const reason of [/just been deregistered/, /still registered/]) {
+        const drained = await drain(target);
+        assert.deepEqual(blockers(drained), ['web-1 routers', 'web-2 eviction', 'web-3 eviction']);
         assert.match(drained.blocked[0]?.because ?? '', reason);
         assert.match(drained.blocked[1]?.because ?? '', /web needs 2 healthy pods and has 2 currently/);
       }
-      // A request of minutes is in flight: a process of the router still has its connection.
+      // A long request is in flight: a router process still has its connection open.
       const before = await route([2, 3], 300, 1);
-      const draining = await drain(there);
-      assert.deepEqual(why(draining), ['web-2 eviction', 'web-3 eviction']);
+      const draining = await drain(target);
+      assert.deepEqual(blockers(draining), ['web-2 eviction', 'web-3 eviction']);
       assert.ok(Date.parse(draining.until ?? '') > Date.now() + 290_000);
-      assert.equal((await drain(there)).until, draining.until);
+      assert.equal((await drain(target)).until, draining.until);
       assert.equal((await podsOf(own)).length, 3);
       await route([2, 3], 300, before);
-      await drain(there);
+      await drain(target);
       assert.deepEqual(
         (await podsOf(own)).map(({ metadata }) => metadata?.name),
         ['web-2', 'web-3'],
       );
     });
 
-    test('is announced again when the removal is given up, and withdrawn anew by the next', async () => {
-      const { namespace: own, ...there } = await layOut(api(), 903, three);
+    test('is registered again if the removal is undone, and deregistered by the next removal', async () => {
+      const { namespace: own, ...target } = await layOut(api(), 903, three);
       await route([1, 2, 3], 0);
       const withdrawal = effectRunner('node-withdrawal', nodeWithdrawalHandler(access()));
       const owner = someOwner('withdrawal');
-      const input = { owner, plan: { node: there.node, instanceId: there.instanceId } };
+      const input = { owner, plan: { node: target.node, instanceId: target.instanceId } };
       await withdrawal.create(input);
-      const notes = async () =>
+      const annotationKeys = async () =>
         (await podsOf(own)).flatMap(({ metadata }) => Object.keys(metadata?.annotations ?? {}));
-      await drain({ ...there, operation: owner.operation });
+      await drain({ ...target, operation: owner.operation });
       await route([2, 3], 0, 1);
-      await drain({ ...there, operation: owner.operation });
-      assert.deepEqual(await notes(), [UNROUTED_ANNOTATION, WITHDRAWN_ANNOTATION]);
+      await drain({ ...target, operation: owner.operation });
+      assert.deepEqual(await annotationKeys(), [UNROUTED_ANNOTATION, WITHDRAWN_ANNOTATION]);
       await withdrawal.delete(input);
       await withdrawal.delete(input);
-      assert.deepEqual(await notes(), []);
-      // Its connections may take no time at all: it goes although the router is not done.
-      await drain(there);
-      await drain(there);
-      await drain(there);
+      assert.deepEqual(await annotationKeys(), []);
+      // With a drain time of 0, the pod is evicted although the router has not finished.
+      await drain(target);
+      await drain(target);
+      await drain(target);
       assert.equal((await podsOf(own)).length, 2);
     });
   });
 
-  /** Resolves once the policy is in force, which the server says a moment after it has taken it. */
+  /** Throws NotYet until the admission policy is enforced, which happens shortly after it is created. */
   async function protectedFromEviction(): Promise<void> {
     const body = { metadata: { name: 'protected' }, deleteOptions: { dryRun: ['All'] } };
     const eviction = { name: 'protected', namespace, body, dryRun: 'All' };

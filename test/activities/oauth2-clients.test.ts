@@ -1,4 +1,4 @@
-/** OAuth 2.0 clients of services, at a provider that really runs: from the record of a zone to the machine, and away again. */
+/** Registering, delivering and deleting the OAuth 2.0 clients of services, with a real OpenID provider. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -33,7 +33,7 @@ suite('OAuth 2.0 clients of services', () => {
   let bucket: string;
   let provider: TestProvider;
   let worker: Awaited<ReturnType<typeof knownMachines>>[number];
-  /** Names of those that the provider knows, by their ids. */
+  /** Names of the clients that are registered at the provider, by client id. */
   const known = new Map<string, string>();
 
   before(async () => {
@@ -51,7 +51,7 @@ suite('OAuth 2.0 clients of services', () => {
     await cloud.stop();
   });
 
-  /** As operations leave it: `web` runs on the worker, with these clients. */
+  /** Records that `web` runs on the worker node with these client versions. */
   const record = (versions: readonly string[], former: readonly object[] = []) =>
     recordServices(
       cloud,
@@ -62,8 +62,8 @@ suite('OAuth 2.0 clients of services', () => {
       { formerSecrets: former },
     );
 
-  /** What the worker is given, by names. */
-  async function asked(t: TestContext): Promise<Readonly<Record<string, string>>> {
+  /** Requests the secrets of `web` as the worker node does, and returns their values by name and version. */
+  async function requestSecrets(t: TestContext): Promise<Readonly<Record<string, string>>> {
     const { roleId, instanceId } = worker.plan;
     const root = makeRoot(machineConfig('worker'));
     t.after(() => root.remove());
@@ -72,8 +72,8 @@ suite('OAuth 2.0 clients of services', () => {
       get: async (key) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text,
       put: async (key, text) =>
         void (await putObject(cloud.clients.s3, { bucket, key }, text, undefined, { signal })),
-      putSealed: () => assert.fail('it writes no secret'),
-      fetch: () => assert.fail('nothing large is asked for'),
+      putSealed: () => assert.fail('unexpected putSealed'),
+      fetch: () => assert.fail('unexpected fetch'),
     };
     const sealed = new SealedSecrets(root.files, store);
     await sealed.ask('web');
@@ -92,61 +92,62 @@ suite('OAuth 2.0 clients of services', () => {
     );
   }
 
-  /** What comes of it when a client shows who it is: 200, or 401. */
-  async function enter(id = '', secret = ''): Promise<number> {
+  /** Requests a token with these client credentials and returns the HTTP status. */
+  async function tokenStatus(id = '', secret = ''): Promise<number> {
     const authorization = `Basic ${Buffer.from(`${id}:${secret}`).toString('base64')}`;
     const body = new URLSearchParams({ grant_type: 'client_credentials' });
     return (await fetch(`${provider.issuer}/token`, { method: 'POST', headers: { authorization }, body }))
       .status;
   }
 
-  test('one is registered when its service runs first, lets it in, and goes with it', async (t) => {
+  test('registers a working client when the service first runs, and deletes it once unused', async (t) => {
     await record([OLD]);
-    const given = await asked(t);
+    const given = await requestSecrets(t);
     const [id, secret] = ['client-id', 'client-secret'].map((what) => given[`shop.${what} ${OLD}`]);
     assert.deepEqual([...known], [[id, 'shop of web in zone06']]);
-    assert.equal(await enter(id, secret), 200);
-    assert.deepEqual(await asked(t), given, 'once');
+    assert.equal(await tokenStatus(id, secret), 200);
+    assert.deepEqual(await requestSecrets(t), given, 'once');
     assert.equal(known.size, 1);
-    // A roll to another: both are there until it is settled.
+    // During a roll to a new version, both clients exist.
     await record(
       [NEW],
       ['client-id', 'client-secret'].map((what) => ({ name: `shop.${what}`, version: OLD, mode: '0400' })),
     );
-    assert.equal(Object.keys(await asked(t)).length, 4);
+    assert.equal(Object.keys(await requestSecrets(t)).length, 4);
     assert.deepEqual(await deleteUnusedClients(cloud.clients, bucket, signal), []);
     assert.equal(known.size, 2);
     await record([NEW]);
     await deleteUnusedClients(cloud.clients, bucket, signal);
-    assert.deepEqual([known.size, await enter(id, secret)], [1, 401]);
+    assert.deepEqual([known.size, await tokenStatus(id, secret)], [1, 401]);
     for (const { key } of await listObjectVersions(cloud.clients.s3, bucket, REGISTRATIONS, signal)) {
       const { text = '' } = (await readObject(cloud.clients.s3, { bucket, key }, signal)) ?? {};
-      const values = Object.values(await asked(t));
+      const values = Object.values(await requestSecrets(t));
       assert.ok(values.length === 2 && values.every((value) => !text.includes(value)));
     }
   });
 
-  test('one whose provider is away stays known until that is back; one that it has forgotten is none', async (t) => {
+  test('keeps a registration while the provider is down, and drops it if the provider has lost the client', async (t) => {
     const left = () => listObjectVersions(cloud.clients.s3, bucket, REGISTRATIONS, signal);
     assert.equal((await left()).length, 1);
     await record([]);
     await provider.stop();
-    assert.match((await deleteUnusedClients(cloud.clients, bucket, signal)).join(), /it does not answer/);
+    assert.match((await deleteUnusedClients(cloud.clients, bucket, signal)).join(), /it does not respond/);
     assert.equal((await left()).length, 1);
     provider = await TestProvider.start({ features, port: Number(new URL(provider.issuer).port) });
     assert.match(
       (await deleteUnusedClients(cloud.clients, bucket, signal)).join(),
-      /did not answer a moment ago/,
+      /did not respond to a recent request/,
     );
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 61_000 });
     assert.deepEqual([await deleteUnusedClients(cloud.clients, bucket, signal), await left()], [[], []]);
   });
 
-  test('a provider that lets nobody remove clients is asked for one, and a person is told of it', async (t) => {
+  test('registers once at a provider that cannot delete clients, and asks the user to remove the client', async (t) => {
     let registered = 0;
-    const simple = createServer((asked, response) => {
-      const at = `http://${asked.headers.host}`;
-      if (asked.method === 'GET') return response.end(JSON.stringify({ registration_endpoint: `${at}/new` }));
+    const simple = createServer((request, response) => {
+      const at = `http://${request.headers.host}`;
+      if (request.method === 'GET')
+        return response.end(JSON.stringify({ registration_endpoint: `${at}/new` }));
       registered += 1;
       return response.writeHead(201).end(JSON.stringify({ client_id: 'simple', client_secret: 'one' }));
     });
@@ -157,12 +158,12 @@ suite('OAuth 2.0 clients of services', () => {
     const of = { zone: ZONE, service: 'gone', provider: { issuer }, declared };
     for (let n = 0; n < 2; n++) await registerClients(cloud.clients, bucket, of, signal);
     assert.equal(registered, 1);
-    const said = await deleteUnusedClients(cloud.clients, bucket, signal);
-    assert.match(said.join(), /remove client "simple" at its provider by hand/);
+    const problems = await deleteUnusedClients(cloud.clients, bucket, signal);
+    assert.match(problems.join(), /remove client "simple" at its provider by hand/);
     assert.deepEqual(await deleteUnusedClients(cloud.clients, bucket, signal), []);
   });
 
-  test('what a provider refuses is told in its words', async (t) => {
+  test("reports the provider's error if registration fails", async (t) => {
     const strict = await TestProvider.start({ features });
     t.after(() => strict.stop());
     const refused = registerClient(strict, { redirect_uris: ['shop'] }, undefined);
@@ -171,6 +172,6 @@ suite('OAuth 2.0 clients of services', () => {
       message: /Cannot register a client at ".*": 400 invalid_/,
     });
     const silent = registerClient({ issuer: 'http://127.0.0.1:1' }, {}, undefined);
-    await assert.rejects(silent, { type: 'CloudUnavailable', message: /it does not answer/ });
+    await assert.rejects(silent, { type: 'CloudUnavailable', message: /it does not respond/ });
   });
 });

@@ -1,4 +1,4 @@
-/** An OpenID provider that really runs. Whoever comes to sign in is at once who `person` says. */
+/** A real OpenID provider that signs in every visitor as `person`, without a prompt. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
@@ -6,11 +6,11 @@ import type { AddressInfo } from 'node:net';
 import Provider, { type ClientMetadata, type Configuration } from 'oidc-provider';
 
 export interface ProviderOptions {
-  /** Where it listens: 127.0.0.1 without it. */
+  /** Listen address. Default: 127.0.0.1. */
   readonly host?: string;
-  /** Key and certificate for that; in clear without them. */
+  /** TLS key and certificate. Default: plain HTTP. */
   readonly tls?: { readonly key: string; readonly cert: string };
-  /** Any that is free without it. */
+  /** Default: any free port. */
   readonly port?: number;
   readonly clients?: readonly ClientMetadata[];
   readonly features?: Configuration['features'];
@@ -20,7 +20,7 @@ export class TestProvider {
   readonly issuer: string;
   readonly provider: Provider;
   readonly #server: Server | TlsServer;
-  /** Before the "@" of their address, and their domain. */
+  /** The email address of the user who is signed in. */
   person = 'alice@example.test';
 
   private constructor(issuer: string, server: Server | TlsServer, options: ProviderOptions) {
@@ -35,7 +35,7 @@ export class TestProvider {
         accountId: sub,
         claims: () => ({ sub, email: sub, email_verified: true, preferred_username: sub.split('@')[0] }),
       }),
-      /** Nobody is asked whether a client may know them. */
+      /** Grants every scope without a consent prompt. */
       async loadExistingGrant({ oidc }) {
         const { client, session } = oidc;
         const grant = new oidc.provider.Grant({
@@ -47,10 +47,10 @@ export class TestProvider {
         return grant;
       },
     });
-    const answer = this.provider.callback();
-    server.on('request', (asked, response) => {
-      if (!asked.url?.startsWith('/interaction/')) return void answer(asked, response);
-      return void this.provider.interactionFinished(asked, response, { login: { accountId: this.person } });
+    const handle = this.provider.callback();
+    server.on('request', (request, response) => {
+      if (!request.url?.startsWith('/interaction/')) return void handle(request, response);
+      return void this.provider.interactionFinished(request, response, { login: { accountId: this.person } });
     });
   }
 

@@ -1,4 +1,4 @@
-/** All of a zone but what its machines ask for is made and unmade by workers that may do what their policies say, and no more. */
+/** Checks that the workers' IAM policies are sufficient to create and delete a zone's AWS resources. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -48,7 +48,7 @@ after(async () => {
   await cloud.stop();
 });
 
-test('a zone is made and unmade under the policies of its workers', async () => {
+test("creates and deletes a zone with only the permissions of the workers' policies", async () => {
   const { aws, pki } = workers;
   assert.ok(aws && pki);
   const parent = new CreateHostedZoneCommand({ Name: domain, CallerReference: domain });
@@ -60,39 +60,39 @@ test('a zone is made and unmade under the policies of its workers', async () => 
     environmentHostedZoneId: HostedZone?.Id?.replace('/hostedzone/', '') ?? '',
   };
   const settings = { ...SETTINGS, bucket: place.bucket };
-  const effects = {
+  const handlers = {
     ...createAwsHandlers(aws, { ...settings, permissionsBoundary: boundaryArn(place) }),
     ...createPkiHandlers(pki, settings),
   };
   const empty = await cloud.front.get('inventory');
   const refs = new Map<string, { readonly id: string }>();
-  const made: { readonly runner: Runner; readonly input: HandlerInput }[] = [];
-  // Machines of this front run nothing, and so ask for no certificates.
+  const created: { readonly runner: Runner; readonly input: HandlerInput }[] = [];
+  // These instances do not boot, so they request no certificates.
   const steps = planOf({}, facts).steps.filter(
-    ({ kind }) => kind in effects && kind !== 'machine-certificates',
+    ({ kind }) => kind in handlers && kind !== 'machine-certificates',
   );
   for (const { step, kind, plan } of layersOf(steps).flat()) {
-    const effect = effects[kind as keyof typeof effects];
-    const runner = effectRunner(kind, effect as never, settings) as unknown as Runner;
+    const handler = handlers[kind as keyof typeof handlers];
+    const runner = effectRunner(kind, handler as never, settings) as unknown as Runner;
     const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs) } as HandlerInput;
     refs.set(step, await persist(runner, input));
-    made.push({ runner, input });
+    created.push({ runner, input });
   }
-  assert.ok(made.length > 40);
-  for (const { runner, input } of made.toReversed()) await deleteUntilGone(runner.delete, input);
-  // A repeated removal knows each id from the manifest, and finds nothing.
-  for (const { runner, input } of made.toReversed())
+  assert.ok(created.length > 40);
+  for (const { runner, input } of created.toReversed()) await deleteUntilGone(runner.delete, input);
+  // A repeated removal has each id from the manifest, and finds nothing.
+  for (const { runner, input } of created.toReversed())
     await deleteUntilGone(runner.delete, { ...input, known: refs.get(input.owner.step) } as HandlerInput);
   const kept = (await cloud.front.get('inventory')) as readonly { readonly kind: string }[];
   assert.deepEqual(
-    // Both serve the next zone, too.
+    // These two are shared with later zones.
     kept.filter(({ kind }) => kind !== 'kms-key' && kind !== 'delegation-set'),
     empty,
   );
 });
 
-/** What its operation then asks, and that `retry` goes on, is in `test/decisions/create-zone.test.ts`. */
-test('credentials that expire in the middle are said to be so; once they are renewed the same step succeeds', async () => {
+/** `test/decisions/create-zone.test.ts` covers the operation's question and the `retry` answer. */
+test('reports expired credentials, and the same step succeeds once they are renewed', async () => {
   const session = async (DurationSeconds: number) => {
     const role = { RoleArn: workerRoles(place).aws, RoleSessionName: 'test', DurationSeconds };
     const { Credentials } = await cloud.front.sts.send(new AssumeRoleCommand(role));
@@ -113,7 +113,7 @@ test('credentials that expire in the middle are said to be so; once they are ren
   await sleep(2_100);
   await assert.rejects(vpc.create(input), {
     type: 'CloudRefused',
-    message: /expired.*Use credentials that are valid and may do this, then try again/,
+    message: /expired.*Use valid credentials that have this permission, then try again/,
   });
   current = await session(3_600);
   const { id } = await vpc.create(input);
@@ -137,28 +137,28 @@ test('a worker whose instance profile has the role that the context names keeps 
   assert.equal(await refusal(callerAs('pki')), 'AccessDenied');
 });
 
-const gone = (prefix: string): string => `${prefix}-0123456789abcdef0`;
-const InstanceIds = [gone('i')];
-const tagging = { Resources: [gone('ami')], Tags: [{ Key: 'team', Value: 'web' }] };
+const missingId = (prefix: string): string => `${prefix}-0123456789abcdef0`;
+const InstanceIds = [missingId('i')];
+const tagging = { Resources: [missingId('ami')], Tags: [{ Key: 'team', Value: 'web' }] };
 
 /** A request for each action that the policy allows only on tagged resources. */
 const ON_MISSING_RESOURCES: Readonly<Record<string, object>> = {
   CreateTags: tagging,
-  DeleteInternetGateway: { InternetGatewayId: gone('igw') },
-  DeleteNatGateway: { NatGatewayId: gone('nat') },
-  DeleteNetworkAcl: { NetworkAclId: gone('acl') },
-  DeleteNetworkInterface: { NetworkInterfaceId: gone('eni') },
-  DeleteRouteTable: { RouteTableId: gone('rtb') },
-  DeleteSecurityGroup: { GroupId: gone('sg') },
-  DeleteSnapshot: { SnapshotId: gone('snap') },
-  DeleteSubnet: { SubnetId: gone('subnet') },
+  DeleteInternetGateway: { InternetGatewayId: missingId('igw') },
+  DeleteNatGateway: { NatGatewayId: missingId('nat') },
+  DeleteNetworkAcl: { NetworkAclId: missingId('acl') },
+  DeleteNetworkInterface: { NetworkInterfaceId: missingId('eni') },
+  DeleteRouteTable: { RouteTableId: missingId('rtb') },
+  DeleteSecurityGroup: { GroupId: missingId('sg') },
+  DeleteSnapshot: { SnapshotId: missingId('snap') },
+  DeleteSubnet: { SubnetId: missingId('subnet') },
   DeleteTags: tagging,
-  DeleteVolume: { VolumeId: gone('vol') },
-  DeleteVpc: { VpcId: gone('vpc') },
-  DeleteVpcEndpoints: { VpcEndpointIds: [gone('vpce')] },
-  DeregisterImage: { ImageId: gone('ami') },
+  DeleteVolume: { VolumeId: missingId('vol') },
+  DeleteVpc: { VpcId: missingId('vpc') },
+  DeleteVpcEndpoints: { VpcEndpointIds: [missingId('vpce')] },
+  DeregisterImage: { ImageId: missingId('ami') },
   RebootInstances: { InstanceIds },
-  ReleaseAddress: { AllocationId: gone('eipalloc') },
+  ReleaseAddress: { AllocationId: missingId('eipalloc') },
   StartInstances: { InstanceIds },
   StopInstances: { InstanceIds },
   TerminateInstances: { InstanceIds },
@@ -176,7 +176,7 @@ test('every tag-conditioned action on a missing resource ends in "not found"', a
   }
 });
 
-test('an instance without our tags is refused while it runs, and is gone once it is terminated', async () => {
+test('terminating an untagged instance is denied while it runs, and "not found" once it is terminated', async () => {
   const { ec2 } = workers.aws ?? assert.fail();
   const admin = cloud.front.ec2;
   const { Vpc } = await admin.send(new EC2.CreateVpcCommand({ CidrBlock: '10.9.0.0/16' }));

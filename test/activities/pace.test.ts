@@ -15,76 +15,76 @@ import { asActivity } from '../../activities/runtime/failures.ts';
 import { TokenBuckets } from '../../sandbox/aws/proxy/token-buckets.ts';
 import { inActivity } from './run-effect.ts';
 
-suite('the pace that AWS allows', () => {
+suite('the AWS rate limiter', () => {
   beforeEach(() => mock.timers.enable({ apis: ['setTimeout', 'Date'], now: Date.now() }));
   afterEach(() => mock.timers.reset());
 
-  /** Lets time pass in small steps, so that each wait goes on when it can. */
-  const pass = async (ms: number) => {
+  /** Advances the clock in small steps, so that waiting requests can proceed. */
+  const advance = async (ms: number) => {
     for (let passed = 0; passed < ms; passed += 100) {
       mock.timers.tick(100);
       await nextTurn();
     }
   };
-  /** Requests that all ask for their turn now, and how each ends. */
-  const ask = (pace: AwsRateLimiter, count: number, signal?: AbortSignal) => {
-    const ends: string[] = [];
+  /** Queues `count` requests at once and collects their outcomes. */
+  const enqueue = (limiter: AwsRateLimiter, count: number, signal?: AbortSignal) => {
+    const outcomes: string[] = [];
     for (let n = 0; n < count; n++)
-      pace.acquire('DescribeVpcs', signal).then(
-        () => ends.push('sent'),
-        (error: Error) => ends.push(error.name),
+      limiter.acquire('DescribeVpcs', signal).then(
+        () => outcomes.push('sent'),
+        (error: Error) => outcomes.push(error.name),
       );
-    return ends;
+    return outcomes;
   };
 
-  test('nobody waits before AWS has refused anything, nor a minute after', async () => {
-    const pace = new AwsRateLimiter();
-    const early = ask(pace, 50);
+  test('delays no request before AWS throttles, or a minute afterwards', async () => {
+    const limiter = new AwsRateLimiter();
+    const early = enqueue(limiter, 50);
     await nextTurn();
     assert.equal(early.length, 50);
-    pace.recordResponse(true);
-    const held = ask(pace, 5);
+    limiter.recordResponse(true);
+    const held = enqueue(limiter, 5);
     await nextTurn();
     assert.equal(held.length, 0);
-    await pass(60_000);
-    const late = ask(pace, 50);
+    await advance(60_000);
+    const late = enqueue(limiter, 50);
     await nextTurn();
     assert.equal(late.length, 50);
   });
 
-  test('who waits too long gives up, and takes no turn from those who come later', async () => {
-    const pace = new AwsRateLimiter();
-    pace.recordResponse(true);
-    const ends = ask(pace, 100);
-    await pass(MAX_RATE_LIMIT_WAIT_MS - 100);
-    const sent = ends.length;
-    assert.deepEqual(new Set(ends), new Set(['sent']));
-    await pass(200);
+  test('times out requests that wait too long, without delaying later ones', async () => {
+    const limiter = new AwsRateLimiter();
+    limiter.recordResponse(true);
+    const outcomes = enqueue(limiter, 100);
+    await advance(MAX_RATE_LIMIT_WAIT_MS - 100);
+    const sent = outcomes.length;
+    assert.deepEqual(new Set(outcomes), new Set(['sent']));
+    await advance(200);
     assert.deepEqual(
-      ends.slice(sent + 1),
+      outcomes.slice(sent + 1),
       Array.from({ length: 99 - sent }, () => 'CloudUnavailable'),
     );
-    const next = ask(pace, 1);
-    await pass(600);
+    const next = enqueue(limiter, 1);
+    await advance(600);
     assert.deepEqual(next, ['sent']);
   });
 
-  test('who is aborted waits no longer', async () => {
-    const pace = new AwsRateLimiter();
-    pace.recordResponse(true);
+  test('stops waiting when a request is aborted', async () => {
+    const limiter = new AwsRateLimiter();
+    limiter.recordResponse(true);
     const abort = new AbortController();
-    const ends = ask(pace, 3, abort.signal);
+    const outcomes = enqueue(limiter, 3, abort.signal);
     abort.abort();
     await nextTurn();
-    assert.deepEqual(ends, ['AbortError', 'AbortError', 'AbortError']);
+    assert.deepEqual(outcomes, ['AbortError', 'AbortError', 'AbortError']);
   });
 
-  /** AWS as far as it matters here: refuses when there are too many, and answers nothing of use. */
-  const startAws = async (context: TestContext, isTooMuch: (api: string) => boolean) => {
+  /** Starts a minimal EC2 stand-in that throttles some requests and returns an empty response to the others. */
+  const startAws = async (context: TestContext, shouldThrottle: (api: string) => boolean) => {
     const requests = { taken: 0, refused: 0 };
     const aws = createServer((request, response) => {
       void text(request).then((body) => {
-        const isRefused = isTooMuch(new URLSearchParams(body).get('Action') ?? '');
+        const isRefused = shouldThrottle(new URLSearchParams(body).get('Action') ?? '');
         requests[isRefused ? 'refused' : 'taken'] += 1;
         const error = '<Code>RequestLimitExceeded</Code><Message>Request limit exceeded.</Message>';
         response.statusCode = isRefused ? 503 : 200;
@@ -107,7 +107,7 @@ suite('the pace that AWS allows', () => {
     return { clients, requests };
   };
 
-  test('twenty activities at once, of whom AWS takes two a second, are hardly ever refused twice', async (context) => {
+  test('rarely gets a request throttled twice when twenty activities share two requests per second', async (context) => {
     const budgets = new TokenBuckets();
     const { clients, requests } = await startAws(context, (api) =>
       budgets.shouldThrottle(api, { capacity: 5, perSecond: 2 }),
@@ -125,44 +125,44 @@ suite('the pace that AWS allows', () => {
       }
     };
     const all = Promise.all(Array.from({ length: 20 }, () => persist()));
-    while (done < 20) await pass(10);
+    while (done < 20) await advance(10);
     await all;
     assert.equal(requests.taken, 20);
-    // Fifteen of the first twenty, before anybody knows.
+    // Fifteen of the first twenty are throttled before the limiter can react.
     assert.ok(requests.refused < 25, `${requests.refused} requests were refused`);
   });
 
-  test('each API of EC2 has its own, and what S3 says of fences is never waited for', async (context) => {
+  test('limits each EC2 API separately, and never delays reading a fence from S3', async (context) => {
     let refuses = true;
     const { clients } = await startAws(context, () => refuses);
-    const look = () => clients.ec2.send(new DescribeVpcsCommand({}));
+    const describeVpcs = () => clients.ec2.send(new DescribeVpcsCommand({}));
     const readFence = () => clients.s3.send(new GetObjectCommand({ Bucket: 'store', Key: 'fence' }));
-    await assert.rejects(look(), { name: 'RequestLimitExceeded' });
+    await assert.rejects(describeVpcs(), { name: 'RequestLimitExceeded' });
     await assert.rejects(readFence());
     refuses = false;
     let isSent = false;
-    const held = look().then(() => (isSent = true));
-    // The clock stands still meanwhile.
+    const held = describeVpcs().then(() => (isSent = true));
+    // The mocked clock does not advance during these requests.
     await readFence();
     await clients.ec2.send(new DescribeSubnetsCommand({}));
     assert.equal(isSent, false);
-    while (!isSent) await pass(100);
+    while (!isSent) await advance(100);
     await held;
   });
 
-  test('the lease is asked for after the wait', async (context) => {
+  test('checks the lease after waiting in the limiter', async (context) => {
     const { clients } = await startAws(context, () => true);
     const create = () => clients.ec2.send(new CreateVpcCommand({}));
     await assert.rejects(create(), { name: 'RequestLimitExceeded' });
     const began = Date.now();
-    let askedAt = 0;
+    let checkedAt = 0;
     const lost = async () => {
-      askedAt = Date.now();
+      checkedAt = Date.now();
       throw new Error('lost');
     };
     const held = assert.rejects(withMutationGuard(lost, create), /lost/);
-    while (askedAt === 0) await pass(100);
+    while (checkedAt === 0) await advance(100);
     await held;
-    assert.ok(askedAt > began);
+    assert.ok(checkedAt > began);
   });
 });

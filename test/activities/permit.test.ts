@@ -8,19 +8,19 @@ const lease: Fence = { zone: 'zone03', epoch: 1, number: 3, operation: 'roll.1' 
 const REQUEST = 'TerminateInstances';
 const FIVE_MINUTES = 5 * 60_000;
 
-suite('the leave to change something', () => {
-  /** What the store says, how often it was asked, and how long each answer takes. */
-  let store: { now: CurrentLease | undefined; looks: number; takesMs: number[] };
+suite('the lease check before a mutation', () => {
+  /** The current lease in the store, the number of reads, and how long each read takes. */
+  let store: { now: CurrentLease | undefined; reads: number; takesMs: number[] };
   beforeEach(() => {
-    store = { now: lease, looks: 0, takesMs: [] };
+    store = { now: lease, reads: 0, takesMs: [] };
     mock.timers.enable({ apis: ['Date'] });
   });
   afterEach(() => mock.timers.reset());
 
-  const leaveOf = (carried: Lease) =>
+  const leaseCheckFor = (carried: Lease) =>
     createLeaseCheck(async () => {
       const { now } = store;
-      store.looks += 1;
+      store.reads += 1;
       mock.timers.tick(store.takesMs.shift() ?? 0);
       return now;
     }, carried);
@@ -29,19 +29,19 @@ suite('the leave to change something', () => {
     message: /^Cannot send TerminateInstances: "roll\.1" has lost its lease/,
   };
 
-  test('one look counts for a while, and no longer', async () => {
-    const mustHold = leaveOf(lease);
+  test('caches a fence read until its TTL expires', async () => {
+    const mustHold = leaseCheckFor(lease);
     await mustHold(REQUEST);
     mock.timers.tick(FENCE_CHECK_TTL_MS);
     await mustHold(REQUEST);
-    assert.equal(store.looks, 1);
+    assert.equal(store.reads, 1);
     mock.timers.tick(1);
     await mustHold(REQUEST);
-    assert.equal(store.looks, 2);
+    assert.equal(store.reads, 2);
   });
 
-  test('a process that stood still looks again, and finds that it has lost its lease', async () => {
-    const mustHold = leaveOf(lease);
+  test('reads the fence again after the process was paused, and detects the lost lease', async () => {
+    const mustHold = leaseCheckFor(lease);
     await mustHold(REQUEST);
     store.now = { ...lease, number: 4, operation: 'join.1' };
     mock.timers.tick(FIVE_MINUTES);
@@ -49,15 +49,15 @@ suite('the leave to change something', () => {
     await assert.rejects(mustHold(REQUEST), isFenced);
   });
 
-  test('a look during which it stood still says nothing about now', async () => {
-    const mustHold = leaveOf(lease);
+  test('repeats a read during which the process was paused', async () => {
+    const mustHold = leaseCheckFor(lease);
     store.takesMs = [FIVE_MINUTES];
     await mustHold(REQUEST);
-    assert.equal(store.looks, 2);
+    assert.equal(store.reads, 2);
   });
 
-  test('epoch, number and operation are those of the lease, or it is lost', async () => {
-    await leaveOf(lease)(REQUEST);
+  test('requires the epoch, number and operation to match the lease', async () => {
+    await leaseCheckFor(lease)(REQUEST);
     for (const other of [
       { epoch: 2 },
       { number: 2 },
@@ -66,35 +66,35 @@ suite('the leave to change something', () => {
       { operation: '' },
     ]) {
       store.now = { ...lease, ...other };
-      await assert.rejects(leaveOf(lease)(REQUEST), isFenced, JSON.stringify(other));
+      await assert.rejects(leaseCheckFor(lease)(REQUEST), isFenced, JSON.stringify(other));
     }
     store.now = undefined;
-    await assert.rejects(leaveOf(lease)(REQUEST), isFenced);
+    await assert.rejects(leaseCheckFor(lease)(REQUEST), isFenced);
   });
 
-  test('what belongs to a zone is changed under a lease on that very zone, but for its backups', async () => {
+  test("requires a lease on the same zone to write a zone's objects, except backups", async () => {
     const manifest = 'zones/zone04/manifest.json';
     for (const [carried, key] of [
       [lease, manifest],
       [{ none: 'bake.1' }, manifest],
       [{ none: 'bake.1' }, 'zones/zone03/pki/etcd/key.sealed'],
     ] as const)
-      await assert.rejects(leaveOf(carried)('PutObject', key), {
+      await assert.rejects(leaseCheckFor(carried)('PutObject', key), {
         name: 'Fenced',
         message: /has no lease on/,
       });
-    await leaveOf(lease)('PutObject', manifest.replace('04', '03'));
-    await leaveOf({ none: 'backup.1' })('PutObject', 'zones/zone03/backups/1/snapshot.db');
+    await leaseCheckFor(lease)('PutObject', manifest.replace('04', '03'));
+    await leaseCheckFor({ none: 'backup.1' })('PutObject', 'zones/zone03/backups/1/snapshot.db');
   });
 
-  test('under a turn only services are written, and only while it is its holder’s', async () => {
+  test('allows a shared lock to write only service records, and only while it is held', async () => {
     const turn = { number: 2, operation: 'roll-api.1' };
     const holder = { ...turn, workflowId: 'roll-api', firstRunId: 'run', type: 'RollingServiceUpdate', turn };
     const carried = { ...lease, turn };
     store.now = { ...lease, holders: [holder] };
-    await leaveOf(carried)('PutObject', 'zones/zone03/services.json');
-    await leaveOf(carried)('PutObject', 'zones/zone03/revisions/api.json');
-    await assert.rejects(leaveOf(carried)('PutObject', 'zones/zone03/manifest.json'), {
+    await leaseCheckFor(carried)('PutObject', 'zones/zone03/services.json');
+    await leaseCheckFor(carried)('PutObject', 'zones/zone03/revisions/api.json');
+    await assert.rejects(leaseCheckFor(carried)('PutObject', 'zones/zone03/manifest.json'), {
       message: /"roll-api\.1" has no lease on/,
     });
     for (const other of [
@@ -102,14 +102,14 @@ suite('the leave to change something', () => {
       { ...holder, turn: { ...turn, number: 3 } },
     ]) {
       store.now = { ...lease, holders: [other] };
-      await assert.rejects(leaveOf(carried)(REQUEST), {
-        message: /"roll-api\.1" has lost its lease on zone "zone03" \(fence 3, turn 2\)/,
+      await assert.rejects(leaseCheckFor(carried)(REQUEST), {
+        message: /"roll-api\.1" has lost its lease on zone "zone03" \(fence 3, shared lock 2\)/,
       });
     }
   });
 
-  test('who conflicts with nobody looks at no fence', async () => {
-    await leaveOf({ none: 'bake.1' })(REQUEST);
-    assert.equal(store.looks, 0);
+  test('reads no fence for an operation that needs no lock', async () => {
+    await leaseCheckFor({ none: 'bake.1' })(REQUEST);
+    assert.equal(store.reads, 0);
   });
 });

@@ -1,4 +1,4 @@
-/** Labels that say where services may run, on nodes of a real API server. */
+/** Service placement labels on the nodes of a real API server. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
@@ -38,14 +38,14 @@ suite('placement', () => {
         api()
           .core.createNode({ body })
           .catch((cause: unknown) => {
-            throw Object.assign(new Error('No node is taken yet', { cause }), { type: 'NotYet' });
+            throw Object.assign(new Error('The API server is not ready', { cause }), { type: 'NotYet' });
           }),
       );
     }
   });
   after(() => plane.stop());
 
-  /** Instances of the nodes that a service may run on. */
+  /** Returns the instance ids of the nodes that a service may run on. */
   const placed = async (service: string): Promise<string[]> => {
     const { items } = await api().core.listNode({ labelSelector: placementLabel(service) });
     return items.map(({ metadata }) => metadata?.name?.split('.')[0] ?? '').toSorted();
@@ -54,7 +54,7 @@ suite('placement', () => {
     effectRunner('service-placement', servicePlacementHandler(plane.access.kubernetes));
   const idsOf = ({ nodes }: { nodes: Readonly<Record<string, string>> }) => Object.values(nodes).toSorted();
 
-  test('a service is let onto its nodes and off others, also after half of it; its undo is what was before', async () => {
+  test('labels the planned nodes, and the undo restores the previous placement even after a partial change', async () => {
     const [first, second] = [1, 3].map((count) => placeService('web', workers, { count })) as [never, never];
     const one = { owner: someOwner(), plan: { service: 'web', placement: first } };
     await placements().create(one);
@@ -73,7 +73,7 @@ suite('placement', () => {
     assert.deepEqual(await placed('web'), []);
   });
 
-  test('another node of the group steps in for one that is cordoned, until it is back', async () => {
+  test('substitutes another node of the group for a cordoned one until it is uncordoned', async () => {
     const placement = placeService('api', workers, { group: 'front', count: 2 });
     const everywhere = placeService('all', workers, { count: 5 });
     await placements().create({ owner: someOwner(), plan: { service: 'api', placement } });
@@ -88,7 +88,7 @@ suite('placement', () => {
     const input = { owner: someOwner(), plan: { node: nodeOf(instanceId), instanceId } };
     await cordon.create(input);
     await cordon.create(input);
-    // The node itself keeps its label: it takes no pods anyway.
+    // The cordoned node keeps its label, since it is unschedulable anyway.
     assert.deepEqual(await placed('api'), [...idsOf(next), instanceId].toSorted());
     assert.deepEqual(await placed('all'), idsOf(everywhere));
     await cordon.delete(input);

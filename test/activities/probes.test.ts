@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { findFailingMachines } from '../../activities/zone/health-queries.ts';
 
-test('of hundreds of machines few are asked at once, and one that is silent keeps no other from being asked', async (t) => {
+test('probes hundreds of machines with limited concurrency, and an unresponsive one blocks no others', async (t) => {
   const alive = setInterval(() => undefined, 1_000);
   t.after(() => clearInterval(alive));
   const machines = Array.from({ length: 500 }, (_, slot) => ({ slot }));
@@ -16,7 +16,7 @@ test('of hundreds of machines few are asked at once, and one that is silent keep
   });
   assert.deepEqual(
     failed.map(({ slot, why }) => `${slot}: ${why}`),
-    ['3: no answer within 4 s', '499: refused'],
+    ['3: no response within 4 s', '499: refused'],
   );
   assert.ok(most <= 41, String(most));
 });

@@ -1,4 +1,4 @@
-/** The names of an environment are moved as a whole, back again, and never over what somebody else put there. */
+/** Promotion switches an environment's DNS records atomically, can be undone, and never overwrites foreign changes. */
 import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
@@ -24,7 +24,7 @@ import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './r
 
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;
-const leading = (zone: string): DnsRecord => ({
+const wildcardTo = (zone: string): DnsRecord => ({
   name: `*.${DOMAIN}`,
   type: 'CNAME',
   ttlSeconds: 60,
@@ -53,7 +53,7 @@ suite('promotion', () => {
       [{ Action, ResourceRecordSet: toRecordSet(record) }],
       signal,
     );
-  /** Where the names lead. */
+  /** Returns the values that the DNS records point at. */
   const targets = async () =>
     (await listHostedZoneRecords(cloud.clients.route53, hostedZoneId, signal))
       .filter(({ Type }) => Type === 'A' || Type === 'CNAME')
@@ -63,9 +63,9 @@ suite('promotion', () => {
     plan: { hostedZoneId, records, before: before_ },
   });
 
-  test('names are moved once, however often it is tried, and an undo leads them back', async () => {
-    await change('UPSERT', leading('zone02'));
-    const input = moveOf([leading('zone03'), apex], [leading('zone02')]);
+  test('switches the records idempotently, and the undo restores them', async () => {
+    await change('UPSERT', wildcardTo('zone02'));
+    const input = moveOf([wildcardTo('zone03'), apex], [wildcardTo('zone02')]);
     const ref = await names().create(input);
     assert.deepEqual((await targets()).toSorted(), [`192.0.2.1`, `border.zone03.${DOMAIN}`]);
     assert.notEqual((await names().create(input, { attempt: 2 })).changeId, undefined);
@@ -73,24 +73,25 @@ suite('promotion', () => {
     await names().delete({ ...input, known: ref });
     assert.deepEqual(await targets(), [`border.zone02.${DOMAIN}`]);
     await names().delete(input);
-    await change('DELETE', leading('zone02'));
+    await change('DELETE', wildcardTo('zone02'));
   });
 
-  test('who moved the names meanwhile is not written over, neither by the move nor by its undo', async () => {
-    const input = moveOf([leading('zone03')], []);
+  test('does not overwrite externally changed records, in the switch or in its undo', async () => {
+    const input = moveOf([wildcardTo('zone03')], []);
     const ref = await names().create(input);
-    await change('UPSERT', leading('zone04'));
+    await change('UPSERT', wildcardTo('zone04'));
     await assert.rejects(names().create(input), {
       type: 'ForeignResource',
-      message: /somebody else has moved them: \*\.prod\.example\.com CNAME 60 border\.zone04/,
+      message:
+        /the records were changed outside this operation: found \*\.prod\.example\.com CNAME 60 border\.zone04/,
     });
     await names().delete({ ...input, known: ref });
     assert.deepEqual(await targets(), [`border.zone04.${DOMAIN}`]);
-    await names().delete(moveOf([leading('zone04')], []));
+    await names().delete(moveOf([wildcardTo('zone04')], []));
     assert.deepEqual(await targets(), []);
   });
 
-  test('one promotion at a time, until the lease of the first has ended', async () => {
+  test('refuses a second promotion until the lease of the first has ended', async () => {
     const { s3 } = cloud.clients;
     const holder = { workflowId: 'promote-zone04', firstRunId: 'run', type: 'PromoteZone' };
     const hold = async (operation: string) => {
@@ -114,7 +115,7 @@ suite('promotion', () => {
     await note('one', 'zone04');
     await assert.rejects(note('two', 'zone03'), {
       type: 'Conflict',
-      message: /"one" is moving them to zone "zone04"/,
+      message: /"one" is pointing them at zone "zone04"/,
     });
     await hold('');
     await note('two', 'zone03');
@@ -132,39 +133,40 @@ suite('promotion', () => {
     );
   };
 
-  test('a zone is not destroyed while names lead to it, or may', async () => {
-    await assert.rejects(hold('zone02'), { type: 'Conflict', message: /it is the promoted one/ });
+  test('refuses to destroy a zone that is promoted or being promoted', async () => {
+    await assert.rejects(hold('zone02'), { type: 'Conflict', message: /it is the promoted zone/ });
     await assert.rejects(hold('zone03'), { type: 'Conflict', message: /"two" began to promote it/ });
     await hold('zone04');
   });
 
-  test('nor while a record leads to it that somebody has made by hand', async () => {
+  test('refuses to destroy a zone that a manually created record points at', async () => {
     const zone = { domain: `zone05.${DOMAIN}`, facts: zoneFacts({ environmentHostedZoneId: hostedZoneId }) };
-    const shop = { ...leading('zone05'), name: `shop.${DOMAIN}` };
+    const shop = { ...wildcardTo('zone05'), name: `shop.${DOMAIN}` };
     await change('UPSERT', shop);
     await assert.rejects(hold('zone05', zone), {
       type: 'Conflict',
-      message: /lead to it: shop\.prod\.example\.com$/,
+      message: /point at it: shop\.prod\.example\.com$/,
     });
-    const look = environmentDnsQueries(cloud.clients, SETTINGS)['names.led'];
-    assert.deepEqual(await inActivity(() => look({ bucket, zone: 'zone05', names: [] })), {
+    const findRecords = environmentDnsQueries(cloud.clients, SETTINGS)['names.led'];
+    assert.deepEqual(await inActivity(() => findRecords({ bucket, zone: 'zone05', names: [] })), {
       names: [shop.name],
     });
     await change('DELETE', shop);
     await hold('zone05', zone);
   });
 
-  test('nor while DNS leads to it by records that are kept elsewhere', async () => {
+  test('refuses to destroy a zone that externally hosted records point at', async () => {
     const { environmentHostedZoneId: _, ...facts } = zoneFacts();
-    const leadingTo = (zone: string): Dns => ({
-      resolve: async (name, type) => (name !== DOMAIN && type === 'CNAME' ? [...leading(zone).values] : []),
-      askAuthority: () => assert.fail('Resolvers know it'),
+    const dnsPointingAt = (zone: string): Dns => ({
+      resolve: async (name, type) =>
+        name !== DOMAIN && type === 'CNAME' ? [...wildcardTo(zone).values] : [],
+      askAuthority: () => assert.fail('only resolvers should be queried'),
     });
     const zone = { domain: `zone05.${DOMAIN}`, facts };
-    await assert.rejects(hold('zone05', zone, leadingTo('zone05')), {
+    await assert.rejects(hold('zone05', zone, dnsPointingAt('zone05')), {
       type: 'Conflict',
-      message: /lead to it: \*\.prod\.example\.com$/,
+      message: /point at it: \*\.prod\.example\.com$/,
     });
-    await hold('zone05', zone, leadingTo('zone06'));
+    await hold('zone05', zone, dnsPointingAt('zone06'));
   });
 });

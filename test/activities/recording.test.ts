@@ -34,7 +34,7 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('calls are recorded without what is secret, and come to the same when they are sent again', async () => {
+test('records AWS calls without secrets, and replays them with the same results', async () => {
   const { clients } = cloud;
   const Bucket = await cloud.bucket('recorded');
   const ec2 = withRecording(clients.ec2, file);
@@ -86,6 +86,6 @@ test('calls are recorded without what is secret, and come to the same when they 
   assert.equal(statSync(file).mode & 0o777, 0o600);
 
   assert.deepEqual(await replay(calls, clients), []);
-  const otherwise = calls.filter(({ operation }) => operation !== 'DeleteSubnet');
-  assert.deepEqual(await replay(otherwise, clients), ['DeleteVpc: DependencyViolation, recorded was done']);
+  const incomplete = calls.filter(({ operation }) => operation !== 'DeleteSubnet');
+  assert.deepEqual(await replay(incomplete, clients), ['DeleteVpc: got DependencyViolation, recorded done']);
 });

@@ -29,14 +29,14 @@ const access = {
   backups: { s3: clients.s3, scratch: { folder: '/nonexistent', etcd: 'etcd', etcdutl: 'etcdutl' } },
 };
 
-suite('registry of activities', () => {
+suite('the activity registry', () => {
   const hosted = {
     aws: Object.keys(createActivities(clients, settings)),
     pki: Object.keys(createPkiActivities(clients, settings)),
     zone: Object.keys(createZoneActivities(access, { ...settings, permits: cachedLeaseChecks(undefined) })),
   };
 
-  test('every kind has its four activities, on the queue of its privilege and there alone', () => {
+  test('registers the four activities of every resource kind on exactly one task queue, by privilege', () => {
     const queueOf = (kind: Kind) =>
       (PKI_KINDS as readonly Kind[]).includes(kind)
         ? 'pki'
@@ -55,7 +55,7 @@ suite('registry of activities', () => {
     }
   });
 
-  test('no name is registered twice', () => {
+  test('registers no name twice', () => {
     const names = Object.values(hosted).flat();
     assert.deepEqual(
       names.filter((name, at) => names.indexOf(name) !== at),
@@ -63,15 +63,15 @@ suite('registry of activities', () => {
     );
   });
 
-  test('there is an effect for every kind, and sweeps know what to do with each', () => {
-    const effects: ResourceHandlers = {
+  test('has a handler for every resource kind, and each declares how to find its leftovers', () => {
+    const handlers: ResourceHandlers = {
       ...createAwsHandlers(clients, settings),
       ...createPkiHandlers(clients, settings),
       ...createZoneHandlers(access, settings),
     };
-    assert.deepEqual(Object.keys(effects).toSorted(), kinds.toSorted());
-    for (const effect of Object.values(effects)) {
-      assert.ok(effect.leftovers === 'with its parent' || typeof effect.leftovers === 'function');
+    assert.deepEqual(Object.keys(handlers).toSorted(), kinds.toSorted());
+    for (const handler of Object.values(handlers)) {
+      assert.ok(handler.leftovers === 'with its parent' || typeof handler.leftovers === 'function');
     }
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Sends recorded calls again, to whatever the clients reach, and says where the answers are of another kind. Also a program, for
- * a file that `ZONEWRIGHT_RECORD` has made on an account: `node test/activities/replayed-calls.ts FILE`.
+ * Replays recorded AWS calls and reports the responses that differ. To replay a file that `ZONEWRIGHT_RECORD` wrote
+ * against the emulator, run `node test/activities/replayed-calls.ts FILE`.
  */
 import * as ec2 from '@aws-sdk/client-ec2';
 import * as iam from '@aws-sdk/client-iam';
@@ -11,7 +11,7 @@ import type { Clients } from '../../activities/cloud/aws/clients.ts';
 import type { RecordedCall } from '../../activities/cloud/aws/recording.ts';
 import { startCloud } from './emulator.ts';
 
-/** Objects and keys are left out: what they hold is not in the record. */
+/** S3 and KMS are omitted, because their payloads are not recorded. */
 const PACKAGES: Readonly<Record<string, readonly [client: keyof Clients, commands: object]>> = {
   EC2: ['ec2', ec2],
   IAM: ['iam', iam],
@@ -20,14 +20,14 @@ const PACKAGES: Readonly<Record<string, readonly [client: keyof Clients, command
 
 type Send = (command: unknown) => Promise<object>;
 
-/** How long an answer may take to become what it was: a state that was waited for, or a read that lags. */
-const PATIENCE_MS = 10_000;
+/** How long a read is repeated until it matches the recording, to allow for state changes and stale reads. */
+const READ_TIMEOUT_MS = 10_000;
 
-/** @returns a line for each answer that is of another kind than the recorded one */
+/** @returns a line for each response that differs from the recorded one */
 export async function replay(
   calls: readonly RecordedCall[],
   clients: Clients,
-  patienceMs = PATIENCE_MS,
+  readTimeoutMs = READ_TIMEOUT_MS,
 ): Promise<string[]> {
   const ids = new Map<string, string>();
   const differences: string[] = [];
@@ -36,16 +36,16 @@ export async function replay(
     if (client === undefined || commands === undefined) continue;
     const Command = Reflect.get(commands, `${call.operation}Command`) as new (input: unknown) => unknown;
     const send: Send = (command) => (clients[client].send as Send).call(clients[client], command);
-    const until = Date.now() + patienceMs;
+    const until = Date.now() + readTimeoutMs;
     for (;;) {
-      const answer = await answerOf(() => send(new Command(renamed(call.input, ids))));
-      const [was, is] = [kindOf(call), kindOf(answer)];
+      const answer = await answerOf(() => send(new Command(withNewIds(call.input, ids))));
+      const [was, is] = [summarize(call), summarize(answer)];
       if (was !== is && Date.now() < until && /^(Describe|Get|List)/.test(call.operation)) {
         await pause(100);
         continue;
       }
-      if (was !== is) differences.push(`${call.operation}: ${is}, recorded was ${was}`);
-      learn(call.output, answer.output, ids);
+      if (was !== is) differences.push(`${call.operation}: got ${is}, recorded ${was}`);
+      mapIds(call.output, answer.output, ids);
       break;
     }
   }
@@ -62,8 +62,8 @@ async function answerOf(send: () => Promise<object>): Promise<Answer> {
   }
 }
 
-/** What programs act upon: the code of a refusal, how many there are of each thing, and the states that they are in. */
-function kindOf({ output, refused }: Answer): string {
+/** Summarizes what callers depend on: the error code, or the length of each list and the resource states. */
+function summarize({ output, refused }: Answer): string {
   if (refused) return refused.code;
   const states = [...leavesOf(output)].filter(([path]) => /(State|Status)(\.Name)?$/.test(path));
   const lists = Object.entries(output ?? {}).flatMap(([name, value]) =>
@@ -72,8 +72,8 @@ function kindOf({ output, refused }: Answer): string {
   return [...lists, ...states.map(([path, value]) => `${path} ${value}`)].toSorted().join(', ') || 'done';
 }
 
-/** Ids are new each time: what stands where a recorded one stood is its successor. */
-function learn(was: unknown, is: unknown, ids: Map<string, string>): void {
+/** Maps each recorded id to the new id at the same path in the response. */
+function mapIds(was: unknown, is: unknown, ids: Map<string, string>): void {
   const now = new Map(leavesOf(is));
   for (const [path, value] of leavesOf(was)) {
     const successor = now.get(path);
@@ -81,7 +81,7 @@ function learn(was: unknown, is: unknown, ids: Map<string, string>): void {
   }
 }
 
-const renamed = (input: unknown, ids: ReadonlyMap<string, string>): unknown =>
+const withNewIds = (input: unknown, ids: ReadonlyMap<string, string>): unknown =>
   JSON.parse(JSON.stringify(input), (_, value: unknown) =>
     typeof value === 'string' ? (ids.get(value) ?? value) : value,
   );

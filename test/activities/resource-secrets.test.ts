@@ -1,4 +1,4 @@
-/** A Secret among the initial resources, from Helm through the zone store, the signer and the border to a real API server. */
+/** Follows a Secret in the initial resources from Helm, via the zone store, pki worker and border, to an API server. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -125,8 +125,8 @@ before(async () => {
   border = (await knownMachines(cloud, bucket, 6, 'border', 1))[0] ?? assert.fail();
   const key = await generateKey();
   for (const id of profileIds('border')) await put(borderKeys().request(id), signingRequest(key, id));
-  const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-  await noteCertificates(cloud, border, await effectRunner('machine-certificates', effect).create(border));
+  const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+  await noteCertificates(cloud, border, await effectRunner('machine-certificates', handler).create(border));
   rendered = await readResources(sourcesWith(PASSWORD), folder, helm);
 });
 
@@ -136,20 +136,20 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test('the plan is the same whatever the values of Secrets are, given or random', async () => {
+test('the plan does not depend on the values of Secrets, whether given or random', async () => {
   const other = await readResources(sourcesWith('another'), folder, helm);
   assert.deepEqual(plannedResources(other, {}), plannedResources(rendered, {}));
   assert.notEqual(other[0]?.secrets, rendered[0]?.secrets);
 });
 
-test('a zone whose chart values were withheld is updated with its unchanged file, which stores none either', async () => {
+test('an unchanged zone file matches a stored spec whose chart values were withheld', async () => {
   const written = { ...zoneSpec(), resources: sourcesWith(PASSWORD) };
   const stored = withoutSecretValues(written, rendered);
   assert.deepEqual(specForUpdate(written, stored, 'zone.yaml', assert.fail), stored);
-  await assert.rejects(readResources(stored.resources ?? [], folder, helm), /the chart's own values/);
+  await assert.rejects(readResources(stored.resources ?? [], folder, helm), /the chart's real values/);
 });
 
-test('a Secret reaches Kubernetes, and its value is neither in the store nor in what Temporal is given', async () => {
+test('a Secret reaches Kubernetes without its value appearing in the zone store or in Temporal payloads', async () => {
   const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
   const facts = zoneFacts({ resources: plannedResources(rendered, {}) });
   await sendResourceSecrets(cloud.clients, bucket, zone, rendered);
@@ -157,7 +157,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
   await changeManifest({ state: 'creating', facts });
 
   const reader = newReader();
-  const acts = storedResourceMutations(plane.access.kubernetes, cloud.clients.s3, (digest) =>
+  const mutations = storedResourceMutations(plane.access.kubernetes, cloud.clients.s3, (digest) =>
     reader.read(digest),
   );
   /** The workflow's input, and the input and the result or failure of every attempt. */
@@ -165,7 +165,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
   const apply = async ({ digest }: RenderedEntry, stage: number): Promise<string> => {
     const ref = { bucket, digest, stage };
     for (const until = Date.now() + 90_000; ; await sleep(1_100)) {
-      const outcome = await inActivity(() => acts['resources.apply'](ref)).catch(
+      const outcome = await inActivity(() => mutations['resources.apply'](ref)).catch(
         (error: Error & { nonRetryable?: boolean }) => error,
       );
       payloads.push(ref, outcome);
@@ -201,7 +201,7 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
   for (const key of new Set(keys)) assertNoSecret((await read(key)) ?? '', key);
 });
 
-test('only a border gets them, and only while its zone is being created', async () => {
+test('only a border receives the Secrets, and only while its zone is being created', async () => {
   const digest = rendered[0]?.digest ?? '';
   for (const [state, role, isGiven] of [
     ['active', 'border', false],
