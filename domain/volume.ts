@@ -6,7 +6,7 @@ const volume = z
   .strictObject({
     sizeGib: wholeNumber(8, 16_384).optional().meta({
       description:
-        'Size in GiB. Default: 16 for the root volume of a border, 32 for a director and 64 for a worker node; 20 for "etcdVolume"; 100 for "dataVolume".',
+        'Size in GiB. Default: 16 for the root volume of a border, 32 for a director and 64 for a worker node; 20 for "etcdVolume"; 100 for "dataVolume"; in a recipe, the size of the source image.',
     }),
     type: z.enum(['gp3', 'io2'], { error: '"gp3" or "io2"' }).optional().meta({
       description: 'EBS volume type. Default: gp3.',
