@@ -1,4 +1,4 @@
-/** A certificate authority that speaks ACME (Pebble), and the names that it looks up. */
+/** Runs an ACME certificate authority (Pebble) and the DNS server that it resolves names with. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { obtain } from '../../toolchain/index.ts';
 import { DOMAIN } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
 
-/** Key and certificate of a server, signed as those of machines are. */
+/** Creates a server key and certificate with the same signing code as machine certificates. */
 export async function serverPair(
   files: MachineFiles,
   authority: KeyPair,
@@ -42,11 +42,11 @@ export async function serverPair(
 
 export interface AcmeOptions {
   readonly files: MachineFiles;
-  /** Where it asks for tokens. */
+  /** The port on which Pebble validates HTTP-01 challenges. */
   readonly httpPort: number;
-  /** How long its certificates live. */
+  /** Lifetime of the issued certificates. */
   readonly seconds: number;
-  /** Server blocks of CoreDNS: who is where. */
+  /** Returns the CoreDNS server blocks for the given DNS port. */
   readonly names: (port: number) => string;
 }
 
@@ -54,9 +54,9 @@ export class TestAcme {
   readonly folder = mkdtempSync(join(tmpdir(), 'zonewright-acme-'));
   readonly #children: ChildProcess[] = [];
   directory = '';
-  /** By which its own HTTPS is verified. */
+  /** The CA certificate that verifies Pebble's own HTTPS endpoint. */
   authority = '';
-  /** By which clients know who has its certificates. */
+  /** The root certificate that verifies the certificates Pebble issues. */
   root = '';
 
   static async start({ files, httpPort, seconds, names }: AcmeOptions): Promise<TestAcme> {
@@ -85,7 +85,7 @@ export class TestAcme {
     acme.authority = own.certificatePem;
     acme.root = await eventually(
       () => read(`https://localhost:${management}/roots/0`, own.certificatePem).catch(() => undefined),
-      'Pebble answers',
+      'Pebble is ready',
     );
     return acme;
   }
@@ -104,14 +104,14 @@ export class TestAcme {
   }
 }
 
-/** A page by HTTPS. */
+/** Fetches a page over HTTPS. */
 export const read = (url: string, ca: string): Promise<string> =>
   new Promise((resolve, reject) => {
-    const asked = request(url, { ca, agent: false }, (answer) => {
+    const outgoing = request(url, { ca, agent: false }, (response) => {
       let text = '';
-      answer.on('data', (part: Buffer) => (text += part.toString()));
-      answer.on('end', () => resolve(text));
+      response.on('data', (part: Buffer) => (text += part.toString()));
+      response.on('end', () => resolve(text));
     });
-    asked.on('error', reject);
-    asked.end();
+    outgoing.on('error', reject);
+    outgoing.end();
   });

@@ -1,4 +1,4 @@
-/** An agent is a row in the table, its program and a test: the rest follows from the row. */
+/** Adding an agent takes one row in the agent table. Its unit, certificates and settings derive from that row. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -36,7 +36,7 @@ const tides: Agent = {
 const agents = { ...AGENTS, tides };
 const { instanceId, privateIp } = nodeFacts();
 
-test('the row gives the unit, its user and the program that it runs', () => {
+test('an agent’s row defines its unit, its user and its program', () => {
   const unit = agentUnits(agents)['zonewright-tides.service'] ?? '';
   assert.match(unit, /^User=zonewright-tides$/m);
   assert.match(unit, /^ExecStart=.*\/agents\/tides\.mjs$/m);
@@ -44,7 +44,7 @@ test('the row gives the unit, its user and the program that it runs', () => {
   assert.equal(programsOf(agents)['tides'], 'agents/tides.ts');
 });
 
-test('only root and the zone worker ask for the credentials of their machine', () => {
+test('only root and the zone’s Temporal worker can read the instance credentials', () => {
   const units = Object.entries(agentUnits(agents));
   const denied = units.filter(([, text]) => /^IPAddressDeny=169\.254\.169\.254$/m.test(text));
   assert.deepEqual(denied.map(([name]) => name.replace(/^zonewright-|\.service$/g, '')).toSorted(), [
@@ -66,12 +66,12 @@ test('only root and the zone worker ask for the credentials of their machine', (
   ]);
 });
 
-test('the join starts it on the machines that the row names', () => {
+test('the join starts an agent only on the roles that its row lists', () => {
   assert.equal(unitsOf({ role: 'worker' }, agents).at(-1), 'zonewright-tides.service');
   assert.deepEqual(unitsOf({ role: 'border' }, agents), unitsOf({ role: 'border' }));
 });
 
-test('it has a certificate, and with it is a user of the discovery etcd', () => {
+test('an agent gets a certificate that authenticates it as a discovery etcd user', () => {
   const facts = { domain: 'zone03.example.com', role: 'worker', slot: 0, instanceId, privateIp } as const;
   const profile = certificateProfiles({ ...facts, serviceCidr: SERVICE_CIDR }, agents).at(-1);
   assert.deepEqual(
@@ -82,15 +82,15 @@ test('it has a certificate, and with it is a user of the discovery etcd', () => 
   assert.equal(users['discovery-tides']?.name, profile?.commonName);
 });
 
-test('its machines are told what it has to know, and no others know the word', () => {
+test('only machines that run an agent receive its settings', () => {
   const zone = {
     zone: 'zone03',
     temporal: { address: 'temporal:7233', namespace: 'prod' },
     forwarding: { allow: [], deny: [] },
   };
-  const told = { ...machineConfig('worker'), ...agentSettingsFor('worker', zone, agents) };
-  const config = machineConfigSchemaOf(agents).parse(told);
+  const input = { ...machineConfig('worker'), ...agentSettingsFor('worker', zone, agents) };
+  const config = machineConfigSchemaOf(agents).parse(input);
   assert.deepEqual(readAgentSettings(config, settings), { harbour: 'zone03-harbour' });
   assert.deepEqual(agentSettingsFor('director', zone, agents), {});
-  assert.throws(() => machineConfigSchema.parse(told), /tides/);
+  assert.throws(() => machineConfigSchema.parse(input), /tides/);
 });

@@ -1,4 +1,4 @@
-/** Who is told of a zone's alerts: the real Alertmanager with what the join writes for it. */
+/** Tests alert delivery with a real Alertmanager and the configuration that the join writes. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,12 +18,12 @@ import { machineConfig } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';
 
-/** A receiver that keeps the names of alerts that it was told, with what became of each. */
-async function hearing(t: TestContext) {
+/** Starts a webhook receiver that records the name and status of each alert. */
+async function startReceiver(t: TestContext) {
   const heard: string[] = [];
   const server = createServer((request, response) => {
-    void json(request).then((told) => {
-      const { alerts } = told as { alerts: { status: string; labels: { alertname: string } }[] };
+    void json(request).then((fields) => {
+      const { alerts } = fields as { alerts: { status: string; labels: { alertname: string } }[] };
       heard.push(...alerts.map(({ status, labels }) => `${labels.alertname} ${status}`));
       response.end();
     });
@@ -33,15 +33,15 @@ async function hearing(t: TestContext) {
   return { heard, webhook: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` };
 }
 
-/** What a border is told. */
-const border = (told: object = {}) =>
-  machineConfigSchema.parse({ ...machineConfig('border', '172.16.0.4'), ...told });
+/** Returns a border's machine configuration. */
+const border = (fields: object = {}) =>
+  machineConfigSchema.parse({ ...machineConfig('border', '172.16.0.4'), ...fields });
 
-/** It reads them where the image has them, whatever it is told. */
+/** Alertmanager reads its templates from a fixed path, so mount them there. */
 const WITH_TEMPLATES =
   'mount -t tmpfs share /usr/share && mkdir /usr/share/prometheus && ln -s "$0" /usr/share/prometheus/alertmanager && exec "$@"';
 
-/** As the unit runs it, with what the join leaves on a border that is told so. */
+/** Starts Alertmanager with its unit's command and the configuration that the join writes for `alerts`. */
 async function startAlertmanager(t: TestContext, alerts: object): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-alerts-'));
   const [file] = alertsFiles(border({ monitoring: true, alerts }), () => undefined);
@@ -61,33 +61,41 @@ async function startAlertmanager(t: TestContext, alerts: object): Promise<string
     await ended;
     rmSync(folder, { recursive: true });
   });
-  await eventually(() => fetch(`http://${address}/-/ready`).catch(() => undefined), 'it answers', 60_000);
+  await eventually(
+    () => fetch(`http://${address}/-/ready`).catch(() => undefined),
+    'Alertmanager is ready',
+    60_000,
+  );
   return `http://${address}/api/v2/alerts`;
 }
 
-test('receivers of the zone file hear what fires, each of its severity', { timeout: 120_000 }, async (t) => {
-  const [everything, pages] = [await hearing(t), await hearing(t)];
-  const url = await startAlertmanager(t, [
-    { webhook: everything.webhook },
-    { webhook: pages.webhook, severity: 'page' },
-  ]);
-  const alerts = [
-    { labels: { alertname: 'MachineSilent', severity: 'page' } },
-    { labels: { alertname: 'DiskFull', severity: 'ticket' } },
-  ];
-  const headers = { 'content-type': 'application/json' };
-  const answer = await fetch(url, { method: 'POST', headers, body: JSON.stringify(alerts) });
-  assert.equal(answer.status, 200);
-  await eventually(
-    async () => everything.heard.length === 2 && pages.heard.length === 1,
-    'all are told',
-    60_000,
-  );
-  assert.deepEqual(everything.heard.toSorted(), ['DiskFull firing', 'MachineSilent firing']);
-  assert.deepEqual(pages.heard, ['MachineSilent firing']);
-});
+test(
+  'each receiver in the zone file gets the firing alerts of its severity',
+  { timeout: 120_000 },
+  async (t) => {
+    const [everything, pages] = [await startReceiver(t), await startReceiver(t)];
+    const url = await startAlertmanager(t, [
+      { webhook: everything.webhook },
+      { webhook: pages.webhook, severity: 'page' },
+    ]);
+    const alerts = [
+      { labels: { alertname: 'MachineSilent', severity: 'page' } },
+      { labels: { alertname: 'DiskFull', severity: 'ticket' } },
+    ];
+    const headers = { 'content-type': 'application/json' };
+    const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(alerts) });
+    assert.equal(response.status, 200);
+    await eventually(
+      async () => everything.heard.length === 2 && pages.heard.length === 1,
+      'both receivers have their alerts',
+      60_000,
+    );
+    assert.deepEqual(everything.heard.toSorted(), ['DiskFull firing', 'MachineSilent firing']);
+    assert.deepEqual(pages.heard, ['MachineSilent firing']);
+  },
+);
 
-test('where the zone file names none, those of the image are told; without monitoring there is nothing', () => {
+test('the image’s receivers are the default, and no file is written without monitoring', () => {
   assert.deepEqual(
     alertsFiles(border(), () => 'theirs'),
     [],

@@ -1,6 +1,6 @@
 /**
- * The local proxy with the image's own HAProxy and the join's own configuration, in a network namespace: three slots,
- * servers with directors' certificates in some of them, and a firewall that makes one silent as a power cut does.
+ * Tests the local API server proxy in a network namespace, with the image's HAProxy and the join's configuration.
+ * HTTPS servers stand in for the directors in three slots, and a firewall rule simulates a power failure.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
@@ -24,7 +24,7 @@ import { DOMAIN, machineConfig, makeRoot, SERVICE_CIDR } from './machine-fixture
 const SLOTS = ['172.16.0.70', '172.16.0.134', '172.16.0.198'];
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
-  test('the proxy finds directors and leaves dead ones', { timeout: 120_000 }, () => {
+  test('the API server proxy routes to live directors and avoids dead ones', { timeout: 120_000 }, () => {
     const addresses = SLOTS.map((address) => `ip addr add ${address}/32 dev lo`).join(' && ');
     const inside = `ip link set lo up && ${addresses} && exec "$0" --test "$1"`;
     const { status, stdout } = spawnSync(
@@ -50,8 +50,8 @@ function insideNamespace(): void {
   let authority: KeyPair;
   let proxy: ChildProcess;
 
-  /** A server with the API server's certificate of a slot, of another authority where one is given. */
-  async function director(slot: number, by = authority, certificateSlot = slot): Promise<void> {
+  /** Starts a server with a slot's API server certificate, signed by `issuer`. */
+  async function startDirector(slot: number, issuer = authority, certificateSlot = slot): Promise<void> {
     const profile = certificateProfiles({
       domain: DOMAIN,
       role: 'director',
@@ -65,7 +65,7 @@ function insideNamespace(): void {
     const cert = signCsr({
       csrPem: signingRequest(key, 'apiserver'),
       profile,
-      authority: by,
+      authority: issuer,
       notBefore: new Date(Date.now() - 60_000),
       serial: newSerial(),
     });
@@ -77,8 +77,8 @@ function insideNamespace(): void {
     await new Promise<void>((resolve) => server.listen(6443, SLOTS[slot], resolve));
   }
 
-  /** Who answers a new connection, as a kubelet would make it. */
-  const ask = (): Promise<string> =>
+  /** Opens a new connection, as a kubelet would, and returns the name of the director that responds. */
+  const sendRequest = (): Promise<string> =>
     new Promise((resolve, reject) => {
       const options = { ca: authority.certificatePem, agent: false as const, timeout: 10_000 };
       const asked = request('https://127.0.0.1:6443/api', options, (answer) => {
@@ -86,17 +86,17 @@ function insideNamespace(): void {
         answer.on('data', (part: Buffer) => (text += part.toString()));
         answer.on('end', () => resolve(text));
       });
-      asked.on('timeout', () => asked.destroy(new Error('silence')));
+      asked.on('timeout', () => asked.destroy(new Error('timed out')));
       asked.on('error', reject);
       asked.end();
     });
-  const answers = async (): Promise<string[]> => {
-    const all = await Promise.all(Array.from({ length: 8 }, () => ask().catch(() => 'nobody')));
+  const responders = async (): Promise<string[]> => {
+    const all = await Promise.all(Array.from({ length: 8 }, () => sendRequest().catch(() => 'failed')));
     return [...new Set(all)].toSorted();
   };
-  const until = async (...expected: string[]): Promise<void> => {
+  const waitForResponders = async (...expected: string[]): Promise<void> => {
     for (let left = 60; ; left--) {
-      const now = await answers();
+      const now = await responders();
       if (now.join() === expected.join()) return;
       assert.notEqual(left, 0, `${now.join()}, expected ${expected.join()}`);
       await sleep(250);
@@ -124,31 +124,31 @@ function insideNamespace(): void {
     rmSync(folder, { recursive: true });
   });
 
-  test('one director among three slots answers everything', async () => {
-    await director(0);
-    await until('director-0');
+  test('a single director serves all requests while the other slots are empty', async () => {
+    await startDirector(0);
+    await waitForResponders('director-0');
   });
 
-  test('a second shares the work as soon as it is ready', async () => {
-    await director(1);
-    await until('director-0', 'director-1');
+  test('a second director shares the load as soon as it is ready', async () => {
+    await startDirector(1);
+    await waitForResponders('director-0', 'director-1');
   });
 
-  test('what is no director of this zone, or of another slot, is never asked', async () => {
-    const stranger = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
-    await director(2, stranger);
+  test('a server with a certificate from another CA or for another slot gets no requests', async () => {
+    const otherCa = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: DOMAIN }, 1);
+    await startDirector(2, otherCa);
     await sleep(3_000);
-    assert.deepEqual(await answers(), ['director-0', 'director-1']);
+    assert.deepEqual(await responders(), ['director-0', 'director-1']);
     const other = directors.get(2)?.server;
     other?.closeAllConnections();
     await new Promise((resolve) => other?.close(resolve));
-    await director(2, authority, 1);
+    await startDirector(2, authority, 1);
     await sleep(3_000);
-    assert.deepEqual(await answers(), ['director-0', 'director-1']);
+    assert.deepEqual(await responders(), ['director-0', 'director-1']);
   });
 
-  test('a power cut: connections to the dead are cut and new ones answered within five seconds', async (t) => {
-    // One connection that is held open to each director, as watches are.
+  test('after a power failure the proxy closes dead connections and fails over within five seconds', async (t) => {
+    // Hold connections open to each director, as watches do.
     const held = Array.from({ length: 4 }, () => {
       const socket = connect({ port: 6443, host: '127.0.0.1', ca: authority.certificatePem });
       socket.on('error', () => undefined);
@@ -164,7 +164,7 @@ function insideNamespace(): void {
     let failed = 0;
     while (Date.now() - start < 6_000) {
       const asked = Date.now();
-      const answer = await ask().catch(() => undefined);
+      const answer = await sendRequest().catch(() => undefined);
       if (answer === undefined) failed += 1;
       slowest = Math.max(slowest, Date.now() - asked);
       await sleep(100);
@@ -173,28 +173,27 @@ function insideNamespace(): void {
       `held connections cut after ${cutAt - start} ms; slowest request ${slowest} ms; failed ${failed}`,
     );
     assert.ok(cutAt > 0 && cutAt - start < 5_000, `cut after ${cutAt - start} ms`);
-    // A connection that does not come about is tried with the next server, but for those that are under way in the
-    // moment in which the dead one is given up.
+    // A failed connection is retried on the next server, unless it is in flight when the dead one is marked down.
     assert.ok(failed <= 2, `${failed} failed`);
     assert.ok(slowest < 3_000, `slowest ${slowest} ms`);
-    assert.deepEqual(await answers(), ['director-1']);
+    assert.deepEqual(await responders(), ['director-1']);
     nft('delete table ip cut');
-    await until('director-0', 'director-1');
+    await waitForResponders('director-0', 'director-1');
     for (const socket of held) socket.destroy();
   });
 
-  test('a director that says it is not ready is left, and comes back', async () => {
+  test('a director gets no requests while it reports that it is not ready', async () => {
     const first = directors.get(0);
     assert.ok(first);
     first.ready = false;
-    await until('director-1');
+    await waitForResponders('director-1');
     first.ready = true;
-    await until('director-0', 'director-1');
+    await waitForResponders('director-0', 'director-1');
   });
 
-  test('where none is ready, those that listen are asked all the same', async () => {
+  test('if no director is ready, requests go to every director that is listening', async () => {
     for (const slot of [0, 1]) directors.get(slot)!.ready = false;
     await sleep(3_000);
-    await until('director-0', 'director-1', 'director-2');
+    await waitForResponders('director-0', 'director-1', 'director-2');
   });
 }

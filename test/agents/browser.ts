@@ -1,4 +1,4 @@
-/** What a browser does with redirects and cookies, as far as signing in needs it. */
+/** A minimal browser that handles redirects and cookies, for the sign-in tests. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { request } from 'node:https';
 import { isIP } from 'node:net';
@@ -10,50 +10,50 @@ export interface Page {
   readonly text: string;
 }
 
-interface Place {
+interface Endpoint {
   readonly host: string;
   readonly port: number;
 }
 
 export interface BrowserOptions {
-  /** Where a host name leads to. */
-  readonly find: (url: URL) => Place | Promise<Place>;
-  /** Whom it trusts. */
+  /** Resolves a URL to the address to connect to. */
+  readonly find: (url: URL) => Endpoint | Promise<Endpoint>;
+  /** Trusted CA certificates. */
   readonly ca: readonly string[];
 }
 
 export class Browser {
   readonly #options: BrowserOptions;
-  /** By host, each only sent there. */
+  /** Cookies by host. A cookie is sent only to the host that set it. */
   readonly #cookies = new Map<string, Map<string, string>>();
 
   constructor(options: BrowserOptions) {
     this.#options = options;
   }
 
-  /** One request. */
+  /** Sends one request without following redirects. */
   async ask(address: string, headers: Readonly<Record<string, string>> = {}): Promise<Page> {
     const url = new URL(address);
     const own = { host: url.host, cookie: this.cookies(url.host), ...headers };
     const to = { ...(await this.#options.find(url)), path: url.pathname + url.search, headers: own };
     const page = await new Promise<Page>((resolve, reject) => {
       const servername = isIP(url.hostname) === 0 ? url.hostname : '';
-      const trusting = { ca: [...this.#options.ca], servername, agent: false };
-      const asked = request({ ...to, ...trusting }, (answer) => {
+      const tlsOptions = { ca: [...this.#options.ca], servername, agent: false };
+      const outgoing = request({ ...to, ...tlsOptions }, (response) => {
         let text = '';
-        answer.on('data', (part: Buffer) => (text += part.toString()));
-        answer.on('end', () =>
-          resolve({ url, status: answer.statusCode ?? 0, headers: answer.headers, text }),
+        response.on('data', (part: Buffer) => (text += part.toString()));
+        response.on('end', () =>
+          resolve({ url, status: response.statusCode ?? 0, headers: response.headers, text }),
         );
       });
-      asked.on('error', reject);
-      asked.end();
+      outgoing.on('error', reject);
+      outgoing.end();
     });
     for (const cookie of page.headers['set-cookie'] ?? []) this.#keep(url.host, cookie);
     return page;
   }
 
-  /** The page that is there in the end. */
+  /** Follows redirects and returns the final page. */
   async open(address: string): Promise<Page> {
     let page = await this.ask(address);
     for (let left = 12; page.headers.location !== undefined; left -= 1) {

@@ -14,22 +14,22 @@ const run = (program: string) =>
     cwd: '/',
     encoding: 'utf8',
     timeout: 30_000,
-    // The join asks for its configuration where it has none: never the metadata service of the computer that tests.
+    // The join fetches a missing configuration from the metadata service. Keep it away from the test host's.
     env: { PATH: process.env['PATH'], AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:2' },
   });
 
-test('the programs of machines run where there is nothing but Node, up to their configuration', async () => {
+test('bundled agents start with only Node installed and get as far as loading their configuration', async () => {
   const folder = await bundleAgents({ cache: join(home, 'one') });
-  const lacks = { join: /ECONNREFUSED 127\.0\.0\.1:2/, 'zone-worker': /machine\.json/ };
-  for (const [name, said] of Object.entries(lacks)) {
+  const expectedErrors = { join: /ECONNREFUSED 127\.0\.0\.1:2/, 'zone-worker': /machine\.json/ };
+  for (const [name, expected] of Object.entries(expectedErrors)) {
     const { stdout, stderr, status } = run(join(folder, `${name}.mjs`));
     assert.equal(status, 1, name);
-    assert.match(stdout + stderr, said, name);
+    assert.match(stdout + stderr, expected, name);
     assert.doesNotMatch(stdout + stderr, /MODULE_NOT_FOUND|Cannot find/, name);
   }
 });
 
-test('the same sources give the same bytes', async () => {
+test('bundling the same sources twice gives identical bytes', async () => {
   const [one, two] = [
     await bundleAgents({ cache: join(home, 'one') }),
     await bundleAgents({ cache: join(home, 'two') }),
@@ -42,7 +42,7 @@ test('the same sources give the same bytes', async () => {
   }
 });
 
-test('a bundled worker loads Temporal’s native part and dials its server', async () => {
+test('a bundled worker loads Temporal’s native module and tries to connect to its server', async () => {
   const program = join(home, 'worker.ts');
   const worker = join(import.meta.dirname, '../../node_modules/@temporalio/worker/lib/index.js');
   writeFileSync(

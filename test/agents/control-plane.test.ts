@@ -1,6 +1,6 @@
 /**
- * The join of a director with the image's own units: real etcd, API server, controller-manager and scheduler, in a
- * network namespace of their own, from the certificates and flags that machines get.
+ * Tests a director's join with the image's units. Real etcd, API server, controller-manager and scheduler run in their
+ * own network namespace, with the certificates and flags that machines get.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -43,7 +43,7 @@ function insideNamespace(): void {
   });
   after(() => director.stop());
 
-  test('the director becomes ready, and says so', { timeout: 120_000 }, async () => {
+  test('the director becomes ready and reports it', { timeout: 120_000 }, async () => {
     const { store } = director;
     await director.join();
     const report = phaseReportSchema.parse(JSON.parse(store.objects.get(store.keys.phase) ?? ''));
@@ -55,24 +55,28 @@ function insideNamespace(): void {
     assert.equal(dns.text, '10.96.0.10');
   });
 
-  test('controller-manager and scheduler lead and work', { timeout: 60_000 }, async () => {
-    const seen = async (...args: string[]): Promise<string> => {
-      for (let left = 40; ; left--) {
-        const { status, text } = kubectlAs('/etc/kubernetes/bootstrap.kubeconfig', ...args);
-        if ((status === 0 && text !== '') || left === 0) return text;
-        await sleep(500);
-      }
-    };
-    const holder = ['-n', 'kube-system', '-o', 'jsonpath={.spec.holderIdentity}'];
-    assert.match(await seen('get', 'lease', 'kube-controller-manager', ...holder), /_/);
-    assert.match(await seen('get', 'lease', 'kube-scheduler', ...holder), /_/);
-    // Made by a controller, signed with the key that the director made.
-    assert.match(await seen('get', 'serviceaccount', 'default', '-o', 'name'), /default/);
-    assert.match(await seen('create', 'token', 'default'), /^ey/);
-    assert.match(await seen('get', 'configmap', 'kube-root-ca.crt', '-o', 'name'), /kube-root-ca/);
-  });
+  test(
+    'the controller-manager and scheduler acquire their leases, and controllers run',
+    { timeout: 60_000 },
+    async () => {
+      const waitForOutput = async (...args: string[]): Promise<string> => {
+        for (let left = 40; ; left--) {
+          const { status, text } = kubectlAs('/etc/kubernetes/bootstrap.kubeconfig', ...args);
+          if ((status === 0 && text !== '') || left === 0) return text;
+          await sleep(500);
+        }
+      };
+      const holder = ['-n', 'kube-system', '-o', 'jsonpath={.spec.holderIdentity}'];
+      assert.match(await waitForOutput('get', 'lease', 'kube-controller-manager', ...holder), /_/);
+      assert.match(await waitForOutput('get', 'lease', 'kube-scheduler', ...holder), /_/);
+      // A controller creates the service account. Its token is signed with the key that the director generated.
+      assert.match(await waitForOutput('get', 'serviceaccount', 'default', '-o', 'name'), /default/);
+      assert.match(await waitForOutput('create', 'token', 'default'), /^ey/);
+      assert.match(await waitForOutput('get', 'configmap', 'kube-root-ca.crt', '-o', 'name'), /kube-root-ca/);
+    },
+  );
 
-  /** A kubeconfig of another machine's certificate. */
+  /** Writes a kubeconfig that uses another machine's certificate. */
   async function kubeconfigOf(role: 'worker' | 'border', id: string): Promise<string> {
     const otherFacts = nodeFacts('172.16.0.90');
     const [profile] = certificateProfiles({
@@ -101,12 +105,12 @@ function insideNamespace(): void {
     return path;
   }
 
-  test('the zone worker’s certificate may do everything, over the director’s address', async () => {
+  test('the Temporal worker’s certificate has full access through the director’s address', async () => {
     const operator = await kubeconfigOf('border', 'operator');
     assert.equal(kubectlAs(operator, 'auth', 'can-i', '*', '*').text.trim(), 'yes');
   });
 
-  test('a kubelet’s certificate is held to its own node', async () => {
+  test('a kubelet’s certificate is restricted to its own node', async () => {
     const kubelet = await kubeconfigOf('worker', 'kubelet-client');
     const node = (name: string) => JSON.stringify({ apiVersion: 'v1', kind: 'Node', metadata: { name } });
     const create = (name: string) => {
@@ -129,25 +133,25 @@ function insideNamespace(): void {
     );
   });
 
-  test('who may edit neither becomes root of a node nor changes what the cluster runs', async () => {
-    const as = (who: string, ...args: string[]) => {
-      const person = ['--as=alice', '--as-group=system:authenticated', `--as-group=${who}`];
-      return kubectlAs('/etc/kubernetes/bootstrap.kubeconfig', ...person, ...args);
+  test('the edit role can neither become root on a node nor change system workloads', async () => {
+    const as = (group: string, ...args: string[]) => {
+      const identity = ['--as=alice', '--as-group=system:authenticated', `--as-group=${group}`];
+      return kubectlAs('/etc/kubernetes/bootstrap.kubeconfig', ...identity, ...args);
     };
-    /** @returns what is said to each of them */
-    const create = (who: string, items: readonly object[], ...args: string[]) => {
+    /** @returns kubectl's output line for each item */
+    const create = (group: string, items: readonly object[], ...args: string[]) => {
       const path = join(director.machine.root, 'workloads.json');
       writeFileSync(path, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-      return as(who, 'create', '-f', path, ...args)
+      return as(group, 'create', '-f', path, ...args)
         .text.trim()
         .split('\n');
     };
-    for (const { what, spec } of NEAR_ROOT) {
+    for (const { what, spec } of PRIVILEGED_SPECS) {
       const refused = create('zonewright:edit', workloads(spec), '--dry-run=server');
       assert.equal(refused.length, workloads(spec).length, refused.join('\n'));
       for (const line of refused) assert.match(line, /only who may cluster-admin (starts|adds)/, what);
-      for (const who of ['zonewright:cluster-admin', 'zonewright:operators'])
-        for (const line of create(who, workloads(spec), '--dry-run=server'))
+      for (const group of ['zonewright:cluster-admin', 'zonewright:operators'])
+        for (const line of create(group, workloads(spec), '--dry-run=server'))
           assert.match(line, /created/, what);
     }
     for (const line of create('zonewright:edit', workloads({}), '--dry-run=server'))
@@ -166,7 +170,7 @@ function insideNamespace(): void {
     assert.match(String(refused), /Use of external IPs is denied/);
     assert.equal(as('zonewright:edit', 'auth', 'can-i', 'impersonate', 'serviceaccounts').text.trim(), 'no');
     assert.equal(as('zonewright:edit', 'auth', 'can-i', 'list', 'pods', '-A').text.trim(), 'yes');
-    // What the zone's worker asks for is made by controllers.
+    // Controllers can still create the privileged pods of workloads that the zone's Temporal worker applies.
     const sets = workloads({ volumes: [{ name: 'data', hostPath: { path: '/data' } }] }).filter(
       ({ kind }) => kind === 'StatefulSet',
     );
@@ -175,7 +179,7 @@ function insideNamespace(): void {
     while (!as('zonewright:view', ...pods).text.includes('pod/test-')) await sleep(500);
   });
 
-  test('strangers are turned away by API server and etcd', () => {
+  test('the API server and etcd reject unauthenticated clients', () => {
     const curl = (...args: string[]) =>
       spawnSync('curl', ['-s', '--max-time', '5', ...args], { encoding: 'utf8' });
     const ca = at('/etc/kubernetes/pki/ca.crt');
@@ -186,7 +190,7 @@ function insideNamespace(): void {
     );
   });
 
-  test('discovery knows users only, and the machine’s own certificate is none', () => {
+  test('the discovery etcd requires a user, and the machine’s server certificate is not one', () => {
     for (const state of ['new', 'existing']) {
       const env = { ...process.env, ZW_DISCOVERY_INITIAL_STATE: state };
       const { status, stderr } = spawnSync(director.scriptHere('enable-discovery-users'), {
@@ -212,7 +216,7 @@ function insideNamespace(): void {
       assert.match(etcdctl(...command), /permission denied|user name not found/, command.join(' '));
   });
 
-  test('openssl finds every served certificate right', () => {
+  test('openssl verifies every served certificate', () => {
     const names = [
       [`${PRIVATE_IP}:6443`, '/etc/kubernetes/pki/ca.crt', 'kubernetes.default.svc'],
       [`${PRIVATE_IP}:2379`, '/etc/etcd/pki/ca.crt', 'i-0123456789abcdef0.director.zone.local'],
@@ -229,100 +233,97 @@ function insideNamespace(): void {
     }
   });
 
-  test(
-    'certificates are renewed before they end, and nothing has to be restarted',
-    { timeout: 180_000 },
-    async () => {
-      const { facts, running, store } = director;
-      const [lifeMs, ageMs] = [90_000, 61_000];
-      const born = new Date(Date.now() - ageMs);
-      const days = lifeMs / 86_400_000;
-      const aged = signRequests(
-        requestsIn(store),
-        director.authorities,
-        'director',
-        facts,
-        born,
-        days,
-      ).certificates;
-      const profiles = certificateProfiles({
-        domain: DOMAIN,
-        role: 'director',
-        slot: 0,
-        instanceId: facts.instanceId,
-        privateIp: PRIVATE_IP,
-        serviceCidr: SERVICE_CIDR,
+  test('certificates are renewed before they expire, without any restart', { timeout: 180_000 }, async () => {
+    const { facts, running, store } = director;
+    const [lifeMs, ageMs] = [90_000, 61_000];
+    const issuedAt = new Date(Date.now() - ageMs);
+    const days = lifeMs / 86_400_000;
+    const aged = signRequests(
+      requestsIn(store),
+      director.authorities,
+      'director',
+      facts,
+      issuedAt,
+      days,
+    ).certificates;
+    const profiles = certificateProfiles({
+      domain: DOMAIN,
+      role: 'director',
+      slot: 0,
+      instanceId: facts.instanceId,
+      privateIp: PRIVATE_IP,
+      serviceCidr: SERVICE_CIDR,
+    });
+    const kept = profiles.filter(({ neededUntil }) => neededUntil === undefined);
+    const serve = (port: number) =>
+      spawnSync('openssl', ['s_client', '-connect', `${PRIVATE_IP}:${port}`], {
+        input: '',
+        encoding: 'utf8',
       });
-      const kept = profiles.filter(({ neededUntil }) => neededUntil === undefined);
-      const serve = (port: number) =>
-        spawnSync('openssl', ['s_client', '-connect', `${PRIVATE_IP}:${port}`], {
-          input: '',
-          encoding: 'utf8',
-        });
-      const served = (port: number, id: string) =>
-        serve(port).stdout.includes(
-          (machineText(id) ?? 'nothing').trim().split('\n').slice(1, -1).join('\n'),
-        );
-      const machineText = (id: string) =>
-        director.machine.files.read(`${profiles.find((one) => one.id === id)?.path}.crt`);
-      const isServed = async () => {
-        for (const [port, id] of [
-          [6443, 'apiserver'],
-          [2379, 'etcd-server'],
-          [2389, 'discovery-server'],
-        ] as const)
-          while (!served(port, id)) await sleep(500);
-      };
-      for (const { id, path, owner } of kept)
-        director.machine.files.write({ path: `${path}.crt`, text: aged[id] ?? '', owner });
-      await isServed();
-      const before = new Map([...running].map(([unit, { pid }]) => [unit, pid]));
-      await director.join();
-      for (const { id } of kept) assert.notEqual(machineText(id), aged[id], id);
-      await isServed();
-      // Those that it had have ended: whoever still used one would be refused.
-      await sleep(Math.max(0, born.getTime() + lifeMs + 2_000 - Date.now()));
-      const operator = await kubeconfigOf('border', 'operator');
-      assert.equal(kubectlAs(operator, 'create', 'configmap', 'after', '-n', 'default').status, 0);
-      assert.equal(kubectlAs(operator, 'get', '--raw', '/readyz').text, 'ok');
-      const led = [
-        '-n',
-        'kube-system',
-        'get',
-        'lease',
-        'kube-controller-manager',
-        '-o',
-        'jsonpath={.spec.renewTime}',
-      ];
-      const renewed = kubectlAs(operator, ...led).text;
-      while (kubectlAs(operator, ...led).text === renewed) await sleep(1_000);
-      assert.deepEqual(new Map([...running].map(([unit, { pid }]) => [unit, pid])), before);
-    },
-  );
+    const served = (port: number, id: string) =>
+      serve(port).stdout.includes((machineText(id) ?? 'nothing').trim().split('\n').slice(1, -1).join('\n'));
+    const machineText = (id: string) =>
+      director.machine.files.read(`${profiles.find((one) => one.id === id)?.path}.crt`);
+    const waitUntilServed = async () => {
+      for (const [port, id] of [
+        [6443, 'apiserver'],
+        [2379, 'etcd-server'],
+        [2389, 'discovery-server'],
+      ] as const)
+        while (!served(port, id)) await sleep(500);
+    };
+    for (const { id, path, owner } of kept)
+      director.machine.files.write({ path: `${path}.crt`, text: aged[id] ?? '', owner });
+    await waitUntilServed();
+    const before = new Map([...running].map(([unit, { pid }]) => [unit, pid]));
+    await director.join();
+    for (const { id } of kept) assert.notEqual(machineText(id), aged[id], id);
+    await waitUntilServed();
+    // Wait until the old certificates expire, so that any process still using one is rejected.
+    await sleep(Math.max(0, issuedAt.getTime() + lifeMs + 2_000 - Date.now()));
+    const operator = await kubeconfigOf('border', 'operator');
+    assert.equal(kubectlAs(operator, 'create', 'configmap', 'after', '-n', 'default').status, 0);
+    assert.equal(kubectlAs(operator, 'get', '--raw', '/readyz').text, 'ok');
+    const getLeaseRenewTime = [
+      '-n',
+      'kube-system',
+      'get',
+      'lease',
+      'kube-controller-manager',
+      '-o',
+      'jsonpath={.spec.renewTime}',
+    ];
+    const renewed = kubectlAs(operator, ...getLeaseRenewTime).text;
+    while (kubectlAs(operator, ...getLeaseRenewTime).text === renewed) await sleep(1_000);
+    assert.deepEqual(new Map([...running].map(([unit, { pid }]) => [unit, pid])), before);
+  });
 }
 
 const container = { name: 'test', image: 'test' };
-const NEAR_ROOT = [
-  { what: 'the processes of the node', spec: { hostPID: true } },
-  { what: 'the memory of the node', spec: { hostIPC: true } },
-  { what: 'the network of the node', spec: { hostNetwork: true } },
-  { what: 'files of the node', spec: { volumes: [{ name: 'root', hostPath: { path: '/' } }] } },
+const PRIVILEGED_SPECS = [
+  { what: 'host PID namespace', spec: { hostPID: true } },
+  { what: 'host IPC namespace', spec: { hostIPC: true } },
+  { what: 'host network', spec: { hostNetwork: true } },
+  { what: 'hostPath volume', spec: { volumes: [{ name: 'root', hostPath: { path: '/' } }] } },
   {
-    what: 'ports of the node',
+    what: 'host port',
     spec: { containers: [{ ...container, ports: [{ containerPort: 80, hostPort: 6443 }] }] },
   },
-  { what: 'all rights', spec: { containers: [{ ...container, securityContext: { privileged: true } }] } },
   {
-    what: 'all rights at first',
+    what: 'privileged container',
+    spec: { containers: [{ ...container, securityContext: { privileged: true } }] },
+  },
+  {
+    what: 'privileged init container',
     spec: { initContainers: [{ ...container, name: 'first', securityContext: { privileged: true } }] },
   },
   {
-    what: 'the right to mount',
+    what: 'SYS_ADMIN capability',
     spec: { containers: [{ ...container, securityContext: { capabilities: { add: ['SYS_ADMIN'] } } }] },
   },
 ];
 
-/** Everything that pods come from. */
+/** Returns one workload of each kind that creates pods. */
 function workloads(given: object) {
   const labels = { app: 'test' };
   const metadata = { name: 'test', namespace: 'default', labels };

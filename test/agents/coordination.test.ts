@@ -1,4 +1,4 @@
-/** Services that keep locks in the discovery etcd, as users of their own: the example, on a real etcd. */
+/** Tests services that hold locks in the discovery etcd under their own etcd users. Runs the example on real etcd. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,8 +32,13 @@ import { eventually } from '../workflows/frame.ts';
 import { BORDER, TestDiscovery, WORKERS } from './discovery-fixture.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/services/leader.yml');
-/** Asked for ports of workers alone, of which the example has none. */
-const NOBODY: KubernetesAccess = { server: 'https://127.0.0.1:1', caFile: '', certFile: '', keyFile: '' };
+/** Never contacted: Kubernetes is queried only for worker node ports, and the example has none. */
+const UNUSED_KUBERNETES: KubernetesAccess = {
+  server: 'https://127.0.0.1:1',
+  caFile: '',
+  certFile: '',
+  keyFile: '',
+};
 const watch = parse(servicesSchema, parseYaml(readFileSync(EXAMPLE), EXAMPLE), EXAMPLE)['watch']!;
 
 suite('coordination', () => {
@@ -52,14 +57,14 @@ suite('coordination', () => {
   };
   const define = async (service: string) => {
     const { definition } = recordedService(service, { service_credentials: watch.service_credentials });
-    const effect = serviceDefinitionHandler({ discovery: await operator(), kubernetes: NOBODY });
-    const runner = effectRunner('service-definition', effect);
+    const handler = serviceDefinitionHandler({ discovery: await operator(), kubernetes: UNUSED_KUBERNETES });
+    const runner = effectRunner('service-definition', handler);
     const input = { owner: someOwner(), plan: { service, definition } };
     await runner.create(input);
     return { runner, input };
   };
 
-  /** An instance of the example, as its container would run it; returns what its page says. */
+  /** Runs an instance of the example as its container would. `leads` reads the instance's status page. */
   async function instance(t: TestContext) {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-leader-'));
     const { endpoints, caFile, certFile, keyFile } = await userOf('watch');
@@ -91,7 +96,7 @@ suite('coordination', () => {
     return { leads: () => (existsSync(page) ? readFileSync(page, 'utf8') : ''), end: () => child.kill() };
   }
 
-  test('one instance leads; when it ends another does', async (t) => {
+  test('one instance is the leader, and another takes over when it exits', async (t) => {
     await define('watch');
     const first = await instance(t);
     assert.match(await eventually(first.leads, (text) => text !== ''), /^\/coordination\/watch\/leader\/\w+/);
@@ -104,7 +109,7 @@ suite('coordination', () => {
     );
   });
 
-  test('nobody reads what another keeps; what a service kept goes with it', async () => {
+  test('a service cannot read other keys, and its data is deleted with it', async () => {
     const { runner, input } = await define('ledger');
     const ledger = await openDiscovery(await userOf('ledger'), '/coordination/ledger/x');
     await ledger.put('/coordination/ledger/x').value('1');
@@ -119,7 +124,7 @@ suite('coordination', () => {
     root.close();
   });
 
-  test('who keeps more than there is room for may write no more, until it is little again; others are not touched', async () => {
+  test('a service over its quota is read-only until it frees space, and other services are unaffected', async () => {
     const [access, root] = [await operator(), await discovery.root()];
     for (const service of ['hoarder', 'modest']) await define(service);
     const open = async (service: string) =>
@@ -130,7 +135,7 @@ suite('coordination', () => {
         .put(`/coordination/${key}`)
         .value('x'.repeat(2 ** 20))
         .exec();
-    // What it writes again and again is little, and its history is forgotten.
+    // Overwriting one key stays within the quota, because the history is compacted.
     for (let at = 0; at < 80; at += 1) await write(hoarder, 'hoarder/again');
     assert.deepEqual(await enforceCoordinationQuota(access), {});
     const { dbSizeInUse } = await root.maintenance.status();
@@ -143,10 +148,10 @@ suite('coordination', () => {
     await assert.rejects(write(hoarder, 'hoarder/more'), /permission denied/);
     assert.equal((await hoarder.get('/coordination/hoarder/1').string())?.length, 2 ** 20);
     await write(modest, 'modest/one');
-    const seen = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
-    assert.match(routingProblems(seen).join(), /"hoarder" keeps more than 64 MB in the zone's etcd/);
+    const state = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
+    assert.match(routingProblems(state).join(), /"hoarder" stores more than 64 MB in the zone's etcd/);
 
-    // As a lease would, or somebody who looks after the zone. That it may write again must not hang on one key.
+    // Delete keys as an expiring lease or an operator would. One key less must not restore write access.
     await root.delete().key('/coordination/hoarder/0').exec();
     assert.deepEqual(await enforceCoordinationQuota(access), { hoarder: found });
     await root.delete().prefix('/coordination/hoarder/').exec();

@@ -1,4 +1,4 @@
-/** Credentials of services on a machine: real keys, requests, certificates and TLS; pods are told, the signer is beside. */
+/** Tests service credentials on a machine with real keys, CSRs and TLS. The test supplies the pods and signs the CSRs. */
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -49,10 +49,10 @@ beforeEach((context) => {
   if ('after' in context) context.after(() => root.remove());
   store = memoryStore();
   pods = [];
-  credentials = withStore();
+  credentials = createAgent();
 });
 
-const withStore = (files = root.files) =>
+const createAgent = (files = root.files) =>
   new ServiceCredentials({
     files,
     store,
@@ -62,10 +62,10 @@ const withStore = (files = root.files) =>
     pods: { all: () => pods, hasSynced: true },
   });
 
-const asked = (more: object = {}): readonly Credential[] =>
+const credentialsOf = (more: object = {}): readonly Credential[] =>
   serviceSchema.parse({ service_credentials: [{ name: 'web', ...more }] }).service_credentials;
 
-/** A pod as the API server has it; and where its container sees credentials. */
+/** Returns a pod as the API server stores it, and the folder that its container mounts the credentials from. */
 function podOf(service: string, wanted: readonly Credential[]): { readonly pod: Pod; readonly seen: string } {
   const containers = [{ name: 'app', image: 'app:1', user: USER, volumes: {} }];
   const { metadata, volumes } = nodeMounts(service, { credentials: wanted, containers });
@@ -76,7 +76,7 @@ function podOf(service: string, wanted: readonly Credential[]): { readonly pod: 
   return { pod, seen: root.files.at(volumes[0]?.hostPath.path ?? '') };
 }
 
-/** Signs what lies there, as the worker does. */
+/** Signs the pending CSRs, as the Temporal worker does. */
 function sign(service: string, wanted: readonly Credential[], notBefore = new Date()): void {
   const requests = requestsIn(store);
   const signed = serviceProfiles(host, service, wanted).flatMap((profile) => {
@@ -89,14 +89,14 @@ function sign(service: string, wanted: readonly Credential[], notBefore = new Da
   const before = JSON.parse(store.objects.get(store.keys.certificates) ?? '{"certificates":{}}');
   const document = signRequests(new Map(), authorities, 'worker', nodeFacts());
   const certificates = { ...before.certificates, ...Object.fromEntries(signed) };
-  const told = { ...document.authorities, services: authorities.services.certificatePem };
+  const caCertificates = { ...document.authorities, services: authorities.services.certificatePem };
   store.objects.set(
     store.keys.certificates,
-    JSON.stringify({ ...document, certificates, authorities: told }),
+    JSON.stringify({ ...document, certificates, authorities: caCertificates }),
   );
 }
 
-/** What a container has of it. */
+/** Issues credentials for a new pod and returns the folder that its container mounts. */
 async function obtain(service: string, wanted: readonly Credential[]): Promise<string> {
   const { pod, seen } = podOf(service, wanted);
   pods.push(pod);
@@ -112,14 +112,14 @@ const pairOf = (folder: string, side: string) => ({
   key: readFileSync(join(folder, `x509/web/${side}/private_key.pem`)),
 });
 
-test('containers see a folder once all of it is there; keys are their own and stay on the machine', async () => {
-  const { pod, seen } = podOf('web', asked());
+test('the credentials folder appears only when complete, and private keys never leave the machine', async () => {
+  const { pod, seen } = podOf('web', credentialsOf());
   pods.push(pod);
   const again = await credentials.round();
   assert.ok((again ?? Infinity) <= Date.now() + 1_000);
   assert.equal(requestsIn(store).size, 2);
   assert.equal(existsSync(seen), false);
-  sign('web', asked());
+  sign('web', credentialsOf());
   assert.equal(await credentials.round(), undefined);
   const late = readFileSync(root.files.at(`${TEXTFILE_METRICS_DIR}/credentials.prom`), 'utf8');
   assert.equal(
@@ -135,21 +135,21 @@ test('containers see a folder once all of it is there; keys are their own and st
   assert.doesNotMatch([...store.objects.values()].join(), /PRIVATE KEY/);
 });
 
-test('a unit whose user the machine does not have keeps nobody from what is theirs', async () => {
+test('a unit with an unknown user does not block the credentials of other services', async () => {
   const template = '/etc/systemd/system/web@.service';
   root.files.write({ path: template, text: '[Service]\nUser=nobody-here\n' });
-  const { pod } = podOf('web', asked());
-  const annotation = JSON.stringify({ service: 'web', credentials: asked(), users: [0] });
+  const { pod } = podOf('web', credentialsOf());
+  const annotation = JSON.stringify({ service: 'web', credentials: credentialsOf(), users: [0] });
   const annotations = { 'zonewright.dev/credentials': annotation };
   pods.push({ ...pod, metadata: { ...pod.metadata, annotations } });
   await credentials.round();
-  sign('web', asked());
-  assert.ok(existsSync(await obtain('api', asked())));
+  sign('web', credentialsOf());
+  assert.ok(existsSync(await obtain('api', credentialsOf())));
 });
 
-test('services know each other by them; a renewal drops no connection and needs no restart', async (t) => {
-  const web = await obtain('web', asked());
-  const api = await obtain('api', asked());
+test('services authenticate each other, and renewal needs no restart and drops no connection', async (t) => {
+  const web = await obtain('web', credentialsOf());
+  const api = await obtain('api', credentialsOf());
   const server = createServer({ ...pairOf(web, 'server'), requestCert: true, rejectUnauthorized: true });
   const callers: string[] = [];
   server.on('secureConnection', (socket) => {
@@ -166,36 +166,40 @@ test('services know each other by them; a renewal drops no connection and needs 
     await once(socket, 'secureConnect');
     return socket;
   };
-  const answers = async (socket: TLSSocket): Promise<string> => {
+  const echo = async (socket: TLSSocket): Promise<string> => {
     socket.write('still there');
     return String((await once(socket, 'data'))[0]);
   };
   const first = await call('web.zone.local');
-  assert.equal(await answers(first), 'still there');
+  assert.equal(await echo(first), 'still there');
   assert.deepEqual(callers, [`api@${instanceId}`]);
   for (const name of [instanceId, `${instanceId}.worker.zone.local`, 'localhost']) await call(name);
   await assert.rejects(call('api.zone.local'), /Hostname\/IP does not match/);
 
   const key = pairOf(web, 'server').key;
-  const [, profile] = serviceProfiles(host, 'web', asked());
+  const [, profile] = serviceProfiles(host, 'web', credentialsOf());
   const path = root.files.at(`${profile?.path}.crt`);
-  sign('web', asked(), new Date(Date.now() - 0.7 * YEAR));
+  sign('web', credentialsOf(), new Date(Date.now() - 0.7 * YEAR));
   const aged = JSON.parse(store.objects.get(store.keys.certificates) ?? '').certificates[profile?.id ?? ''];
   writeFileSync(path, aged);
   await credentials.round();
-  assert.equal(String(pairOf(web, 'server').cert), aged, 'it serves until there is another');
-  sign('web', asked());
+  assert.equal(
+    String(pairOf(web, 'server').cert),
+    aged,
+    'the old certificate stays until the new one is signed',
+  );
+  sign('web', credentialsOf());
   assert.equal(await credentials.round(), undefined);
   const renewed = pairOf(web, 'server');
   assert.notEqual(String(renewed.cert), aged);
   assert.deepEqual(renewed.key, key);
   server.setSecureContext(renewed);
-  assert.equal(await answers(first), 'still there');
-  assert.equal(await answers(await call('web.zone.local')), 'still there');
+  assert.equal(await echo(first), 'still there');
+  assert.equal(await echo(await call('web.zone.local')), 'still there');
 });
 
-/** Files of an agent that is killed before one of them. */
-class LastFiles extends MachineFiles {
+/** Simulates a crash of the agent after `left` more writes. */
+class CrashingFiles extends MachineFiles {
   left = 0;
 
   override write(file: MachineFile): boolean {
@@ -204,9 +208,9 @@ class LastFiles extends MachineFiles {
   }
 }
 
-test('killed at any moment and started again it goes on, and containers never see a part', async () => {
-  const wanted = asked({ enable_client: false });
-  const isWhole = (seen: string): boolean => {
+test('the agent resumes after a crash at any write, and containers never see partial credentials', async () => {
+  const wanted = credentialsOf({ enable_client: false });
+  const isComplete = (seen: string): boolean => {
     const { cert, key } = pairOf(seen, 'server');
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   };
@@ -217,48 +221,48 @@ test('killed at any moment and started again it goes on, and containers never se
     store = memoryStore();
     const { pod, seen } = podOf('web', wanted);
     pods = [pod];
-    const files = new LastFiles(root.root);
+    const files = new CrashingFiles(root.root);
     files.left = lives;
-    const life = async (agent: ServiceCredentials) => {
+    const runAgent = async (agent: ServiceCredentials) => {
       await agent.round();
       sign('web', wanted);
       await agent.round();
     };
-    isKilled = await life(withStore(files)).then(
+    isKilled = await runAgent(createAgent(files)).then(
       () => false,
       (error: Error) => error.message === 'killed' || assert.fail(error),
     );
-    assert.ok(!existsSync(seen) || isWhole(seen), `killed before write ${lives + 1}`);
-    await life(withStore());
-    assert.ok(isWhole(seen), `started again after write ${lives}`);
+    assert.ok(!existsSync(seen) || isComplete(seen), `killed before write ${lives + 1}`);
+    await runAgent(createAgent());
+    assert.ok(isComplete(seen), `started again after write ${lives}`);
   }
   assert.ok(lives > 5, `${lives} lives`);
 });
 
-test('what is not signed is asked for again, ever more seldom', async () => {
-  pods.push(podOf('web', asked({ enable_client: false })).pod);
+test('unsigned CSRs are resubmitted with exponential backoff', async () => {
+  pods.push(podOf('web', credentialsOf({ enable_client: false })).pod);
   const puts: number[] = [];
   store = memoryStore(() => puts.push(now));
-  credentials = withStore();
+  credentials = createAgent();
   let now = Date.now();
-  const begun = now;
-  for (; now < begun + 5 * MINUTE; now += 1_000) await credentials.round(now);
+  const startedAt = now;
+  for (; now < startedAt + 5 * MINUTE; now += 1_000) await credentials.round(now);
   assert.deepEqual(
-    puts.map((at) => (at - begun) / 1_000),
+    puts.map((at) => (at - startedAt) / 1_000),
     [0, 10, 30, 70, 150],
   );
 });
 
-test('keys of a service that left the node go once no roll can go back to it; a stranger’s annotation asks for nothing', async () => {
-  const seen = await obtain('web', asked());
+test('a removed service’s keys are deleted after the rollback window, and an invalid annotation is ignored', async () => {
+  const seen = await obtain('web', credentialsOf());
   const now = Date.now();
-  const { pod } = podOf('web', asked());
+  const { pod } = podOf('web', credentialsOf());
   const annotations = { 'zonewright.dev/credentials': '{"service":"../x","credentials":[],"users":[0]}' };
   pods = [{ ...pod, metadata: { ...pod.metadata, annotations } }];
   await credentials.round(now);
-  // The longest soak, and time to answer what is asked after it.
+  // The keys must outlast the longest soak and the wait for approval that follows it.
   await credentials.round(now + 47 * HOUR);
-  assert.ok(existsSync(seen), 'an instance that comes back finds what it had');
+  assert.ok(existsSync(seen), 'the keys are kept for a rollback');
   await credentials.round(now + 49 * HOUR);
   assert.deepEqual(root.files.list(`${CREDENTIALS}/web`), []);
   assert.equal(requestsIn(store).size, 2);

@@ -1,6 +1,6 @@
 /**
- * A director without a machine: its join and what the units of the image run, from the certificates and flags that
- * machines get, in the network namespace that the test is in.
+ * Runs a director without a machine: the join and the commands of the image's units run in the test's network
+ * namespace, with the certificates and flags that machines get.
  */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -26,10 +26,10 @@ const SERVERS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] 
 const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';
 const BOOTSTRAP = 'zonewright-bootstrap.service';
 /**
- * Not run here: one is a script of machine paths, whose kubectl is run instead; the other is Debian's sshd, which
- * `test/zone/people` meets on machines.
+ * Units that are skipped. The bootstrap script has hard-coded paths, so its kubectl command is run instead. The other
+ * is Debian's sshd, which `test/zone/people` tests on machines.
  */
-const LEFT_OUT: readonly string[] = [BOOTSTRAP, 'zonewright-ssh.service'];
+const SKIPPED_UNITS: readonly string[] = [BOOTSTRAP, 'zonewright-ssh.service'];
 
 export type Director = Awaited<ReturnType<typeof openDirector>>;
 
@@ -45,7 +45,7 @@ export async function openDirector(privateIp: string) {
     const signed = signRequests(requestsIn(self), authorities, 'director', facts);
     self.objects.set(self.keys.certificates, JSON.stringify(signed));
   });
-  // A kubeconfig names absolute paths: point those at the temporary root as they are written.
+  // Kubeconfigs contain absolute paths. Rewrite them to the temporary root.
   const write = machine.files.write.bind(machine.files);
   machine.files.write = (file) => {
     if (!file.path.endsWith('.kubeconfig')) return write(file);
@@ -54,15 +54,15 @@ export async function openDirector(privateIp: string) {
   for (const name of ['etcd', 'etcd-discovery'])
     mkdirSync(join(machine.root, 'var/lib', name), { recursive: true });
 
-  /** With the credentials of a kubeconfig of the machine. */
+  /** Runs kubectl with one of the machine's kubeconfigs. */
   const kubectlAs = (kubeconfig: string, ...args: string[]) => {
     const command = ['--kubeconfig', at(kubeconfig), ...args];
     const { status, stdout, stderr } = spawnSync(tools['kubectl'] ?? '', command, { encoding: 'utf8' });
     return { status, text: stdout + stderr };
   };
 
-  /** The machine's paths, in the temporary root; its programs, where the toolchain has them. */
-  const here = (word: string): string => {
+  /** Maps machine paths to the temporary root, and programs to the toolchain. */
+  const localPath = (word: string): string => {
     const program = /^\/usr\/local\/bin\/(.+)$/.exec(word)?.[1];
     if (program !== undefined) return tools[program] ?? program;
     const script = /^\/usr\/local\/lib\/zonewright\/([\w-]+)$/.exec(word)?.[1];
@@ -70,11 +70,11 @@ export async function openDirector(privateIp: string) {
     return word.replace(/^(--[\w-]+=)?(\/(etc|var)\/)/, (_, flag = '', path = '') => `${flag}${at(path)}`);
   };
 
-  /** A script of the image, with its paths as they are here. */
+  /** Copies a script of the image with its paths mapped, and returns the copy's path. */
   function scriptHere(name: string): string {
     const path = join(machine.root, name);
     const text = readFileSync(join(FILES, name), 'utf8')
-      .replaceAll(/\/usr\/local\/bin\/(\S+)/g, (_, program: string) => here(`/usr/local/bin/${program}`))
+      .replaceAll(/\/usr\/local\/bin\/(\S+)/g, (_, program: string) => localPath(`/usr/local/bin/${program}`))
       .replaceAll('=/etc/', `=${at('/etc/')}`);
     writeFileSync(path, text, { mode: 0o755 });
     return path;
@@ -82,42 +82,44 @@ export async function openDirector(privateIp: string) {
 
   let stopping = false;
 
-  /** Runs a unit's command and, like systemd, runs it again when the unit says so. */
+  /** Runs a unit's command and restarts it according to `Restart=`, as systemd does. */
   function startUnit(unit: string): void {
     const files = ['node.env', 'cluster.env'].map((name) =>
       readFileSync(at(`/etc/zonewright/${name}`), 'utf8'),
     );
     const variables = readVariables(...files);
-    const [command = '', ...args] = unitCommand(unit, variables).map(here);
+    const [command = '', ...args] = unitCommand(unit, variables).map(localPath);
     const log = openSync(join(machine.root, `${unit}.log`), 'a');
     const env = { ...process.env, ...variables };
     const child = spawn(command, args, { env, stdio: ['ignore', log, log] });
     closeSync(log);
     running.set(unit, child);
     child.once('exit', () => {
-      const again = /^Restart=(.*)$/m.exec(unitText(unit))?.[1];
-      if (!stopping && (again === 'always' || child.exitCode !== 0)) setTimeout(() => startUnit(unit), 1000);
+      const restartPolicy = /^Restart=(.*)$/m.exec(unitText(unit))?.[1];
+      if (!stopping && (restartPolicy === 'always' || child.exitCode !== 0))
+        setTimeout(() => startUnit(unit), 1000);
     });
   }
 
-  /** Runs what the units run. */
-  let bound = false;
+  /** Whether the bootstrap objects have been applied. */
+  let bootstrapped = false;
   const systemd: Systemd = {
     async enable() {},
     async start(units) {
-      const absent = units.find((unit) => !running.has(unit) && !LEFT_OUT.includes(unit));
-      if (absent !== undefined) throw new Error(`Nothing has started ${absent}: a first join restarts`);
+      const absent = units.find((unit) => !running.has(unit) && !SKIPPED_UNITS.includes(unit));
+      if (absent !== undefined)
+        throw new Error(`${absent} is not running: a first join must call restart() for it`);
     },
     async joinAgain() {},
     async restart(units) {
-      for (const unit of units) if (!LEFT_OUT.includes(unit)) startUnit(unit);
+      for (const unit of units) if (!SKIPPED_UNITS.includes(unit)) startUnit(unit);
     },
     async states(units) {
       const objects = ['-f', join(FILES, 'bootstrap'), '-f', at('/etc/kubernetes/bootstrap')];
-      bound ||= kubectlAs(ADMIN, 'apply', ...objects).status === 0;
+      bootstrapped ||= kubectlAs(ADMIN, 'apply', ...objects).status === 0;
       return units.map((unit) => {
-        if (unit === BOOTSTRAP) return bound ? 'active' : 'activating';
-        if (LEFT_OUT.includes(unit)) return 'active';
+        if (unit === BOOTSTRAP) return bootstrapped ? 'active' : 'activating';
+        if (SKIPPED_UNITS.includes(unit)) return 'active';
         const code = running.get(unit)?.exitCode;
         const isOneshot = /^Type=oneshot$/m.test(unitText(unit));
         return code === (isOneshot ? 0 : null) ? 'active' : 'failed';
@@ -126,7 +128,7 @@ export async function openDirector(privateIp: string) {
   };
 
   /** @throws {Error} with the last lines of each log */
-  async function joinIt(): Promise<void> {
+  async function runJoin(): Promise<void> {
     const { files } = machine;
     const [readFacts, openStore] = [async () => facts, async () => store];
     const waits = { pollMs: 500, healthMs: 90_000 };
@@ -141,7 +143,7 @@ export async function openDirector(privateIp: string) {
 
   async function stop(): Promise<void> {
     stopping = true;
-    // Clients first: the other order hangs.
+    // Stop clients before their servers: the opposite order hangs.
     for (const child of [...running.values()].toReversed()) {
       if (child.exitCode !== null) continue;
       child.kill('SIGTERM');
@@ -161,7 +163,7 @@ export async function openDirector(privateIp: string) {
     scriptHere,
     store,
     tools,
-    join: joinIt,
+    join: runJoin,
     stop,
   };
 }

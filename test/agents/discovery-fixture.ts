@@ -1,4 +1,4 @@
-/** A discovery etcd as directors run it: the certificates of real machines, users by their names, on loopback. */
+/** Runs a discovery etcd on loopback as directors do, with machine certificates that authenticate etcd users. */
 import { Etcd3 } from 'etcd3';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,13 +23,13 @@ import { effectRunner, someOwner } from '../activities/run-effect.ts';
 import { DOMAIN, makeRoot, machineConfig, SERVICE_CIDR } from './machine-fixture.ts';
 
 export const BORDER = 'i-0b00000000000000a';
-/** Workers by name, with pod ranges of addresses that this computer answers at. */
+/** Test worker nodes. Their pod CIDRs are loopback ranges, so that tests can listen on pod addresses. */
 export const WORKERS = {
   a: { instanceId: 'i-0aaaaaaaaaaaaaaaa', podCidr: '127.0.1.0/24', privateIp: '172.16.0.148' },
   b: { instanceId: 'i-0bbbbbbbbbbbbbbbb', podCidr: '127.0.2.0/24', privateIp: '172.16.0.212' },
 } as const;
-/** A certificate of the machine's own by its id, or of a service. */
-type Wanted = string | CertificateProfile;
+/** The id of a machine certificate, or the profile of a service certificate. */
+type CertificateRef = string | CertificateProfile;
 export type WorkerName = keyof typeof WORKERS;
 export const nodeOf = (name: WorkerName): string =>
   nodeName({ instanceId: WORKERS[name].instanceId, role: 'worker' });
@@ -37,7 +37,7 @@ export const nodeOf = (name: WorkerName): string =>
 export class TestDiscovery {
   readonly folder = mkdtempSync(join(tmpdir(), 'zonewright-discovery-'));
   readonly #machine = makeRoot(machineConfig('border'));
-  readonly #sign: (role: MachineRole, instanceId: string, of: Wanted) => Promise<string>;
+  readonly #sign: (role: MachineRole, instanceId: string, of: CertificateRef) => Promise<string>;
   readonly #flags: readonly string[];
   readonly endpoint: string;
   readonly #caFile: string;
@@ -47,7 +47,7 @@ export class TestDiscovery {
     endpoint: string,
     flags: (folder: string) => readonly string[],
     caFile: string,
-    sign: (files: MachineFiles, role: MachineRole, instanceId: string, of: Wanted) => Promise<string>,
+    sign: (files: MachineFiles, role: MachineRole, instanceId: string, of: CertificateRef) => Promise<string>,
   ) {
     this.endpoint = endpoint;
     this.#caFile = caFile;
@@ -60,7 +60,7 @@ export class TestDiscovery {
     const certificates = mkdtempSync(join(tmpdir(), 'zonewright-discovery-pki-'));
     const caFile = join(certificates, 'ca.crt');
     writeFileSync(caFile, authority.certificatePem);
-    const sign = async (files: MachineFiles, role: MachineRole, instanceId: string, of: Wanted) => {
+    const sign = async (files: MachineFiles, role: MachineRole, instanceId: string, of: CertificateRef) => {
       const facts = {
         domain: DOMAIN,
         role,
@@ -95,16 +95,16 @@ export class TestDiscovery {
       `--cert-file=${folder}/server.crt`,
       `--key-file=${folder}/server.key`,
     ];
-    const made = new TestDiscovery(endpoint, flags, caFile, sign);
-    pair = await made.#sign('director', 'i-0d00000000000000d', 'discovery-server');
+    const discovery = new TestDiscovery(endpoint, flags, caFile, sign);
+    pair = await discovery.#sign('director', 'i-0d00000000000000d', 'discovery-server');
     for (const ending of ['crt', 'key'])
-      writeFileSync(`${made.folder}/server.${ending}`, readFileSync(`${pair}.${ending}`));
-    await made.run();
-    await made.#enableUsers();
-    return made;
+      writeFileSync(`${discovery.folder}/server.${ending}`, readFileSync(`${pair}.${ending}`));
+    await discovery.run();
+    await discovery.#enableUsers();
+    return discovery;
   }
 
-  /** Starts etcd where it does not run, and waits for it. */
+  /** Starts etcd and waits until it accepts connections. */
   async run(): Promise<void> {
     this.#child = spawn(await obtain('etcd'), this.#flags, { stdio: 'ignore' });
     const root = await this.access('border', BORDER, 'discovery-operator');
@@ -119,7 +119,7 @@ export class TestDiscovery {
     }
   }
 
-  /** Ends etcd at once; what it stored stays. */
+  /** Kills etcd and keeps its data. */
   async kill(): Promise<void> {
     if (this.#child === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     this.#child.kill('SIGKILL');
@@ -132,7 +132,11 @@ export class TestDiscovery {
     this.#machine.remove();
   }
 
-  async access(role: MachineRole, instanceId: string, id: Wanted): Promise<DiscoveryAccess & EtcdAccess> {
+  async access(
+    role: MachineRole,
+    instanceId: string,
+    id: CertificateRef,
+  ): Promise<DiscoveryAccess & EtcdAccess> {
     const pair = await this.#sign(role, instanceId, id);
     return {
       endpoints: [this.endpoint],
@@ -146,16 +150,16 @@ export class TestDiscovery {
     return openDiscovery(await this.access('border', BORDER, 'discovery-operator'), '/x');
   }
 
-  /** The client of a worker's agent. */
+  /** Returns a client authenticated as a worker node's agent. */
   async worker(name: WorkerName): Promise<Etcd3> {
     const access = await this.access('worker', WORKERS[name].instanceId, 'discovery-node');
     return openDiscovery(access, `/nodes/${nodeOf(name)}/agent`);
   }
 
-  /** Lets machines in as an operation does. */
+  /** Returns the resource handler and inputs with which an operation grants machines access. */
   async members() {
-    const effect = discoveryMemberHandler(await this.access('border', BORDER, 'discovery-operator'));
-    const runner = effectRunner('discovery-member', effect);
+    const handler = discoveryMemberHandler(await this.access('border', BORDER, 'discovery-operator'));
+    const runner = effectRunner('discovery-member', handler);
     const input = (plan: PlanOf<'discovery-member'>) => ({ owner: someOwner(plan.machine), plan });
     return {
       runner,

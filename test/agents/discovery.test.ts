@@ -1,4 +1,4 @@
-/** From what nodes announce to what HAProxy does, with the real etcd and its users, and the real HAProxy. */
+/** Tests discovery from a node's registrations to HAProxy's routing, with real etcd (auth enabled) and HAProxy. */
 import assert from 'node:assert/strict';
 import type { Etcd3 } from 'etcd3';
 import { once } from 'node:events';
@@ -57,25 +57,25 @@ suite('discovery', { timeout: 240_000 }, () => {
     root
       .put(definitionKey(service))
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
-  const announce = (name: WorkerName, service: string, number: number, address: string) =>
+  const register = (name: WorkerName, service: string, number: number, address: string) =>
     nodes[name]
       .put(instanceRegistrationKey(nodeOf(name), service, number))
       .value(JSON.stringify({ address, pod: `${service}-${number}`, uid: 'u' }));
-  const withdraw = (name: WorkerName, service: string, number: number) =>
+  const deregister = (name: WorkerName, service: string, number: number) =>
     nodes[name].delete().key(instanceRegistrationKey(nodeOf(name), service, number));
   const report = async (): Promise<RouterReport | undefined> => {
     const text = await root.get(routerKey(BORDER)).string();
     return text === null ? undefined : routerReportSchema.parse(JSON.parse(text));
   };
-  /** Revision of the last change of a service's hosts. */
+  /** Returns the revision of the last change to a service's hosts. */
   const revisionOf = async (service: string) =>
     Number((await root.get(`/services/${service}/scheme`).exec()).kvs[0]?.mod_revision ?? 0);
   const hosts = async (service: string) => root.getAll().prefix(`/services/${service}/hosts/`).strings();
   const routed = (service: string, numbers: readonly number[]) =>
     eventually(
       async () => {
-        const there = Object.keys(await hosts(service)).map((key) => Number(key.split('/').at(-1)));
-        if (JSON.stringify(there.toSorted((x, y) => x - y)) !== JSON.stringify(numbers)) return undefined;
+        const actual = Object.keys(await hosts(service)).map((key) => Number(key.split('/').at(-1)));
+        if (JSON.stringify(actual.toSorted((x, y) => x - y)) !== JSON.stringify(numbers)) return undefined;
         const wanted = await revisionOf(service);
         return ((await report())?.revision ?? 0) >= wanted && wanted;
       },
@@ -84,15 +84,21 @@ suite('discovery', { timeout: 240_000 }, () => {
   const drained = (revision: number) =>
     eventually(
       async () => ((await report())?.drained ?? 0) >= revision,
-      `drained of what is older than ${revision}`,
+      `connections older than revision ${revision} are drained`,
       15_000,
     );
-  /** What a client may say of itself. */
-  const STRANGE = { 'x-forwarded-for': '10.0.0.1', forwarded: 'for=10.0.0.1' };
-  const ask = (host: string, path = '/'): Promise<{ status: number; lines: string[] }> =>
+  /** Forwarding headers forged by the client. */
+  const FORGED_HEADERS = { 'x-forwarded-for': '10.0.0.1', forwarded: 'for=10.0.0.1' };
+  const httpGet = (host: string, path = '/'): Promise<{ status: number; lines: string[] }> =>
     new Promise((resolve, reject) => {
       const call = request(
-        { host: '127.0.0.1', port: border.httpPort, path, headers: { ...STRANGE, host }, agent: false },
+        {
+          host: '127.0.0.1',
+          port: border.httpPort,
+          path,
+          headers: { ...FORGED_HEADERS, host },
+          agent: false,
+        },
         (answer) => {
           let text = '';
           answer.on('data', (part: Buffer) => (text += part.toString()));
@@ -102,7 +108,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       call.on('error', reject);
       call.end();
     });
-  /** Takes a service away, whatever a test left of it. */
+  /** Services to remove after the test, in whatever state it left them. */
   const used: string[] = [];
   afterEach(async () => {
     for (const service of used.splice(0)) {
@@ -113,7 +119,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     }
   });
 
-  test('a node writes below its own prefix, and nothing else', async () => {
+  test('a node can write only under its own prefix', async () => {
     const { a, b } = nodes;
     const ours = instanceRegistrationKey(nodeOf('a'), 'web', 1);
     const theirs = instanceRegistrationKey(nodeOf('b'), 'web', 1);
@@ -158,7 +164,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await a.delete().key(ours);
   });
 
-  test('projector and router write what is theirs, and nothing else', async () => {
+  test('the projector and the router can write only their own keys', async () => {
     const open = async (id: string) => {
       const { openDiscovery } = await import('../../agents/discovery/client.ts');
       const key = id === 'discovery-router' ? routerKey(BORDER) : PROBLEMS_KEY;
@@ -181,31 +187,31 @@ suite('discovery', { timeout: 240_000 }, () => {
   test('a service is reached by host name, public name, path and port', async () => {
     used.push('web', 'shout');
     const one = await TestInstance.start('one', '127.0.1.1');
-    const shouter = await startShouter('127.0.2.9');
+    const uppercaseServer = await startShouter('127.0.2.9');
     const port = await freePort();
     try {
       await define('web', { publicNames: ['shop.example.com'] });
       await define('shout', { scheme: 'tcp', hostPort: port });
-      await announce('a', 'web', 7, one.address);
-      await announce('b', 'shout', 1, shouter.address);
+      await register('a', 'web', 7, one.address);
+      await register('b', 'shout', 1, uppercaseServer.address);
       await Promise.all([routed('web', [7]), routed('shout', [1])]);
-      assert.deepEqual(await ask('web.zone03.prod.example.com', '/x?y=1'), {
+      assert.deepEqual(await httpGet('web.zone03.prod.example.com', '/x?y=1'), {
         status: 200,
         lines: ['one', '/x?y=1', ''],
       });
-      assert.deepEqual((await ask('web.x', '/client')).lines, ['127.0.0.1', 'undefined']);
-      assert.deepEqual((await ask('WEB.elsewhere.example:80', '/')).lines[0], 'one');
-      assert.deepEqual((await ask('shop.example.com')).lines[0], 'one');
-      assert.deepEqual((await ask('zone03.prod.example.com', '/web/x')).lines, ['one', '/x', '/web']);
-      assert.deepEqual((await ask('zone03.prod.example.com', '/web')).lines, ['one', '/', '/web']);
+      assert.deepEqual((await httpGet('web.x', '/client')).lines, ['127.0.0.1', 'undefined']);
+      assert.deepEqual((await httpGet('WEB.elsewhere.example:80', '/')).lines[0], 'one');
+      assert.deepEqual((await httpGet('shop.example.com')).lines[0], 'one');
+      assert.deepEqual((await httpGet('zone03.prod.example.com', '/web/x')).lines, ['one', '/x', '/web']);
+      assert.deepEqual((await httpGet('zone03.prod.example.com', '/web')).lines, ['one', '/', '/web']);
       for (const [host, path] of [
         ['zone03.prod.example.com', '/'],
         ['website.example.com', '/'],
         ['a', '/website'],
       ] as const)
-        assert.deepEqual((await ask(host, path)).status, 404, host + path);
-      // A service of a port has no host name.
-      assert.equal((await ask('shout.example.com')).status, 404);
+        assert.deepEqual((await httpGet(host, path)).status, 404, host + path);
+      // A TCP service has no host name.
+      assert.equal((await httpGet('shout.example.com')).status, 404);
       const socket = connect(port, '127.0.0.1');
       socket.write('hello');
       const [answer] = (await once(socket, 'data')) as [Buffer];
@@ -213,11 +219,11 @@ suite('discovery', { timeout: 240_000 }, () => {
       socket.destroy();
     } finally {
       one.die();
-      shouter.stop();
+      uppercaseServer.stop();
     }
   });
 
-  test('what is malformed is skipped, reported and never rendered', async () => {
+  test('malformed registrations are skipped and reported', async () => {
     used.push('web');
     const one = await TestInstance.start('one', '127.0.1.1');
     await define('web');
@@ -234,7 +240,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       [`/nodes/${nodeOf('a')}/nobody/1`]: JSON.stringify({ address: '127.0.1.1:80', pod: 'p', uid: 'u' }),
     };
     for (const [key, value] of Object.entries(bad)) await nodes.a.put(key).value(value);
-    await announce('a', 'web', 1, one.address);
+    await register('a', 'web', 1, one.address);
     await routed('web', [1]);
     const problems = await eventually(async () => {
       const found = JSON.parse((await root.get(PROBLEMS_KEY).string()) ?? '[]') as {
@@ -244,23 +250,26 @@ suite('discovery', { timeout: 240_000 }, () => {
       return found.length === 5 && found;
     }, 'problems are reported');
     assert.deepEqual(problems.map(({ key }) => key).toSorted(), Object.keys(bad).toSorted());
-    assert.equal((await ask('web.x')).lines[0], 'one');
+    assert.equal((await httpGet('web.x')).lines[0], 'one');
     one.die();
     for (const key of Object.keys(bad)) await nodes.a.delete().key(key);
-    await eventually(async () => (await root.get(PROBLEMS_KEY).string()) === '[]', 'problems are forgotten');
+    await eventually(
+      async () => (await root.get(PROBLEMS_KEY).string()) === '[]',
+      'the problems are cleared',
+    );
   });
 
-  test('the loss of all presence takes nothing out; its return does', async () => {
+  test('routes are frozen when all registrations are lost, and follow them again when they return', async () => {
     used.push('web');
     const [one, two] = [
       await TestInstance.start('one', '127.0.1.1'),
       await TestInstance.start('two', '127.0.2.1'),
     ];
     await define('web');
-    await announce('a', 'web', 1, one.address);
-    await announce('b', 'web', 2, two.address);
+    await register('a', 'web', 1, one.address);
+    await register('b', 'web', 2, two.address);
     await routed('web', [1, 2]);
-    // As leases end: all of a node in one revision, one node after the other.
+    // Imitate lease expiry: all keys of a node are deleted in one revision, one node at a time.
     for (const name of ['a', 'b'] as const) {
       await nodes[name].delete().prefix(`/nodes/${nodeOf(name)}/`);
       await sleep(300);
@@ -271,11 +280,11 @@ suite('discovery', { timeout: 240_000 }, () => {
     );
     assert.equal(Object.keys(await hosts('web')).length, 2);
     const answers = new Set<string | undefined>(
-      await Promise.all(Array.from({ length: 8 }, async () => (await ask('web.x')).lines[0])),
+      await Promise.all(Array.from({ length: 8 }, async () => (await httpGet('web.x')).lines[0])),
     );
     assert.deepEqual(answers, new Set(['one', 'two']));
     for (const name of ['a', 'b'] as const) await nodes[name].put(agentKey(nodeOf(name))).value('{}');
-    await announce('b', 'web', 2, two.address);
+    await register('b', 'web', 2, two.address);
     await routed('web', [2]);
     assert.equal(await root.get(frozenKey('web')).string(), null);
     one.die();
@@ -283,7 +292,7 @@ suite('discovery', { timeout: 240_000 }, () => {
   });
 
   for (const keepAlive of [true, false]) {
-    test(`all instances are replaced again and again under load and no request is lost, ${keepAlive ? 'with' : 'without'} keep-alive`, async () => {
+    test(`no request is lost while all instances are repeatedly replaced under load, ${keepAlive ? 'with' : 'without'} keep-alive`, async () => {
       used.push('web');
       await define('web');
       const start = (round: number) =>
@@ -295,10 +304,10 @@ suite('discovery', { timeout: 240_000 }, () => {
       const numbers = (round: number) => [1, 2, 3].map((at) => 10 * round + at);
       const put = (round: number, all: readonly TestInstance[]) =>
         Promise.all(
-          all.map((each, at) => announce(at % 2 === 0 ? 'b' : 'a', 'web', 10 * round + at + 1, each.address)),
+          all.map((each, at) => register(at % 2 === 0 ? 'b' : 'a', 'web', 10 * round + at + 1, each.address)),
         );
-      const take = (round: number) =>
-        Promise.all(numbers(round).map((number, at) => withdraw(at % 2 === 0 ? 'b' : 'a', 'web', number)));
+      const deregisterRound = (round: number) =>
+        Promise.all(numbers(round).map((number, at) => deregister(at % 2 === 0 ? 'b' : 'a', 'web', number)));
       let old = await start(0);
       await put(0, old);
       await routed('web', numbers(0));
@@ -313,7 +322,7 @@ suite('discovery', { timeout: 240_000 }, () => {
           const next = await start(round);
           await put(round, next);
           await routed('web', [...numbers(round - 1), ...numbers(round)]);
-          await take(round - 1);
+          await deregisterRound(round - 1);
           const revision = await routed('web', numbers(round));
           await drained(revision);
           for (const each of old) each.die();
@@ -330,7 +339,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     });
   }
 
-  test('instances come and go without another process, and one that goes is drained with its last request', async () => {
+  test('instances are added and removed without a reload, and a removed one drains after its last request', async () => {
     used.push('web');
     await define('web');
     const [slow, two, three] = [
@@ -338,50 +347,50 @@ suite('discovery', { timeout: 240_000 }, () => {
       await TestInstance.start('two', '127.0.2.1'),
       await TestInstance.start('three', '127.0.1.3'),
     ];
-    await announce('a', 'web', 1, slow.address);
+    await register('a', 'web', 1, slow.address);
     await routed('web', [1]);
     const pid = async () => (await border.process.loaded()).current?.pid;
     const before = await pid();
-    const asked = ask('web.x');
+    const asked = httpGet('web.x');
     await sleep(200);
-    await announce('b', 'web', 2, two.address);
+    await register('b', 'web', 2, two.address);
     await routed('web', [1, 2]);
-    await withdraw('a', 'web', 1);
+    await deregister('a', 'web', 1);
     const revision = await routed('web', [2]);
-    assert.ok(((await report())?.drained ?? 0) < revision, 'a request is under way');
-    for (let at = 0; at < 4; at++) assert.equal((await ask('web.x')).lines[0], 'two');
+    assert.ok(((await report())?.drained ?? 0) < revision, 'a request is in flight');
+    for (let at = 0; at < 4; at++) assert.equal((await httpGet('web.x')).lines[0], 'two');
     assert.equal((await asked).lines[0], 'slow');
     await drained(revision);
-    // HAProxy starts by itself with what it routed by.
+    // The file on disk is current, so a restarted HAProxy has the same routes.
     assert.deepEqual([...serversIn(readFileSync(border.file, 'utf8')).keys()], ['service_web/web.2']);
-    // Back where it was, it serves again.
-    await announce('a', 'web', 1, slow.address);
+    // An instance that registers again at the same address needs no reload.
+    await register('a', 'web', 1, slow.address);
     await routed('web', [1, 2]);
-    const answers = await Promise.all([ask('web.x'), ask('web.x')]);
+    const answers = await Promise.all([httpGet('web.x'), httpGet('web.x')]);
     assert.deepEqual(new Set(answers.map(({ lines }) => lines[0])), new Set(['slow', 'two']));
     assert.equal(await pid(), before);
-    // Elsewhere it is another, which a process that still knows the first cannot tell apart.
-    await announce('a', 'web', 1, three.address);
+    // At a new address it needs a reload, because the running process already has a server of that name.
+    await register('a', 'web', 1, three.address);
     await eventually(async () => {
-      const { lines } = await ask('web.x');
+      const { lines } = await httpGet('web.x');
       return lines[0] === 'three';
-    }, 'the one that moved answers');
+    }, 'the instance responds at its new address');
     assert.notEqual(await pid(), before);
     for (const each of [slow, two, three]) each.die();
   });
 
-  test('hundreds of instances come and go together', async () => {
+  test('hundreds of instances can be added and removed at once', async () => {
     used.push('web');
     await define('web');
     const one = await TestInstance.start('one', '127.0.2.1');
-    await announce('b', 'web', 1, one.address);
+    await register('b', 'web', 1, one.address);
     const many = Array.from({ length: 260 }, (_, at) => at + 2);
-    await Promise.all(many.map((number) => announce('a', 'web', number, `127.0.1.1:${10_000 + number}`)));
+    await Promise.all(many.map((number) => register('a', 'web', number, `127.0.1.1:${10_000 + number}`)));
     await routed('web', [1, ...many]);
     await nodes.a.delete().prefix(`/nodes/${nodeOf('a')}/web/`);
     await routed('web', [1]);
-    assert.equal((await ask('web.x')).lines[0], 'one');
-    // Once nothing changes any more, a process takes over that knows none of those that went.
+    assert.equal((await httpGet('web.x')).lines[0], 'one');
+    // A reload drops the removed servers.
     const { file, process: haproxy } = border;
     assert.equal((await haproxy.loaded()).current?.servers.size, 261);
     const { current } = await new RouterConfiguration(file, haproxy).load(readFileSync(file, 'utf8'));
@@ -389,11 +398,11 @@ suite('discovery', { timeout: 240_000 }, () => {
     one.die();
   });
 
-  test('a connection that is idle keeps a process that was followed for some seconds, and is not cut', async () => {
+  test('after a reload, an idle connection keeps the old HAProxy process alive for a few seconds', async () => {
     used.push('web', 'other');
     await define('web');
     const one = await TestInstance.start('one', '127.0.1.1');
-    await announce('a', 'web', 1, one.address);
+    await register('a', 'web', 1, one.address);
     await routed('web', [1]);
     const idle = async () => {
       const socket = connect(border.httpPort, '127.0.0.1');
@@ -405,108 +414,108 @@ suite('discovery', { timeout: 240_000 }, () => {
       assert.match(await asked(), /200 OK/);
       return { socket, asked };
     };
-    const [used1, silent] = [await idle(), await idle()];
-    // What is new to it as a service, HAProxy needs another process for.
+    const [reused, silent] = [await idle(), await idle()];
+    // A new service requires a reload.
     await define('other');
-    await announce('b', 'other', 1, '127.0.2.1:80');
+    await register('b', 'other', 1, '127.0.2.1:80');
     const revision = await routed('other', [1]);
-    assert.ok(((await report())?.drained ?? 0) < revision, 'connections from before are there');
-    // One more request is answered, and the connection closed with it.
-    assert.match(await used1.asked(), /200 OK[\s\S]*connection: close/i);
-    const began = Date.now();
-    // Nobody closes the silent one but the router.
+    assert.ok(((await report())?.drained ?? 0) < revision, 'the old process still has connections');
+    // The old process serves one more request and then closes the connection.
+    assert.match(await reused.asked(), /200 OK[\s\S]*connection: close/i);
+    const startedAt = Date.now();
+    // The router has to close the idle connection itself.
     await drained(revision);
-    const took = Date.now() - began;
-    assert.ok(took > 2_000, `the silent connection kept it for ${took} ms only`);
+    const took = Date.now() - startedAt;
+    assert.ok(took > 2_000, `the idle connection delayed the drain by only ${took} ms`);
     silent.socket.destroy();
-    used1.socket.destroy();
+    reused.socket.destroy();
     one.die();
   });
 
-  test('of a connection that lasts a router says once that it does', async () => {
+  test('a router does not repeat its report while a long-lived connection stays open', async () => {
     used.push('shout', 'web');
-    const shouter = await startShouter('127.0.1.1');
+    const uppercaseServer = await startShouter('127.0.1.1');
     const hostPort = await freePort();
     await define('shout', { scheme: 'tcp', hostPort });
-    await announce('a', 'shout', 1, shouter.address);
+    await register('a', 'shout', 1, uppercaseServer.address);
     await routed('shout', [1]);
     const socket = connect(hostPort, '127.0.0.1');
     socket.write('still here');
     await once(socket, 'data');
     await define('web');
-    await announce('a', 'web', 1, '127.0.1.1:80');
+    await register('a', 'web', 1, '127.0.1.1:80');
     await routed('web', [1]);
     const reports = async () => Number((await root.get(routerKey(BORDER)).exec()).kvs[0]?.version);
     await sleep(4_000);
     const before = await reports();
     await sleep(3_000);
-    const said = (await reports()) - before;
-    assert.equal(said, 0);
+    const newReports = (await reports()) - before;
+    assert.equal(newReports, 0);
     socket.destroy();
-    shouter.stop();
+    uppercaseServer.stop();
   });
 
-  test('a port that another program has is left out and named, and everything else is routed', async () => {
+  test('a port that is in use is skipped and reported, and other services are still routed', async () => {
     used.push('web', 'taken');
     const other = createServer().listen(0, '127.0.0.1');
     await once(other, 'listening');
     const one = await TestInstance.start('one', '127.0.1.1');
     await define('web');
-    await announce('a', 'web', 1, one.address);
+    await register('a', 'web', 1, one.address);
     await routed('web', [1]);
     const { port } = other.address() as { port: number };
     await define('taken', { scheme: 'tcp', hostPort: port });
     const { error } = await eventually(async () => {
       const found = await report();
       return found?.error !== undefined && found;
-    }, 'the router says that it cannot');
+    }, 'the router reports the error');
     assert.match(error ?? '', new RegExp(`port ${port} is taken`));
     assert.match(
       (await readRouting(rootAccess, 'taken')).unreached ?? '',
-      new RegExp(`port ${port} of .* is taken`),
+      new RegExp(`port ${port} is already in use on .`),
     );
-    await announce('a', 'web', 2, one.address);
+    await register('a', 'web', 2, one.address);
     await routed('web', [1, 2]);
     await inActivity(async () =>
       discoveryQueries(rootAccess)['discovery.loaded']({ revision: await revisionOf('web') }),
     );
     other.close();
-    await eventually(async () => (await report())?.error === undefined, 'it has the port');
+    await eventually(async () => (await report())?.error === undefined, 'the router has bound the port');
     assert.equal((await readRouting(rootAccess, 'taken')).unreached, undefined);
     one.die();
   });
 
-  test('a fresh etcd, to which nobody has projected yet, takes nothing out of a router', async () => {
+  test('a router keeps its routes when etcd is new and nothing has been projected yet', async () => {
     used.push('web');
     const one = await TestInstance.start('one', '127.0.1.1');
     await define('web');
-    await announce('a', 'web', 1, one.address);
+    await register('a', 'web', 1, one.address);
     await routed('web', [1]);
     await border.stopAgents();
-    // All at once, as on the etcd of a director that takes over.
+    // Delete everything in one transaction, to imitate the empty etcd of a replacement director.
     const gone = [definitionKey('web'), CHANGED_KEY].map((key) => ({ key: Buffer.from(key) }));
     const services = { key: Buffer.from('/services/'), range_end: Buffer.from('/services0') };
     const success = [...gone, services].map((request_delete_range) => ({ request_delete_range }));
     await root.kv.txn({ compare: [], failure: [], success });
     await border.startAgents();
-    await eventually(async () => (await report())?.revision === 0, 'the router has seen it');
-    assert.equal((await ask('web.x')).lines[0], 'one');
+    await eventually(async () => (await report())?.revision === 0, 'the router has read the empty etcd');
+    assert.equal((await httpGet('web.x')).lines[0], 'one');
     await define('web');
     await routed('web', [1]);
-    // What somebody projected away is gone.
+    // A route that the projector deletes is still removed.
     await root.delete().key(definitionKey('web'));
-    await eventually(async () => (await ask('web.x')).status === 404, 'web is routed no longer');
+    await eventually(async () => (await httpGet('web.x')).status === 404, 'web is no longer routed');
     one.die();
   });
 
   test(
-    'without etcd, over restarts of everything on the border, requests go where they went',
+    'routes survive a restart of HAProxy and the agents while etcd is down',
     { timeout: 60_000 },
     async () => {
       used.push('web');
       await define('web');
       const one = await TestInstance.start('one', '127.0.1.1');
-      await announce('a', 'web', 1, one.address);
+      await register('a', 'web', 1, one.address);
       await routed('web', [1]);
       await discovery.kill();
       await border.stopAgents();
@@ -514,27 +523,27 @@ suite('discovery', { timeout: 240_000 }, () => {
       await border.startHaproxy();
       await border.startAgents();
       const behindSince = await currentAt();
-      assert.equal((await ask('web.x')).lines[0], 'one');
+      assert.equal((await httpGet('web.x')).lines[0], 'one');
       await sleep(1_000);
-      assert.equal((await ask('web.x')).lines[0], 'one');
+      assert.equal((await httpGet('web.x')).lines[0], 'one');
       assert.equal(await currentAt(), behindSince);
       await discovery.run();
       const two = await TestInstance.start('two', '127.0.2.1');
-      await untilAnswered(() => announce('b', 'web', 2, two.address).exec());
-      await withdraw('a', 'web', 1);
+      await retryUntilEtcdResponds(() => register('b', 'web', 2, two.address).exec());
+      await deregister('a', 'web', 1);
       await routed('web', [2]);
-      assert.equal((await ask('web.x')).lines[0], 'two');
+      assert.equal((await httpGet('web.x')).lines[0], 'two');
       assert.ok((await currentAt()) > behindSince);
       one.die();
       two.die();
     },
   );
 
-  /** Since when the router is behind, as an alert sees it. */
+  /** Returns the time at which the router was last up to date, from the metric that the alert uses. */
   const currentAt = async (): Promise<number> =>
     (await Scrape.of(border.metrics)).value('zonewright_router_current_timestamp_seconds') ?? Number.NaN;
 
-  const untilAnswered = (run: () => Promise<unknown>) =>
+  const retryUntilEtcdResponds = (run: () => Promise<unknown>) =>
     eventually(async () => {
       try {
         await run();
@@ -542,26 +551,26 @@ suite('discovery', { timeout: 240_000 }, () => {
       } catch {
         return undefined;
       }
-    }, 'etcd answers again');
+    }, 'etcd responds again');
 
-  test('a zone’s worker waits for routers, and gives a silent one up after its lease and a reload', async () => {
+  test('the Temporal worker waits for routers, and skips an unresponsive one after its lease and a reload period', async () => {
     const loaded = (revision: number, age: number) =>
       inActivity(() => discoveryQueries(rootAccess)['discovery.loaded']({ revision }), { age });
     assert.deepEqual(await untilSettled(() => loaded(1, 0)), { routers: [BORDER], silent: [] });
     await root.put('/borders/i-0ffffffffffffffff').value('{"name":"border-1"}');
-    await assert.rejects(loaded(1, 0), /"i-0ffffffffffffffff" is silent/);
+    await assert.rejects(loaded(1, 0), /"i-0ffffffffffffffff" is not reporting/);
     assert.deepEqual((await loaded(1, 71_000)).silent, ['i-0ffffffffffffffff']);
     await root.delete().key('/borders/i-0ffffffffffffffff');
   });
 
-  test('a machine that leaves takes its user and its keys with it; a repeat harms nothing', async () => {
+  test('removing a machine deletes its etcd user and keys, and is idempotent', async () => {
     const { runner, b } = await discovery.members();
     await assert.rejects(
       runner.create({ ...b, plan: { ...b.plan, podCidr: '127.0.9.0/24' } }),
       /value is .*127\.0\.2\.0/,
     );
     assert.deepEqual(await runner.create(b), await runner.create(b));
-    await announce('b', 'web', 1, '127.0.2.1:80');
+    await register('b', 'web', 1, '127.0.2.1:80');
     await runner.delete(b);
     await runner.delete(b);
     assert.deepEqual(
@@ -572,11 +581,11 @@ suite('discovery', { timeout: 240_000 }, () => {
       {},
     );
     await assert.rejects(
-      announce('b', 'web', 1, '127.0.2.1:80').exec(),
+      register('b', 'web', 1, '127.0.2.1:80').exec(),
       /user name not found|permission denied/,
     );
     await runner.create(b);
-    await untilAnswered(() => announce('b', 'web', 1, '127.0.2.1:80').exec());
-    await withdraw('b', 'web', 1);
+    await retryUntilEtcdResponds(() => register('b', 'web', 1, '127.0.2.1:80').exec());
+    await deregister('b', 'web', 1);
   });
 });

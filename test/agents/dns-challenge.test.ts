@@ -1,4 +1,4 @@
-/** A certificate for all names in a domain: lego shows Pebble in Route 53, as the sandbox has it, whose the domain is. */
+/** Tests wildcard certificates: lego solves Pebble's DNS-01 challenge in the sandbox's Route 53. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 const ROUTE53 = 'route53.amazonaws.com';
 
 test(
-  'one certificate is for all names in a domain, and nothing stays in DNS',
+  'a wildcard certificate is issued and the challenge record is removed',
   { timeout: 180_000 },
   async (t) => {
     const { files, remove } = makeRoot(machineConfig('border'));
@@ -45,7 +45,7 @@ test(
     const acme = await TestAcme.start({ files, httpPort: await freePort(), seconds: 6_000, names });
     t.after(() => acme.stop());
 
-    // lego knows Route 53 by its own name only.
+    // lego has no endpoint setting for Route 53, so intercept the real host name with an HTTPS proxy.
     const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     files.write({ path: '/roots.pem', text: authority.certificatePem });
     const route53 = createTlsServer(await serverPair(files, authority, [ROUTE53]), (asked, response) => {
@@ -67,7 +67,7 @@ test(
     const env = {
       HTTPS_PROXY: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
       AWS_CA_BUNDLE: files.at('/roots.pem'),
-      // It would look for the domain from the root on.
+      // Otherwise lego searches for the hosted zone through public DNS.
       AWS_HOSTED_ZONE_ID: Id.split('/').at(-1) ?? '',
       AWS_ACCESS_KEY_ID: ADMIN.accessKeyId,
       AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey,
@@ -95,7 +95,7 @@ test(
     const asked = (await front.get('calls')) as readonly { readonly action: string }[];
     assert.ok(
       asked.some(({ action }) => action === 'GetChange'),
-      'it waits for all servers',
+      'lego waits until the change has propagated',
     );
   },
 );

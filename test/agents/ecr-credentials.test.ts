@@ -1,4 +1,4 @@
-/** The program that a kubelet asks before it pulls from ECR, as the kubelet starts it. */
+/** Tests the kubelet's ECR credential provider, started as the kubelet starts it. */
 import { CreateRoleCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { AssumeRoleCommand } from '@aws-sdk/client-sts';
 import assert from 'node:assert/strict';
@@ -13,15 +13,15 @@ const HOST = `${ACCOUNT}.dkr.ecr.${REGION}.amazonaws.com`;
 const PROGRAM = join(import.meta.dirname, '../../agents/ecr-credentials.ts');
 const API = { apiVersion: 'credentialprovider.kubelet.k8s.io/v1', kind: 'CredentialProviderRequest' };
 
-suite('credentials for ECR', () => {
+suite('ECR credential provider', () => {
   let cloud: Cloud;
   before(async () => {
     cloud = await startCloud();
   });
   after(() => cloud.stop());
 
-  /** As a machine whose role may do this. */
-  async function askedBy(role: string, actions: readonly string[], image: string) {
+  /** Runs the provider with the credentials of a new role that allows `actions`. */
+  async function runProvider(role: string, actions: readonly string[], image: string) {
     const { iam, sts } = cloud.clients;
     await iam.send(new CreateRoleCommand({ RoleName: role, AssumeRolePolicyDocument: TRUSTS_ACCOUNT }));
     const Statement = [{ Effect: 'Allow', Action: actions, Resource: ['*'] }];
@@ -42,8 +42,12 @@ suite('credentials for ECR', () => {
     return { stdout, stderr };
   }
 
-  test('a role that may ask is given what the registry takes', async () => {
-    const { stdout, stderr } = await askedBy('pulls', ['ecr:GetAuthorizationToken'], `${HOST}/team/app:1`);
+  test('returns registry credentials if the role allows it', async () => {
+    const { stdout, stderr } = await runProvider(
+      'pulls',
+      ['ecr:GetAuthorizationToken'],
+      `${HOST}/team/app:1`,
+    );
     assert.equal(stderr, '');
     const { apiVersion, kind, cacheKeyType, auth } = JSON.parse(stdout);
     assert.deepEqual(
@@ -54,10 +58,10 @@ suite('credentials for ECR', () => {
     assert.match(auth[HOST].password, /\S/);
   });
 
-  test('one that may not is refused in the words of ECR, and other registries are nothing to it', async () => {
-    const refused = await askedBy('none', ['s3:GetObject'], `${HOST}/team/app:1`);
+  test('reports ECR’s error if the role does not allow it, and rejects other registries', async () => {
+    const refused = await runProvider('none', ['s3:GetObject'], `${HOST}/team/app:1`);
     assert.deepEqual([refused.stdout, /ecr:GetAuthorizationToken/.test(refused.stderr)], ['', true]);
-    const other = await askedBy('other', ['ecr:GetAuthorizationToken'], 'registry.example.com/app:1');
-    assert.match(other.stderr, /"registry\.example\.com\/app:1": expected one of ECR/);
+    const other = await runProvider('other', ['ecr:GetAuthorizationToken'], 'registry.example.com/app:1');
+    assert.match(other.stderr, /"registry\.example\.com\/app:1": expected an ECR image/);
   });
 });

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unpackHaproxy } from './haproxy.ts';
 
-/** The machines' HAProxy as one program: its master starts itself anew by the name it was called by. */
+/** Wraps the image's HAProxy in one executable, because the master re-executes `argv[0]` on reload. */
 export async function haproxyProgram(folder: string): Promise<string> {
   const [loader, ...rest] = await unpackHaproxy(folder);
   const path = join(folder, 'haproxy');

@@ -1,4 +1,4 @@
-/** Every spelling of a host name is routed alike, by the HAProxy that machines run. */
+/** Tests that the image's HAProxy routes every spelling of a host name the same way. */
 import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** Public names by HTTPS: real HAProxy on two borders, real etcd and S3, and certificates that Pebble gives to lego. */
+/** Tests HTTPS for public names with real HAProxy on two borders, real etcd and S3, and lego ordering from Pebble. */
 import assert from 'node:assert/strict';
 import type { Etcd3 } from 'etcd3';
 import { once } from 'node:events';
@@ -48,15 +48,15 @@ import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 import { eventually, listening, startEcho, TestBorder, TestInstance, WEBSOCKET } from './router-fixture.ts';
 
-/** A border by its address; names of services lead to the first, others to the second. */
+/** Border addresses by instance id. Service names resolve to the first border, other names to the second. */
 const BORDERS = { [BORDER]: '127.0.0.1', 'i-0b00000000000000b': '127.0.0.2' } as const;
 const WEB = `web.${DOMAIN}`;
 const SHOP = 'shop.example.test';
 const LOST = 'lost.example.test';
 const LIFE_SECONDS = 6_000;
 const names = (port: number): string => {
-  const server = (zone: string, answer: string) =>
-    `${zone}:${port} {\n bind 127.0.0.1\n template IN A {\n ${answer}\n }\n template IN AAAA {\n rcode NOERROR\n }\n}\n`;
+  const server = (zone: string, response: string) =>
+    `${zone}:${port} {\n bind 127.0.0.1\n template IN A {\n ${response}\n }\n template IN AAAA {\n rcode NOERROR\n }\n}\n`;
   return [
     server(DOMAIN, `answer "{{ .Name }} 1 IN A 127.0.0.1"`),
     server('example.test', `answer "{{ .Name }} 1 IN A 127.0.0.2"`),
@@ -64,7 +64,7 @@ const names = (port: number): string => {
   ].join('');
 };
 
-suite('public names by HTTPS', { timeout: 540_000 }, () => {
+suite('HTTPS for public names', { timeout: 540_000 }, () => {
   const machines = Object.keys(BORDERS).map(() => makeRoot(machineConfig('border')));
   const borders: TestBorder[] = [];
   const stopping = new AbortController();
@@ -74,9 +74,9 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
   let node: Etcd3;
   let authority: KeyPair;
   let port: number;
-  /** Whether the lost name leads to them. */
+  /** Whether the DNS record of `LOST` points at the borders. */
   let isFound = false;
-  /** By how much clocks of borders are ahead. */
+  /** How far the borders' clocks are ahead. */
   let aheadMs = 0;
 
   before(async () => {
@@ -117,7 +117,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     for (const machine of machines) machine.remove();
   });
 
-  /** Certificates of names that nobody has are not renewed. */
+  /** Remove the services, so that their certificates are not renewed in later tests. */
   afterEach(async () => {
     await root.delete().prefix(DEFINITIONS);
   });
@@ -154,12 +154,12 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     root
       .put(definitionKey(service))
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
-  const announce = (service: string, address: string, number = 1) =>
+  const register = (service: string, address: string, number = 1) =>
     node
       .put(instanceRegistrationKey(nodeOf('a'), service, number))
       .value(JSON.stringify({ address, pod: `${service}-${number}`, uid: 'u' }));
-  /** What a border shows to who asks for a name, verified. */
-  const shown = (ip: string, servername: string): Promise<PeerCertificate> =>
+  /** Returns the verified certificate that a border presents for a server name. */
+  const peerCertificate = (ip: string, servername: string): Promise<PeerCertificate> =>
     new Promise((resolve, reject) => {
       const socket = connect({ host: ip, port, servername, ca: acme!.root }, () => {
         resolve(socket.getPeerCertificate());
@@ -168,24 +168,28 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
       socket.on('error', reject);
     });
   const served = (ip: string, name: string, ms = 120_000): Promise<PeerCertificate> =>
-    eventually(() => shown(ip, name).catch(() => sleep(200, undefined)), `${ip} serves ${name}`, ms);
+    eventually(
+      () => peerCertificate(ip, name).catch(() => sleep(200, undefined)),
+      `${ip} serves ${name}`,
+      ms,
+    );
   const stateOf = async (host: string): Promise<PublicCertificate> =>
     JSON.parse((await root.get(`${HTTPS_NAMES}${host}`).string()) ?? '{}') as PublicCertificate;
-  const ask = (
+  const httpsGet = (
     host: string,
     path: string,
     headers = {},
   ): Promise<{ status?: number; text: string; hsts: unknown }> =>
     new Promise((resolve, reject) => {
       const asked = { host: '127.0.0.1', port, path, ca: acme!.root, agent: false, servername: host };
-      const call = request({ ...asked, headers: { host, ...headers } }, (answer) => {
+      const call = request({ ...asked, headers: { host, ...headers } }, (response) => {
         let text = '';
-        answer.on('data', (part: Buffer) => (text += part.toString()));
-        answer.on('end', () =>
+        response.on('data', (part: Buffer) => (text += part.toString()));
+        response.on('end', () =>
           resolve({
-            ...(answer.statusCode === undefined ? {} : { status: answer.statusCode }),
+            ...(response.statusCode === undefined ? {} : { status: response.statusCode }),
             text,
-            hsts: answer.headers['strict-transport-security'],
+            hsts: response.headers['strict-transport-security'],
           }),
         );
       });
@@ -193,55 +197,59 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
       call.end();
     });
 
-  test('each name has one certificate, at every border, whichever the authority asks; one that fails holds up no other', async (t) => {
+  test('all borders serve the same certificate for a name, and a failed order does not block other names', async (t) => {
     const web = await TestInstance.start('web', '127.0.1.1');
     t.after(() => web.die());
     await define('web', { publicNames: [LOST, SHOP] });
-    await announce('web', web.address);
+    await register('web', web.address);
     for (const name of [WEB, SHOP, `border.${DOMAIN}`]) {
       const [one, two] = [await served('127.0.0.1', name), await served('127.0.0.2', name)];
       assert.equal(one.subjectaltname, `DNS:${name}`);
       assert.equal(one.fingerprint256, two.fingerprint256, name);
     }
-    await assert.rejects(shown('127.0.0.1', LOST), /alert/);
+    await assert.rejects(peerCertificate('127.0.0.1', LOST), /alert/);
     const access = await discovery!.access('border', BORDER, 'discovery-operator');
     const { certificates = {} } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual(Object.keys(certificates).toSorted(), [`border.${DOMAIN}`, LOST, SHOP, WEB].toSorted());
     const { renewAt = '', notAfter = '' } = certificates[WEB] ?? {};
     const late = renewalLateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
-    const told = async () =>
+    const readLateMetric = async () =>
       (await Scrape.of(borders[0]!.metrics)).value(CERTIFICATE_LATE, { certificate: WEB });
     await eventually(
-      async () => (await told()) === late,
-      'who monitors the border knows from when on it is late',
+      async () => (await readLateMetric()) === late,
+      'the border’s metric reports when the renewal becomes overdue',
     );
     const { error, failures, retryAt } = certificates[LOST]!;
     assert.match(error ?? '', /lost\.example\.test.*urn:ietf:params:acme:error:/);
     assert.equal(failures, 1);
     assert.ok(Date.parse(retryAt ?? '') > Date.now() + 60_000);
-    // Once the name leads to this zone nobody waits that long.
+    // The backoff is skipped once the DNS record points at this zone.
     isFound = true;
     await define('web', { publicNames: [SHOP, LOST] });
-    // The authority takes a minute over a name that it has refused before.
-    await eventually(async () => (await stateOf(LOST)).failures === 2, 'it is ordered again', 180_000);
+    // The CA takes a minute to validate a name that it has rejected before.
+    await eventually(
+      async () => (await stateOf(LOST)).failures === 2,
+      'the certificate is ordered again',
+      180_000,
+    );
   });
 
-  test('who comes in clear is sent to HTTPS, but where there is no certificate; services hear how a client came', async () => {
+  test('HTTP is redirected to HTTPS for names with a certificate, and services get forwarding headers', async () => {
     const echo = await startEcho();
     await define('echo');
-    await announce('echo', echo.address);
+    await register('echo', echo.address);
     const host = `echo.${DOMAIN}`;
     await served('127.0.0.1', host);
-    const { status, text, hsts } = await ask(host, '/x?y=1', {
+    const { status, text, hsts } = await httpsGet(host, '/x?y=1', {
       'x-forwarded-proto': 'gopher',
       'x-forwarded-for': '10.9.9.9',
     });
-    const heard = JSON.parse(text) as Record<string, string>;
+    const received = JSON.parse(text) as Record<string, string>;
     assert.deepEqual([status, hsts], [200, 'max-age=60']);
-    assert.deepEqual([heard['x-forwarded-proto'], heard['x-forwarded-for']], ['https', '127.0.0.1']);
+    assert.deepEqual([received['x-forwarded-proto'], received['x-forwarded-for']], ['https', '127.0.0.1']);
 
-    assert.deepEqual(await plain(host, '/x?y=1'), [308, `https://${host}/x?y=1`]);
-    assert.deepEqual(await plain('echo.elsewhere.example', '/'), [200, undefined]);
+    assert.deepEqual(await httpGet(host, '/x?y=1'), [308, `https://${host}/x?y=1`]);
+    assert.deepEqual(await httpGet('echo.elsewhere.example', '/'), [200, undefined]);
 
     const session = connectHttp2(`https://${host}`, {
       createConnection: () =>
@@ -263,53 +271,56 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     echo.stop();
   });
 
-  test('a service that speaks TLS is known by the certificate of its zone, and nobody else is asked', async () => {
+  test('the router connects to a TLS backend only if it has the zone’s certificate for that service', async () => {
     const { files } = machines[0]!;
     const pair = (name: string) => serverPair(files, authority, [`${name}.zone.local`]);
     const [safe, forged] = [await startTls(await pair('safe')), await startTls(await pair('other'))];
     await define('safe', { scheme: 'https' });
     await define('forged', { scheme: 'https' });
-    await announce('safe', safe.address);
-    await announce('forged', forged.address);
+    await register('safe', safe.address);
+    await register('forged', forged.address);
     for (const name of ['safe', 'forged']) await served('127.0.0.1', `${name}.${DOMAIN}`);
-    await eventually(async () => (await ask(`safe.${DOMAIN}`, '/')).text === 'by TLS', 'it answers');
-    assert.equal((await ask(`forged.${DOMAIN}`, '/')).status, 503);
-    // One that HAProxy hears of while it runs is known in the same way.
+    await eventually(
+      async () => (await httpsGet(`safe.${DOMAIN}`, '/')).text === 'by TLS',
+      'the service responds',
+    );
+    assert.equal((await httpsGet(`forged.${DOMAIN}`, '/')).status, 503);
+    // Servers that are added to a running HAProxy are verified too.
     const loaded = async () => (await borders[0]!.process.loaded()).current;
     const before = await loaded();
     for (const service of ['safe', 'forged']) {
-      await announce(service, (service === 'safe' ? safe : forged).address, 2);
+      await register(service, (service === 'safe' ? safe : forged).address, 2);
       await node.delete().key(instanceRegistrationKey(nodeOf('a'), service, 1));
       await eventually(
         async () => (await loaded())?.servers.get(`service_${service}/${service}.1`)?.isOut,
-        'the first is out',
+        'the first instance is out of rotation',
       );
     }
-    assert.equal((await ask(`safe.${DOMAIN}`, '/')).text, 'by TLS');
-    assert.equal((await ask(`forged.${DOMAIN}`, '/')).status, 503);
+    assert.equal((await httpsGet(`safe.${DOMAIN}`, '/')).text, 'by TLS');
+    assert.equal((await httpsGet(`forged.${DOMAIN}`, '/')).status, 503);
     assert.equal((await loaded())?.pid, before?.pid);
     safe.server.close();
     forged.server.close();
   });
 
-  test('two thirds into its life a certificate is renewed, and no request is lost', async (t) => {
+  test('a certificate is renewed after two thirds of its lifetime, and no request is lost', async (t) => {
     const web = await TestInstance.start('steady', '127.0.1.2');
     t.after(() => web.die());
     await define('steady');
-    await announce('steady', web.address);
+    await register('steady', web.address);
     const host = `steady.${DOMAIN}`;
     const first = await served('127.0.0.1', host);
-    await eventually(async () => (await ask(host, '/')).status === 200, 'it is routed');
+    await eventually(async () => (await httpsGet(host, '/')).status === 200, 'the service is routed');
     const url = `https://127.0.0.1:${port}/`;
     const loads = [true, false].map((keepAlive) =>
-      // A machine that is busy with other things is slow, which loses nothing.
+      // The long timeout keeps slow requests on a busy host from counting as lost.
       startLoad({ url, host, ca: acme!.root, rate: 10, keepAlive, timeoutMs: 60_000 }),
     );
     aheadMs = (LIFE_SECONDS * 2_000) / 3 - 60_000;
     await root.put(HTTPS_ORDER_LOCK).value(BORDER);
     await sleep(2_000);
-    assert.equal((await stateOf(host)).fingerprint, first.fingerprint256, 'it is not time yet');
-    // As etcd does by then.
+    assert.equal((await stateOf(host)).fingerprint, first.fingerprint256, 'the renewal is not due yet');
+    // In real time, etcd would have expired these keys by now.
     await root.delete().prefix(HTTPS_RENEWED);
     aheadMs += 60_000;
     await root.put(HTTPS_ORDER_LOCK).value(BORDER);
@@ -319,19 +330,19 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
         const state = await stateOf(host);
         return state.fingerprint !== first.fingerprint256 && state;
       },
-      'it is renewed',
+      'the certificate is renewed',
       60_000,
     );
-    // To this clock the new one is as old as the one before.
+    // With the shifted clock, the new certificate looks as old as the previous one.
     await sleep(5_000);
-    assert.equal((await stateOf(host)).fingerprint, fingerprint, 'it is renewed once');
+    assert.equal((await stateOf(host)).fingerprint, fingerprint, 'the certificate is renewed only once');
     aheadMs = 0;
     await eventually(
       async () => {
         await sleep(200);
-        return (await shown('127.0.0.1', host)).fingerprint256 === fingerprint;
+        return (await peerCertificate('127.0.0.1', host)).fingerprint256 === fingerprint;
       },
-      'it is served',
+      'the new certificate is served',
       30_000,
     );
     for (const { failed, errors, succeeded } of await Promise.all(loads.map((load) => load.stop()))) {
@@ -340,7 +351,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     }
   });
 
-  test('when the lease of the border that orders has ended, another goes on', async () => {
+  test('another border takes over ordering when the lock holder’s lease expires', async () => {
     const before = await root.get(HTTPS_ORDER_LOCK).string();
     const other = Object.keys(BORDERS).find((id) => id !== before)!;
     await root.put(HTTPS_ORDER_LOCK).value(other);
@@ -350,13 +361,13 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     assert.equal(await root.get(HTTPS_ORDER_LOCK).string(), other);
   });
 
-  /** What somebody is answered who comes in clear. */
-  const plain = (host: string, path: string): Promise<[number | undefined, string | undefined]> =>
+  /** Returns the status and `Location` header of a plain HTTP request. */
+  const httpGet = (host: string, path: string): Promise<[number | undefined, string | undefined]> =>
     new Promise((resolve, reject) => {
       const to = { host: '127.0.0.1', port: borders[0]!.httpPort, path, headers: { host }, agent: false };
-      const call = requestInClear(to, (answer) => {
-        answer.resume();
-        resolve([answer.statusCode, answer.headers.location]);
+      const call = requestInClear(to, (response) => {
+        response.resume();
+        resolve([response.statusCode, response.headers.location]);
       });
       call.on('error', reject);
       call.end();

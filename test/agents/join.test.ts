@@ -1,4 +1,4 @@
-/** The join of a border: real S3, keys, requests and certificates; metadata and STS answer as EC2's do. */
+/** Tests a border's join with real S3, keys, CSRs and certificates. The metadata service and STS are stand-ins. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -75,9 +75,9 @@ const systemd: Systemd = {
   start: async (units) => void calls.push(`start ${units.join(' ')}`),
   restart: async (units) => void calls.push(`restart ${units.join(' ')}`),
   states: async (units) => units.map(() => 'active'),
-  joinAgain: async (afterMs) => void (againMs = afterMs),
+  joinAgain: async (afterMs) => void (nextJoinMs = afterMs),
 };
-let againMs: number;
+let nextJoinMs: number;
 
 const machine = (): JoinMachine => ({
   files: root.files,
@@ -89,7 +89,7 @@ const machine = (): JoinMachine => ({
   healthMs: 5000,
 });
 
-/** Joins while requests are signed whenever they are there, as the worker does. */
+/** Runs the join and signs its CSRs as they appear, as the Temporal worker does. */
 async function joinSigned(): Promise<void> {
   let joined = false;
   const joining = joinZone(machine()).finally(() => (joined = true));
@@ -104,8 +104,8 @@ async function sign(): Promise<void> {
   const requests = await Promise.all(
     PROFILES.map(async (id) => [id, await store.get(keys.request(id))] as const),
   );
-  const answer = signRequests(new Map(requests), authorities, 'border', nodeFacts());
-  await store.put(keys.certificates, JSON.stringify(answer));
+  const signed = signRequests(new Map(requests), authorities, 'border', nodeFacts());
+  await store.put(keys.certificates, JSON.stringify(signed));
 }
 
 const report = async () => phaseReportSchema.parse(JSON.parse(await store.get(keys.phase)));
@@ -123,7 +123,7 @@ test('an agent refuses an object whose metadata names a newer format', async () 
   await assert.rejects(own.get(Key), /secrets\/newer\.json.*upgrade zonewright/s);
 });
 
-test('a border joins; a second boot keeps what is there and asks for nothing', async () => {
+test('a border joins, and a second boot reuses its keys and certificates', async () => {
   await joinSigned();
   const { phase, history, software } = await report();
   assert.equal(phase, 'ready');
@@ -154,7 +154,7 @@ test('a border joins; a second boot keeps what is there and asks for nothing', a
   assert.deepEqual(
     readFileSync(at('/etc/resolv.conf'), 'utf8').match(/^nameserver .*$/gm),
     ['nameserver 172.16.0.10', 'nameserver 169.254.169.253'],
-    'the border first, and the VPC’s resolver where it does not answer',
+    'the border comes first, with the VPC resolver as fallback',
   );
   assert.equal(
     readFileSync(at('/proc/sys/kernel/hostname'), 'utf8'),
@@ -167,7 +167,7 @@ test('a border joins; a second boot keeps what is there and asks for nothing', a
   assert.match(readFileSync(at('/etc/zonewright/node.env'), 'utf8'), /^ZW_PRIVATE_IP=172\.16\.0\.70$/m);
 
   const left = new Scrape(readFileSync(at(`${TEXTFILE_METRICS_DIR}/join.prom`), 'utf8'));
-  // Renewed after two thirds of a year, and late half way from there to its end.
+  // Renewal is due after two thirds of the year, and overdue halfway between then and expiry.
   const late = left.value(CERTIFICATE_LATE, { certificate: 'operator' }) ?? 0;
   assert.ok(Math.abs(late * 1_000 - Date.now() - (YEAR_MS * 5) / 6) < 600_000);
 
@@ -179,9 +179,9 @@ test('a border joins; a second boot keeps what is there and asks for nothing', a
   assert.ok(!(await report()).history.some((entry) => entry.phase === 'requests'));
 });
 
-test('two thirds into the life of its certificates a machine has them signed again, and restarts who would not notice', async () => {
+test('a machine renews certificates after two thirds of their lifetime and restarts units that do not reload them', async () => {
   await joinSigned();
-  assert.ok(Math.abs(againMs - (2 / 3) * YEAR_MS) < 600_000);
+  assert.ok(Math.abs(nextJoinMs - (2 / 3) * YEAR_MS) < 600_000);
   const path = root.files.at('/etc/zonewright/pki/operator.crt');
   const requests = new Map([['operator', await store.get(keys.request('operator'))]]);
   const aged = signRequests(
@@ -194,13 +194,13 @@ test('two thirds into the life of its certificates a machine has them signed aga
   writeFileSync(path, aged.certificates['operator'] ?? '');
   calls = [];
   await joinSigned();
-  const once = 'zonewright-ssh.service zonewright-names.service zonewright-zone-worker.service';
-  assert.deepEqual(calls, [`enable ${UNITS}`, `start ${UNITS}`, `restart ${once}`]);
+  const restarted = 'zonewright-ssh.service zonewright-names.service zonewright-zone-worker.service';
+  assert.deepEqual(calls, [`enable ${UNITS}`, `start ${UNITS}`, `restart ${restarted}`]);
   assert.ok(renewalTimeOf(readFileSync(path, 'utf8')) > Date.now() + YEAR_MS / 2);
 });
 
-test('certificates of other keys are not taken: a machine made anew waits for its own', async () => {
-  // The answer to the machine of the test before still lies in the prefix.
+test('a recreated machine ignores certificates for other keys and waits for its own', async () => {
+  // The store still holds the certificates of the previous test's machine.
   const joining = joinZone(machine());
   for (let left = 100; (await report()).phase !== 'certificates' && left > 0; left--) {
     await sleep(50);
@@ -214,21 +214,25 @@ test('certificates of other keys are not taken: a machine made anew waits for it
   assert.equal((await report()).phase, 'ready');
 });
 
-test('requests that came while others were being signed are put again', { timeout: 20_000 }, async () => {
-  let puts = 0;
-  const signer = memoryStore((all, key) => {
-    if (!key.includes('/csr/')) return;
-    puts += 1;
-    // It read the first one alone; the others are older than its answer, which hides them.
-    if (puts > 1 && puts <= PROFILES.length) return;
-    const answer = signRequests(requestsIn(all), authorities, 'border', nodeFacts());
-    all.objects.set(all.keys.certificates, JSON.stringify(answer));
-  });
-  await joinZone({ ...machine(), openStore: async () => signer, pollMs: 5 });
-  assert.equal(puts, PROFILES.length + PROFILES.length - 1, 'what was signed is not asked for again');
-});
+test(
+  'CSRs that were uploaded while others were being signed are uploaded again',
+  { timeout: 20_000 },
+  async () => {
+    let puts = 0;
+    const signer = memoryStore((all, key) => {
+      if (!key.includes('/csr/')) return;
+      puts += 1;
+      // The signer read only the first CSR. The others are older than its response, so they look already signed.
+      if (puts > 1 && puts <= PROFILES.length) return;
+      const signed = signRequests(requestsIn(all), authorities, 'border', nodeFacts());
+      all.objects.set(all.keys.certificates, JSON.stringify(signed));
+    });
+    await joinZone({ ...machine(), openStore: async () => signer, pollMs: 5 });
+    assert.equal(puts, PROFILES.length + PROFILES.length - 1, 'a signed CSR is not uploaded again');
+  },
+);
 
-test('half a pair is refused: a certificate whose key is gone', async () => {
+test('the join fails if a certificate has no key', async () => {
   await joinSigned();
   rmSync(root.files.at('/etc/zonewright/pki/operator.key'));
   await assert.rejects(
@@ -237,17 +241,17 @@ test('half a pair is refused: a certificate whose key is gone', async () => {
   );
 });
 
-test('a worker takes in its images while it waits for its certificates', async () => {
+test('a worker node imports its images while it waits for its certificates', async () => {
   const worker = { ...machineConfig('worker'), region: REGION, bucket: BUCKET };
   writeFileSync(root.files.at('/etc/zonewright/machine.json'), JSON.stringify(worker));
-  const start = (units: readonly string[]) => Promise.reject(new Error(`first of all: ${String(units)}`));
+  const start = (units: readonly string[]) => Promise.reject(new Error(`started first: ${String(units)}`));
   await assert.rejects(
     joinZone({ ...machine(), systemd: { ...systemd, start } }),
-    /^Error: first of all: zonewright-images\.service$/,
+    /^Error: started first: zonewright-images\.service$/,
   );
 });
 
-test('a configuration that is none is refused with its path', async () => {
+test('an invalid configuration is rejected with its file path', async () => {
   writeFileSync(root.files.at('/etc/zonewright/machine.json'), '{"role": "border"}');
   await assert.rejects(joinZone(machine()), /machine\.json[\s\S]*zone: \(missing\)/);
 });

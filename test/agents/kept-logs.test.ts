@@ -1,4 +1,4 @@
-/** Logs of a zone: real journals and containers' files, brought to the real store as units do it, and searched by people. */
+/** Tests log shipping and search: the units' commands send real journals and container logs to a real log store. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { fetch } from 'undici';
@@ -18,7 +18,7 @@ const textOf = ({ from, text }: LogLine): string => `${from}: ${text}`;
 // Outside the suite, so that a build does not count against its time limit.
 await obtainAll(['victoria-logs', 'vlagent', 'journal-upload']);
 
-suite('logs of a zone', { timeout: 240_000 }, () => {
+suite('zone logs', { timeout: 240_000 }, () => {
   let logs: TestLogs;
   before(async () => {
     logs = await TestLogs.start();
@@ -33,24 +33,27 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
     await director.write('etcd', 'the last words of etcd');
     await worker.write('kubelet', 'the last words of kubelet');
     const each = '^(first words|the last words|another service|a name|.*no room)';
-    await eventually(async () => (await found('all', { grep: each })).length === 6, 'all are found');
-    // Who writes is known a second later.
-    await eventually(async () => (await found({ service: 'web' }, {})).length === 2, 'by service, too');
-    // From here on they are gone, with all that they had.
+    await eventually(async () => (await found('all', { grep: each })).length === 6, 'all lines are stored');
+    // Pod metadata is attached about a second later.
+    await eventually(
+      async () => (await found({ service: 'web' }, {})).length === 2,
+      'the lines are found by service',
+    );
+    // Stop the machines and delete their logs: searches must be served by the store alone.
     for (const machine of [worker, director]) await machine.stop();
   });
   after(() => logs?.stop());
 
-  async function search(whose: LogSource, wish: LogFilter, machines?: ReadonlyMap<string, string>) {
+  async function search(source: LogSource, filter: LogFilter, machines?: ReadonlyMap<string, string>) {
     const lines: LogLine[] = [];
-    const asked = { whose, wish, ...(machines && { machines }) };
-    await streamStoredLogs(logs.store, asked, (line) => lines.push(line), never);
+    const query = { whose: source, wish: filter, ...(machines && { machines }) };
+    await streamStoredLogs(logs.store, query, (line) => lines.push(line), never);
     return lines.toSorted((a, b) => a.at.localeCompare(b.at));
   }
-  const found = async (whose: LogSource, wish: LogFilter): Promise<string[]> =>
-    (await search(whose, wish)).map(textOf);
+  const found = async (source: LogSource, filter: LogFilter): Promise<string[]> =>
+    (await search(source, filter)).map(textOf);
 
-  test('are found by machine, by service and instance, and by what they say', async () => {
+  test('can be searched by machine, service, instance and text', async () => {
     assert.deepEqual(await found({ machine: WORKER }, { grep: 'last words' }), [
       'kubelet: the last words of kubelet',
     ]);
@@ -68,7 +71,7 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
     assert.equal((await found('all', { tail: 1, grep: 'last words' })).length, 1);
   });
 
-  test('of a whole zone say on which machine each line was written, and when', async () => {
+  test('show the machine and time of each line in a zone-wide search', async () => {
     const names = new Map([[WORKER, 'worker-0']]);
     const lines = await search('all', { grep: 'words', since: 10 * MINUTE }, names);
     assert.deepEqual(lines.map(textOf).toSorted(), [
@@ -79,27 +82,27 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
     for (const { at } of lines) assert.ok(Math.abs(Date.parse(at) - Date.now()) < 5 * MINUTE, at);
   });
 
-  test('are followed until nobody wants more', async (t) => {
+  test('can be followed until the caller aborts', async (t) => {
     const machine = await TestMachine.start('i-0b.worker.zone.local');
     t.after(() => machine.stop());
     await logs.run('zonewright-journal-sender.service', machine);
-    const over = new AbortController();
-    const heard: string[] = [];
-    const wish = { follow: true, grep: 'news' } as const;
+    const stopping = new AbortController();
+    const received: string[] = [];
+    const filter = { follow: true, grep: 'news' } as const;
     const following = streamStoredLogs(
       logs.store,
-      { whose: 'all', wish },
-      (line) => heard.push(textOf(line)),
-      over.signal,
+      { whose: 'all', wish: filter },
+      (line) => received.push(textOf(line)),
+      stopping.signal,
     );
     await machine.write('kubelet', 'news of today');
-    await eventually(async () => heard.length > 0, 'it is heard', 30_000);
-    over.abort();
+    await eventually(async () => received.length > 0, 'the line arrives', 30_000);
+    stopping.abort();
     await following;
-    assert.deepEqual(heard, ['kubelet: news of today']);
+    assert.deepEqual(received, ['kubelet: news of today']);
   });
 
-  test('what the store does not understand is refused with its words', async () => {
+  test('reject an invalid pattern with the log store’s error', async () => {
     await assert.rejects(found('all', { grep: '(?=lookahead)' }), (error) => {
       assert.ok(error instanceof ClientError);
       assert.match(error.message, /^Cannot search the logs: .*\(\?=/);
@@ -107,13 +110,13 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
     });
   });
 
-  test('who brings logs cannot read them', async () => {
-    const answer = await fetch(`http://${logs.gate}/select/logsql/query?query=*`);
-    assert.equal(answer.status, 403);
+  test('cannot be read through the ingestion endpoint', async () => {
+    const response = await fetch(`http://${logs.gate}/select/logsql/query?query=*`);
+    assert.equal(response.status, 403);
   });
 });
 
-/** Lines of a day, as journald exports them, that nothing makes smaller. */
+/** Returns incompressible log lines from `days` ago, in journald's export format. */
 function dayBefore(days: number): string {
   const at = (Date.now() - days * DAY) * 1_000;
   return Array.from({ length: 5_000 }, () => {
@@ -122,26 +125,26 @@ function dayBefore(days: number): string {
   }).join('');
 }
 
-test('where there is too much, the oldest logs go first, and an alert can say so before', async (t) => {
+test('the oldest logs are deleted at the disk limit, and the store exports metrics to alert on', async (t) => {
   const logs = await TestLogs.start({ 'maxDiskSpaceUsageBytes=4GB': 'maxDiskSpaceUsageBytes=1MB' });
   t.after(() => logs.stop());
   for (const days of [4, 3, 2, 1]) {
     const headers = { 'content-type': 'application/vnd.fdo.journal' };
     const body = dayBefore(days);
-    const answer = await fetch(`http://${logs.gate}/insert/journald/upload`, {
+    const response = await fetch(`http://${logs.gate}/insert/journald/upload`, {
       method: 'POST',
       headers,
       body,
     });
-    assert.equal(answer.status, 200);
+    assert.equal(response.status, 200);
   }
   const daysLeft = async () => {
     const days = new Set<string>();
-    const asked = { whose: 'all', wish: { since: 9 * DAY } } as const;
-    await streamStoredLogs(logs.store, asked, ({ text }) => days.add(text.slice(0, 1)), never);
+    const query = { whose: 'all', wish: { since: 9 * DAY } } as const;
+    await streamStoredLogs(logs.store, query, ({ text }) => days.add(text.slice(0, 1)), never);
     return [...days].toSorted().join();
   };
-  await eventually(async () => (await daysLeft()) === '1,2', 'the oldest are gone', 40_000);
+  await eventually(async () => (await daysLeft()) === '1,2', 'the oldest logs are deleted', 40_000);
   const scrape = await Scrape.of(logs.store);
   assert.ok(scrape.names.has('vl_data_size_bytes') && scrape.names.has('vl_storage_is_read_only'));
   assert.equal(scrape.value('vl_max_disk_space_usage_bytes'), 1_000_000);

@@ -11,7 +11,7 @@ function restartsKubelet(role: MachineRole, kubernetes: string): boolean {
   return unitsToRestartOnRenewal({ ...config, cluster }).includes('kubelet.service');
 }
 
-test('a renewal restarts kubelets that would go on serving the old certificate', () => {
+test('a renewal restarts kubelet versions that would keep serving the old certificate', () => {
   const versions = ['1.33.4', '1.34.3', '1.35.0', '1.36.3'];
   assert.deepEqual(
     versions.filter((version) => restartsKubelet('worker', version)),

@@ -1,4 +1,4 @@
-/** What keeps the logs of a zone, run as its units run it, on loopback; and machines with a journal of their own. */
+/** Runs the zone's log store and gateway on loopback with their units' commands, and machines with their own journal. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,19 +14,19 @@ import { unitCommand } from './unit-files.ts';
 
 const IMAGE = join(import.meta.dirname, '../../examples/images/zone/files');
 
-/** What units name, and what that is here. */
-type Here = readonly (readonly [there: string, here: string])[];
+/** Replaces paths and addresses in unit files with their local equivalents. */
+type Replacements = readonly (readonly [there: string, here: string])[];
 
 export class TestLogs {
   readonly folder: string;
-  /** Where logs are searched. */
+  /** Address of the log store, for searches. */
   readonly store: string;
-  /** Where machines bring them. */
+  /** Address that machines send logs to. */
   readonly gate: string;
   readonly #children: ChildProcess[] = [];
-  readonly #here: Here;
+  readonly #here: Replacements;
 
-  private constructor(folder: string, [store = 0, gate = 0]: readonly number[], here: Here) {
+  private constructor(folder: string, [store = 0, gate = 0]: readonly number[], here: Replacements) {
     this.folder = folder;
     this.store = `127.0.0.1:${store}`;
     this.gate = `127.0.0.1:${gate}`;
@@ -44,7 +44,7 @@ export class TestLogs {
     ];
   }
 
-  /** @param changes to what the units say */
+  /** @param changes text replacements for the units' commands */
   static async start(changes: Readonly<Record<string, string>> = {}): Promise<TestLogs> {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-logs-'));
     const haproxy = ['/usr/sbin/haproxy', await haproxyProgram(folder)] as const;
@@ -54,16 +54,16 @@ export class TestLogs {
     await logs.run('zonewright-log-store.service');
     await logs.run('zonewright-log-gate.service');
     for (const address of [logs.store, logs.gate])
-      await eventually(() => fetch(`http://${address}/health`).catch(() => undefined), `${address} answers`);
+      await eventually(() => fetch(`http://${address}/health`).catch(() => undefined), `${address} responds`);
     return logs;
   }
 
-  /** Runs what a unit runs, on a machine or on this computer. */
+  /** Runs a unit's command, on a test machine or on the host. */
   async run(unit: string, on?: TestMachine): Promise<ChildProcess> {
     const words = unitCommand(unit, { ZW_PRIVATE_IP: '127.0.0.1' }).map((word) =>
       this.#here.reduce((text, [there, here]) => text.replace(there, here), word),
     );
-    // The image has ours by the names that the toolchain gives them.
+    // The image's programs have the same names as the toolchain's tools.
     const [, path = '', name] =
       /^(\/usr\/local\/(?:bin|lib\/zonewright)\/([\w-]+))/.exec(words[0] ?? '') ?? [];
     if (name !== undefined) words[0] = words[0]!.replace(path, await obtain(name as ToolName));
@@ -79,7 +79,7 @@ export class TestLogs {
   }
 }
 
-/** A host name, a journal and containers of its own; everything else is this computer's. */
+/** A machine with its own host name, journal and container logs. It shares everything else with the host. */
 export class TestMachine {
   readonly #log = mkdtempSync(join(tmpdir(), 'zonewright-machine-'));
   readonly #journald: ChildProcess;
@@ -102,23 +102,23 @@ export class TestMachine {
 
   static async start(hostname: string): Promise<TestMachine> {
     const machine = new TestMachine(hostname);
-    await eventually(() => machine.write('systemd', 'hello'), 'its journal takes lines');
+    await eventually(() => machine.write('systemd', 'hello'), 'the journal accepts lines');
     return machine;
   }
 
-  /** What stands before a command that shall run there. */
+  /** The prefix that runs a command in this machine's namespaces. */
   get entering(): readonly string[] {
     return ['nsenter', '-t', String(this.#journald.pid), '--mount', '--uts'];
   }
 
-  /** Writes to the journal, as a program of this name. */
+  /** Writes a line to the journal under a syslog identifier. */
   async write(identifier: string, line: string): Promise<boolean> {
     const [program = '', ...args] = [...this.entering, 'systemd-cat', '-t', identifier, 'echo', line];
     const [code] = (await once(spawn(program, args, { stdio: 'ignore' }), 'exit')) as [number | null];
     return code === 0;
   }
 
-  /** Writes as a container does, by way of containerd. @param pod `default_web-g2-7_<uid>` */
+  /** Writes a container log line in containerd's format. @param pod `default_web-g2-7_<uid>` */
   say(pod: string, container: string, line: string): void {
     appendFileSync(this.containerLog(pod, container), `${new Date().toISOString()} stdout F ${line}\n`);
   }

@@ -1,4 +1,4 @@
-/** A machine without a machine: its files in a temporary folder, its prefix in memory, its signer beside it. */
+/** Fixtures for running agents without a machine: a temporary root folder, an in-memory store and a CSR signer. */
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -88,7 +88,7 @@ export const nodeFacts = (privateIp = '172.16.0.70'): NodeFacts => ({
   vpcCidrs: ['172.16.0.0/23'],
 });
 
-/** A root folder with the files that an image brings. All users are whoever runs the test. */
+/** Creates a root folder with the files of an image. Every user maps to the user that runs the test. */
 export function makeRoot(config: MachineConfigInput): {
   root: string;
   files: MachineFiles;
@@ -123,19 +123,19 @@ export function makeRoot(config: MachineConfigInput): {
 export type Authorities = Readonly<Record<AuthorityId, KeyPair>>;
 
 export async function makeAuthorities(): Promise<Authorities> {
-  const made = await Promise.all(
+  const entries = await Promise.all(
     ([...AUTHORITY_IDS, SERVICES_AUTHORITY] as const).map(
       async (id) => [id, await createSelfSignedCa(authorityProfile(id, DOMAIN), 3650)] as const,
     ),
   );
-  return Object.fromEntries(made) as Record<AuthorityId, KeyPair>;
+  return Object.fromEntries(entries) as Record<AuthorityId, KeyPair>;
 }
 
 export interface MemoryStore extends MachineStore {
   readonly objects: Map<string, string>;
 }
 
-/** @param onPut called after each put, as a signer that watches the prefix would be */
+/** @param onPut called after each put, so that a test can act as the signer */
 export function memoryStore(onPut: (store: MemoryStore, key: string) => void = () => {}): MemoryStore {
   const objects = new Map<string, string>();
   const store: MemoryStore = {
@@ -163,7 +163,7 @@ export function memoryStore(onPut: (store: MemoryStore, key: string) => void = (
   return store;
 }
 
-/** Signs whatever requests lie in the prefix, by profile, as the worker does. */
+/** Signs the CSRs that match the role's profiles, as the Temporal worker does. */
 export function signRequests(
   requests: ReadonlyMap<string, string>,
   authorities: Authorities,
@@ -202,7 +202,7 @@ export function signRequests(
   };
 }
 
-/** Requests in a memory store, by profile. */
+/** Returns the CSRs in a memory store, by profile id. */
 export function requestsIn(store: MemoryStore): ReadonlyMap<string, string> {
   const prefix = store.keys.request('').slice(0, -'.pem'.length);
   const keys = [...store.objects.keys()].filter((key) => key.startsWith(prefix));

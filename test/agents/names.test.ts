@@ -1,4 +1,4 @@
-/** `*.zone.local` as a border answers: the real etcd with its users, the projector, and the real CoreDNS, asked by DNS. */
+/** Tests a border's DNS for `*.zone.local` with real etcd (auth enabled), the projector and real CoreDNS. */
 import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
@@ -17,9 +17,9 @@ import { obtain } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
 import { eventually } from './router-fixture.ts';
 
-const WORLD = '198.51.100.7';
+const EXTERNAL_IP = '198.51.100.7';
 
-suite('names of the zone', { timeout: 120_000 }, () => {
+suite('zone DNS', { timeout: 120_000 }, () => {
   let discovery: TestDiscovery;
   let root: Etcd3;
   let node: Etcd3;
@@ -45,15 +45,15 @@ suite('names of the zone', { timeout: 120_000 }, () => {
     await node.put(agentKey(nodeOf('a'))).value('{}');
     const access = await discovery.access('border', BORDER, 'discovery-projector');
     projecting = runProjector({ access, signal: stopping.signal });
-    const [port, world] = [await freePort(), await freePort()];
+    const [port, upstreamPort] = [await freePort(), await freePort()];
     await serve(
       'world',
-      `.:${world} {\n bind 127.0.0.1\n template IN A {\n answer "{{ .Name }} 60 IN A ${WORLD}"\n }\n}\n`,
+      `.:${upstreamPort} {\n bind 127.0.0.1\n template IN A {\n answer "{{ .Name }} 60 IN A ${EXTERNAL_IP}"\n }\n}\n`,
     );
     const text = corefile({
       address: '127.0.0.1',
       port,
-      resolver: `127.0.0.1:${world}`,
+      resolver: `127.0.0.1:${upstreamPort}`,
       access: await discovery.access('border', BORDER, 'discovery-names'),
       allow: ['good.evil.example'],
       deny: ['evil.example'],
@@ -71,7 +71,7 @@ suite('names of the zone', { timeout: 120_000 }, () => {
 
   const define = (service: string, definition: object = {}) =>
     root.put(definitionKey(service)).value(JSON.stringify({ scheme: 'http', port: 80, ...definition }));
-  const announce = (service: string, number: number, address: string) =>
+  const register = (service: string, number: number, address: string) =>
     node
       .put(instanceRegistrationKey(nodeOf('a'), service, number))
       .value(JSON.stringify({ address, pod: `${service}-${number}`, uid: 'u' }));
@@ -80,37 +80,37 @@ suite('names of the zone', { timeout: 120_000 }, () => {
       (found) => found.toSorted(),
       (error: NodeJS.ErrnoException) => [String(error.code)],
     );
-  /** Answers are kept for some seconds, also that there is none. */
-  const leadsTo = (name: string, wanted: readonly string[]) =>
+  /** Polls, because both positive and negative answers are cached for a few seconds. */
+  const resolvesTo = (name: string, wanted: readonly string[]) =>
     eventually(
       async () => String(await addresses(name)) === String(wanted),
       `${name} is ${wanted.join()}`,
       20_000,
     );
 
-  test('a machine is known by its id and role, with and without number', async () => {
+  test('a machine resolves by instance id and by role, with or without its number', async () => {
     const { a, b } = WORKERS;
-    await leadsTo('worker', [a.privateIp, b.privateIp]);
-    await leadsTo('worker-0', [a.privateIp]);
+    await resolvesTo('worker', [a.privateIp, b.privateIp]);
+    await resolvesTo('worker-0', [a.privateIp]);
     for (const name of [a.instanceId, `${a.instanceId}.worker`, `${a.instanceId}.worker-0`])
-      await leadsTo(name, [a.privateIp]);
-    for (const name of ['border', 'router']) await leadsTo(name, ['172.16.0.10']);
-    // Of a director the zone knows its certificate.
+      await resolvesTo(name, [a.privateIp]);
+    for (const name of ['border', 'router']) await resolvesTo(name, ['172.16.0.10']);
+    // A director's address comes from its certificate.
     for (const name of ['director', 'director-0', 'i-0d00000000000000d.director'])
-      await leadsTo(name, ['127.0.0.1']);
+      await resolvesTo(name, ['127.0.0.1']);
   });
 
-  test('a service leads to its instances, each container to its own port, and an instance that is gone to nobody', async () => {
+  test('a service resolves to its current instances, with an SRV record for each container’s port', async () => {
     await define('shop', { containers: { app: 8080, redis: 6379 } });
-    await announce('shop', 1, '127.0.1.1:8080');
-    await announce('shop', 2, '127.0.1.2:8080');
-    await leadsTo('shop', ['127.0.1.1', '127.0.1.2']);
-    await leadsTo('2.shop', ['127.0.1.2']);
+    await register('shop', 1, '127.0.1.1:8080');
+    await register('shop', 2, '127.0.1.2:8080');
+    await resolvesTo('shop', ['127.0.1.1', '127.0.1.2']);
+    await resolvesTo('2.shop', ['127.0.1.2']);
     const first = new Set<string>();
     await eventually(async () => {
       first.add((await resolver.resolve4('shop.zone.local'))[0] ?? '');
       return first.size === 2;
-    }, 'each comes first in its turn');
+    }, 'each address is listed first at least once');
     const ports = async (name: string) =>
       (await resolver.resolveSrv(`${name}.zone.local`)).map((one) => `${one.name}:${one.port}`).toSorted();
     assert.deepEqual(await ports('shop'), ['1.shop.zone.local:8080', '2.shop.zone.local:8080']);
@@ -118,13 +118,13 @@ suite('names of the zone', { timeout: 120_000 }, () => {
       '1.shop-redis.zone.local:6379',
       '2.shop-redis.zone.local:6379',
     ]);
-    const began = Date.now();
+    const startedAt = Date.now();
     await node.delete().key(instanceRegistrationKey(nodeOf('a'), 'shop', 1));
-    await leadsTo('shop', ['127.0.1.2']);
-    assert.ok(Date.now() - began < (DNS_TTL_SECONDS + 2) * 1_000, `took ${Date.now() - began} ms`);
+    await resolvesTo('shop', ['127.0.1.2']);
+    assert.ok(Date.now() - startedAt < (DNS_TTL_SECONDS + 2) * 1_000, `took ${Date.now() - startedAt} ms`);
   });
 
-  test('what a stranger writes never becomes a name', async () => {
+  test('unauthorized writes and invalid registrations never become DNS records', async () => {
     const forged = '/skydns/local/zone/forged';
     await assert.rejects(node.put(forged).value('{"host":"127.0.1.9"}').exec(), /permission denied/);
     const access = await discovery.access('border', BORDER, 'discovery-names');
@@ -132,17 +132,20 @@ suite('names of the zone', { timeout: 120_000 }, () => {
     await assert.rejects(reader.put(forged).value('{"host":"127.0.1.9"}').exec(), /permission denied/);
     await assert.rejects(reader.get(definitionKey('shop')).exec(), /permission denied/);
     reader.close();
-    // Of a service that nobody defined, and outside of the pods of its node.
-    await announce('unknown', 1, '127.0.1.3:80');
+    // Register an undefined service, and an address outside the node's pod CIDR.
+    await register('unknown', 1, '127.0.1.3:80');
     await define('bank');
-    await announce('bank', 1, '127.0.2.1:80');
+    await register('bank', 1, '127.0.2.1:80');
     await root.put(forged).value('{"host":"127.0.1.9"}');
-    await eventually(async () => (await root.get(forged).string()) === null, 'it is taken away');
-    for (const name of ['unknown', 'bank', 'forged']) await leadsTo(name, ['ENOTFOUND']);
+    await eventually(
+      async () => (await root.get(forged).string()) === null,
+      'the projector deletes the forged record',
+    );
+    for (const name of ['unknown', 'bank', 'forged']) await resolvesTo(name, ['ENOTFOUND']);
   });
 
-  test('names of the world are asked for as far as the zone lets them: of two domains the longer counts', async () => {
-    assert.deepEqual(await resolver.resolve4('www.good.evil.example'), [WORLD]);
+  test('external names are forwarded according to the allow and deny lists, and the longer domain wins', async () => {
+    assert.deepEqual(await resolver.resolve4('www.good.evil.example'), [EXTERNAL_IP]);
     for (const name of ['evil.example', 'www.evil.example', 'www.example.com'])
       await assert.rejects(resolver.resolve4(name), { code: 'EREFUSED' }, name);
   });

@@ -1,4 +1,4 @@
-/** A router on each worker: real HAProxy and etcd, as the user that such a node is. */
+/** Tests the router on a worker node with real HAProxy and etcd, authenticated as the node's etcd user. */
 import assert from 'node:assert/strict';
 import type { Etcd3 } from 'etcd3';
 import { after, before, suite, test } from 'node:test';
@@ -18,7 +18,7 @@ import { inActivity } from '../activities/run-effect.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { eventually, TestBorder, TestInstance } from './router-fixture.ts';
 
-suite('a router on every node', { timeout: 120_000 }, () => {
+suite('node router', { timeout: 120_000 }, () => {
   const node = nodeOf('a');
   let discovery: TestDiscovery;
   let border: TestBorder;
@@ -49,21 +49,21 @@ suite('a router on every node', { timeout: 120_000 }, () => {
     await discovery?.stop();
   });
 
-  const announceAt = (number: number, address: string) =>
+  const registerAt = (number: number, address: string) =>
     worker
       .put(instanceRegistrationKey(node, 'web', number))
       .value(JSON.stringify({ address, pod: `web-${number}`, uid: 'u' }))
       .exec();
-  const announce = async (number: number): Promise<void> => {
+  const register = async (number: number): Promise<void> => {
     const instance = await TestInstance.start(`web-${number}`, `127.0.1.${number}`);
     instances.push(instance);
-    await announceAt(number, instance.address);
+    await registerAt(number, instance.address);
   };
-  const ask = async (): Promise<string> => {
-    // A process that was followed answers once more on a connection that is kept.
+  const httpGet = async (): Promise<string> => {
+    // After a reload, the old process would serve one more request on a kept-alive connection.
     const headers = { connection: 'close' };
-    const answer = await fetch(`http://127.0.0.1:${router.httpPort}/web/`, { headers });
-    return (await answer.text()).split('\n')[0] ?? '';
+    const response = await fetch(`http://127.0.0.1:${router.httpPort}/web/`, { headers });
+    return (await response.text()).split('\n')[0] ?? '';
   };
   const routing = () => readRouting(access, 'web');
   const upToDate = () =>
@@ -72,26 +72,26 @@ suite('a router on every node', { timeout: 120_000 }, () => {
         const found = await routing();
         return found.hosts.size > 0 && outdatedRouters(found).length === 0 && found.routers.has(node);
       },
-      'all routers route by what is announced',
+      'all routers have loaded the registered instances',
       30_000,
     );
 
-  test('it reads nothing before it is let in, and routes then as borders do', async () => {
-    await announce(1);
-    await eventually(async () => (await routing()).hosts.size === 1, 'it is projected');
-    assert.equal(await ask(), 'no such service');
+  test('cannot read routes until it is granted access, and then routes like a border', async () => {
+    await register(1);
+    await eventually(async () => (await routing()).hosts.size === 1, 'the instance is projected');
+    assert.equal(await httpGet(), 'no such service');
     await assert.rejects(worker.getAll().prefix('/services/').strings(), /permission denied/);
     const { runner, a } = await discovery.members();
     await runner.create({ ...a, plan: { ...a.plan, router: true } });
     await upToDate();
-    assert.equal(await ask(), 'web-1');
+    assert.equal(await httpGet(), 'web-1');
     await assert.rejects(worker.put('/services/web/scheme').value('tcp').exec(), /permission denied/);
   });
 
-  test('rolls wait for it as for borders, and no longer than its lease for one that is gone', async () => {
+  test('holds up rolls like a border while it is behind, but only until its lease expires', async () => {
     await upToDate();
     await router.stopAgents();
-    await announce(2);
+    await register(2);
     const late = await eventually(async () => {
       const found = await routing();
       return found.hosts.size === 2 && !outdatedRouters(found).some((one) => one.includes(BORDER)) && found;
@@ -112,9 +112,9 @@ suite('a router on every node', { timeout: 120_000 }, () => {
     await upToDate();
   });
 
-  test('an instance that is gone without a word costs no request, though it is seldom asked how it is', async () => {
-    await announceAt(3, `127.0.1.3:${await freePort()}`);
-    await eventually(async () => (await routing()).hosts.size === 3, 'it is projected');
+  test('loses no request to an instance that died without deregistering, despite infrequent health checks', async () => {
+    await registerAt(3, `127.0.1.3:${await freePort()}`);
+    await eventually(async () => (await routing()).hosts.size === 3, 'the instance is projected');
     await upToDate();
     const load = startLoad({ url: `http://127.0.0.1:${router.httpPort}/web/`, rate: 50, keepAlive: false });
     await sleep(2_000);
@@ -122,10 +122,10 @@ suite('a router on every node', { timeout: 120_000 }, () => {
     assert.deepEqual([errors, Object.keys(answers).toSorted()], [{}, ['web-1', 'web-2']]);
   });
 
-  test('it goes on without any border, and says nothing while nothing changes', async () => {
+  test('keeps routing without a border, and sends no report while nothing changes', async () => {
     await border.stopAgents();
     await border.killHaproxy();
-    assert.match(await ask(), /^web-/);
+    assert.match(await httpGet(), /^web-/);
     const reported = async () => (await root.get(nodeRouterKey(node)).exec()).kvs[0]?.mod_revision;
     const before = await reported();
     await root.put('/elsewhere').value('changed');

@@ -5,7 +5,7 @@ import { podRegistrationOf, gatePatch, isServing } from '../../agents/presence/p
 import { DrainTracker } from '../../agents/router/drain-tracker.ts';
 import { readProcesses, type RouterProcess } from '../../agents/router/haproxy-process.ts';
 
-interface Made {
+interface PodOptions {
   readonly ready?: string;
   readonly gate?: string;
   readonly leaving?: boolean;
@@ -27,7 +27,7 @@ const podOf = ({
   ip = '10.64.0.5',
   name = 'web-g2-7',
   owner = 'web-g2',
-}: Made = {}): Pod =>
+}: PodOptions = {}): Pod =>
   podSchema.parse({
     metadata: {
       namespace: 'default',
@@ -49,21 +49,35 @@ const podOf = ({
     },
   });
 
-suite('whether a pod serves, and what its gate is made to say', () => {
-  const cases: readonly (readonly [what: string, made: Made, serving: boolean, gate: string | undefined])[] =
+suite('serving state and readiness gate of a pod', () => {
+  const cases: readonly (readonly [
+    what: string,
+    made: PodOptions,
+    serving: boolean,
+    gate: string | undefined,
+  ])[] = [
+    ['a ready pod serves and its gate is opened', {}, true, 'True'],
+    ['a ready pod with an open gate needs no patch', { gate: 'True' }, true, undefined],
     [
-      ['ready', {}, true, 'True'],
-      ['ready, and said', { gate: 'True' }, true, undefined],
-      ['not ready yet: a gate that says nothing is closed', { ready: 'False' }, false, undefined],
-      ['ready no longer', { ready: 'False', gate: 'True' }, false, 'False'],
-      ['withdrawn', { withdrawn: true, gate: 'True' }, false, 'False'],
-      ['withdrawn, and said', { withdrawn: true, gate: 'False' }, false, undefined],
-      ['announced again', { gate: 'False' }, true, 'True'],
-      ['being deleted', { leaving: true, gate: 'True' }, false, 'False'],
-    ];
-  for (const [what, made, serving, gate] of cases) {
+      'a pod that is not ready yet needs no patch, because an unset gate is closed',
+      { ready: 'False' },
+      false,
+      undefined,
+    ],
+    ['the gate is closed when a pod stops being ready', { ready: 'False', gate: 'True' }, false, 'False'],
+    ['the gate is closed when a pod is deregistered', { withdrawn: true, gate: 'True' }, false, 'False'],
+    [
+      'a deregistered pod with a closed gate needs no patch',
+      { withdrawn: true, gate: 'False' },
+      false,
+      undefined,
+    ],
+    ['the gate is opened when a pod is registered again', { gate: 'False' }, true, 'True'],
+    ['the gate is closed when a pod is being deleted', { leaving: true, gate: 'True' }, false, 'False'],
+  ];
+  for (const [what, options, serving, gate] of cases) {
     test(what, () => {
-      const pod = podOf(made);
+      const pod = podOf(options);
       assert.equal(isServing(pod), serving);
       const patch = gatePatch(pod, new Date(0)) as
         { metadata: { uid: string }; status: { conditions: { status: string }[] } } | undefined;
@@ -73,11 +87,11 @@ suite('whether a pod serves, and what its gate is made to say', () => {
   }
 });
 
-suite('what is announced of a pod', () => {
-  test('its address at the port that is named for it', () => {
+suite('pod registration', () => {
+  test('uses the pod’s address and its port named "serve"', () => {
     assert.deepEqual(podRegistrationOf(podOf()), { service: 'web', number: 7, address: '10.64.0.5:8080' });
   });
-  for (const [made, reason] of [
+  for (const [options, reason] of [
     [{ labels: { ...LABELS, 'zonewright.dev/service': 'We b' } }, /label zonewright.dev\/service is "We b"/],
     [{ labels: { 'zonewright.dev/service': 'web' } }, /pod-index is ""/],
     [{ ports: [{ name: 'http', containerPort: 80 }] }, /no container has a port "serve"/],
@@ -86,15 +100,15 @@ suite('what is announced of a pod', () => {
     [{ owner: 'other-g2', name: 'other-g2-7' }, /not instance 7 of a StatefulSet/],
     [{ name: 'web-g2-8' }, /not instance 7 of a StatefulSet/],
   ] as const) {
-    test(`not without: ${reason.source}`, () => {
-      assert.match(String(podRegistrationOf(podOf(made))), reason);
+    test(`is refused with the reason: ${reason.source}`, () => {
+      assert.match(String(podRegistrationOf(podOf(options))), reason);
     });
   }
 });
 
-suite('what processes of HAProxy route by', () => {
-  test('pids are read from what the master says', () => {
-    const answer = [
+suite('HAProxy processes and draining', () => {
+  test('pids are parsed from the master’s process list', () => {
+    const output = [
       '#<PID>          <type>          <reloads>       <uptime>        <version>      ',
       '20189           master          1 [failed: 0]   0d00h00m05s     2.6.12-1+deb12u4',
       '# workers',
@@ -105,8 +119,8 @@ suite('what processes of HAProxy route by', () => {
       '# programs',
       '20300           prog            1               0d00h00m05s     -',
     ].join('\n');
-    assert.deepEqual(readProcesses(answer), { workers: ['20398'], former: ['20192', '20193'] });
-    assert.throws(() => readProcesses(''), /cannot read what haproxy answers/);
+    assert.deepEqual(readProcesses(output), { workers: ['20398'], former: ['20192', '20193'] });
+    assert.throws(() => readProcesses(''), /cannot parse haproxy's response/);
   });
 
   const process = (pid: string, servers: Readonly<Record<string, 'in' | number>> = {}): RouterProcess => ({
@@ -143,7 +157,7 @@ suite('what processes of HAProxy route by', () => {
     assert.deepEqual(note('3', [], 20), [20, 20, false]);
   });
 
-  test('nor is it while an instance that was taken out still has connections, whichever process they are of', () => {
+  test('a revision is not drained while a removed instance still has connections in any process', () => {
     const drained = new DrainTracker();
     const note = (revision: number, current: RouterProcess, ...former: RouterProcess[]) => {
       drained.update({ current, former }, revision);
@@ -153,16 +167,16 @@ suite('what processes of HAProxy route by', () => {
     assert.equal(note(8, process('1', { a: 2, b: 'in' })), 5);
     assert.equal(note(9, process('1', { a: 1, b: 3 })), 5);
     assert.equal(note(9, process('1', { a: 0, b: 3 })), 8);
-    // A reload leaves the process to end with its connections, also with those of before.
+    // After a reload the old process keeps its connections, including those to instances removed earlier.
     assert.equal(note(12, process('2', { b: 'in' }), process('1', { a: 0, b: 3 })), 8);
     assert.equal(note(12, process('2', { b: 'in' }), process('1', { a: 0, b: 0 })), 9);
     assert.equal(note(12, process('2', { b: 'in' })), 12);
-    // Back in, it is what shall be routed, whatever connections it has.
+    // The connections of an instance that is back in rotation do not delay the drain.
     assert.equal(note(13, process('2', { b: 1 })), 12);
     assert.equal(note(14, process('2', { b: 'in' })), 14);
   });
 
-  test('of a process from before the agent nothing is known, so nothing is drained', () => {
+  test('nothing counts as drained while connections from before the agent started remain', () => {
     const drained = new DrainTracker();
     drained.update({ current: process('2'), former: [process('1')] }, 12);
     assert.deepEqual([drained.revision, drained.drained], [12, 0]);

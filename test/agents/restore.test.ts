@@ -1,4 +1,4 @@
-/** A director that begins with a snapshot: the join's own code, real etcdutl, a real etcd on what comes out. */
+/** Tests a director that boots from a snapshot, with the join's code, real etcdutl and a real etcd on the result. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -46,7 +46,7 @@ suite('restore at boot', () => {
     const changed = { ...given.cluster.etcd, ...(restore ? { restore } : {}) };
     return machineConfigSchema.parse({ ...given, cluster: { ...given.cluster, etcd: changed } });
   };
-  const told = () => ({
+  const expectedSnapshot = () => ({
     sha256: createHash('sha256').update(snapshot).digest('hex'),
   });
   const machine = async (): Promise<JoinMachine> => ({
@@ -59,29 +59,29 @@ suite('restore at boot', () => {
     healthMs: 1_000,
     etcdutl: await obtain('etcdutl'),
   });
-  const restored = async (restore = told()) =>
+  const restored = async (restore = expectedSnapshot()) =>
     restoreEtcd(await machine(), config(restore), nodeFacts(), store);
   const data = (): string => root.files.at('/var/lib/etcd/member');
 
-  test('a director whose etcd has a volume looks at nothing before it is mounted', async () => {
+  test('a director with an etcd volume waits until the volume is mounted', async () => {
     const given = machineConfig('director');
     const etcdConfig = { ...given.cluster.etcd, ownVolume: true };
     const withVolume = { ...given, cluster: { ...given.cluster, etcd: etcdConfig } };
-    const asked: string[] = [];
+    const started: string[] = [];
     const states = ['activating', 'active'];
     const systemd = {
       ...(await machine()).systemd,
-      start: async ([unit = '']: readonly string[]) => void asked.push(unit),
+      start: async ([unit = '']: readonly string[]) => void started.push(unit),
       states: async () => states.splice(0, 1),
     };
     await mountDisks({ ...(await machine()), systemd }, machineConfigSchema.parse(withVolume));
-    assert.deepEqual([asked, states], [['zonewright-etcd-volume.service'], []]);
+    assert.deepEqual([started, states], [['zonewright-etcd-volume.service'], []]);
     assert.equal(root.files.read('/etc/zonewright/etcd-volume'), '');
-    // One without is asked for nothing.
+    // Without a volume, no unit is started.
     await mountDisks(await machine(), config());
   });
 
-  test('waits for the snapshot, and begins with it: revisions go on above the old ones, older ones are compacted', async () => {
+  test('the director waits for the snapshot and restores it with a higher revision', async () => {
     const joining = restored();
     await sleep(100);
     assert.ok(!existsSync(data()));
@@ -95,7 +95,7 @@ suite('restore at boot', () => {
     assert.ok(now >= revision + 1_000_000, `${now} after ${revision}`);
   });
 
-  test('what was put there is what comes out', () =>
+  test('the restored etcd contains the original data', () =>
     withScratchFolder(etcd.scratch, async (own) => {
       const file = join(etcd.folder, 'snapshot.db');
       await withRestoredEtcd(etcd.scratch, own, file, new AbortController().signal, async (client) => {
@@ -103,13 +103,13 @@ suite('restore at boot', () => {
       });
     }));
 
-  test('another snapshot than the one it was told of is refused', async () => {
+  test('a snapshot with the wrong checksum is rejected', async () => {
     store.objects.set(store.keys.snapshot, snapshot.subarray(1).toString('base64'));
     await assert.rejects(restored(), /the snapshot has SHA-256 [0-9a-f]{64}, expected/);
     assert.ok(!existsSync(data()));
   });
 
-  test('a machine that has begun goes on with what it has; one that was told nothing does nothing', async () => {
+  test('nothing is restored if etcd already has data or no restore is configured', async () => {
     store.objects.set(store.keys.snapshot, snapshot.toString('base64'));
     await restored();
     const before = readFileSync(join(data(), 'member/snap/db'));

@@ -1,4 +1,4 @@
-/** A border or a worker's router on loopback: real HAProxy, its agent, and the projector of a border; and instances of services that die at once. */
+/** Runs a border's or worker node's router on loopback (real HAProxy and its agents), and backends to route to. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -26,7 +26,7 @@ export interface BorderOptions {
   readonly bind?: string;
   readonly httpPort?: number;
   readonly https?: HttpsOptions;
-  /** It is the router of this worker, and nobody projects there. */
+  /** Runs as this worker node's router, without a projector. */
   readonly worker?: WorkerName;
 }
 
@@ -36,7 +36,7 @@ export class TestBorder {
   readonly #discovery: TestDiscovery;
   readonly httpPort: number;
   readonly program: string;
-  /** Where its agent is asked for metrics. */
+  /** Address of the agent's metrics endpoint. */
   metrics = '';
   readonly #options: BorderOptions;
   #haproxy: ChildProcess | undefined;
@@ -130,7 +130,7 @@ export class TestBorder {
     await this.process.loadedWithin(30_000, ({ current }) => current !== undefined);
   }
 
-  /** Ends all of its processes at once. */
+  /** Stops all HAProxy processes without draining. */
   async killHaproxy(): Promise<void> {
     if (this.#haproxy === undefined || this.#haproxy.exitCode !== null) return;
     this.#haproxy.kill('SIGTERM');
@@ -144,7 +144,7 @@ export class TestBorder {
   }
 }
 
-/** An instance that answers after `delayMs` and, when told to, is gone at once with whatever it was doing. */
+/** A service instance that responds after `delayMs`. `die()` stops it at once and drops in-flight requests. */
 export class TestInstance {
   readonly name: string;
   readonly address: string;
@@ -157,18 +157,18 @@ export class TestInstance {
   }
 
   static async start(name: string, ip: string, delayMs = 0): Promise<TestInstance> {
-    const server = createServer((asked, response) => {
+    const server = createServer((incoming, response) => {
       setTimeout(
         () =>
           response.end(
-            asked.url === '/client'
-              ? `${asked.headers['x-forwarded-for']}\n${asked.headers['forwarded']}`
-              : `${name}\n${asked.url}\n${asked.headers['x-forwarded-prefix'] ?? ''}`,
+            incoming.url === '/client'
+              ? `${incoming.headers['x-forwarded-for']}\n${incoming.headers['forwarded']}`
+              : `${name}\n${incoming.url}\n${incoming.headers['x-forwarded-prefix'] ?? ''}`,
           ),
         delayMs,
       );
     });
-    // A short one is what makes connections that are used again end in the middle.
+    // A short timeout provokes races between reusing and closing a connection.
     server.keepAliveTimeout = 50;
     server.listen(0, ip);
     await once(server, 'listening');
@@ -181,7 +181,7 @@ export class TestInstance {
   }
 }
 
-/** A TCP service that answers what it hears in capitals. */
+/** Starts a TCP service that echoes its input in upper case. */
 export async function startShouter(ip: string): Promise<{ address: string; stop: () => void }> {
   const server = createTcpServer((socket) => {
     socket.on('data', (data) => socket.write(data.toString().toUpperCase()));
@@ -192,7 +192,7 @@ export async function startShouter(ip: string): Promise<{ address: string; stop:
   return { address: `${ip}:${(server.address() as { port: number }).port}`, stop: () => server.close() };
 }
 
-/** At an address of the first worker's pods. */
+/** Listens on an address in the first worker node's pod CIDR. */
 export async function listening<S extends Server | TlsServer>(
   server: S,
 ): Promise<{ server: S; address: string }> {
@@ -201,12 +201,12 @@ export async function listening<S extends Server | TlsServer>(
   return { server, address: `127.0.1.3:${(server.address() as AddressInfo).port}` };
 }
 
-/** The pair of RFC 6455, section 1.3. */
+/** The example key and accept value from RFC 6455, section 1.3. */
 export const WEBSOCKET = { key: 'dGhlIHNhbXBsZSBub25jZQ==', accept: 's3pPLMBiTxaQ9kYGzzhZRbK+xOo=' };
 
-/** Answers with the headers that it hears, and by a socket what it hears in capitals. */
+/** Starts a service that responds with the request headers. After a WebSocket upgrade it echoes in upper case. */
 export async function startEcho(): Promise<{ address: string; stop: () => void }> {
-  const server = createServer((asked, response) => response.end(JSON.stringify(asked.headers)));
+  const server = createServer((incoming, response) => response.end(JSON.stringify(incoming.headers)));
   server.on('upgrade', (_, socket: Duplex) => {
     socket.write(
       `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${WEBSOCKET.accept}\r\n\r\n`,
@@ -218,15 +218,15 @@ export async function startEcho(): Promise<{ address: string; stop: () => void }
   return { address, stop: () => server.close() };
 }
 
-/** Asks again until it holds. */
+/** Polls until the result is neither `undefined` nor `false`, and returns it. */
 export async function eventually<T>(
-  look: () => Promise<T | undefined | false>,
+  check: () => Promise<T | undefined | false>,
   what: string,
   ms = 10_000,
 ): Promise<T> {
   const until = Date.now() + ms;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== false) return found;
     if (Date.now() > until) throw new Error(`not within ${ms} ms: ${what}`);
     await sleep(20);

@@ -1,4 +1,4 @@
-/** Secrets of services on a machine: a real key, real seals and files; pods are told, the signer is beside. */
+/** Tests service secrets on a machine with real keys, sealing and files. The test supplies the pods and the responses. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,13 +24,13 @@ beforeEach((context) => {
   if ('after' in context) context.after(() => root.remove());
   store = memoryStore();
   pods = [];
-  secrets = started();
+  secrets = createAgent();
 });
-const started = () =>
+const createAgent = () =>
   new ServiceSecrets({ files: root.files, store, pods: { all: () => pods, hasSynced: true } });
 
-/** A pod that names a secret; returns where its container sees it. */
-function run(version: string, service = 'web', mode = '0400'): string {
+/** Adds a pod that uses a secret, and returns the path of the file that its container mounts. */
+function addPod(version: string, service = 'web', mode = '0400'): string {
   const containers = [{ name: 'app', image: 'app:1', user: USER, volumes: {} }];
   const shape = { containers, secrets: [{ name: 'token', version, mode }] };
   const { metadata, volumes } = nodeMounts(service, shape);
@@ -44,10 +44,10 @@ function run(version: string, service = 'web', mode = '0400'): string {
   return join(root.files.at(volumes[0]?.hostPath.path ?? ''), 'token');
 }
 
-/** Answers what lies there, as the worker does. */
-function answer(version: string, service = 'web', value = `value ${version}`): void {
+/** Responds to the pending request with a sealed secret, as the Temporal worker does. */
+function respond(version: string, service = 'web', value = `value ${version}`): void {
   const id = secretsRequestId(service);
-  const csr = requestsIn(store).get(id) ?? assert.fail(`nobody asked for ${id}`);
+  const csr = requestsIn(store).get(id) ?? assert.fail(`no request for ${id}`);
   const values: SecretValues = [{ name: 'token', version, value }];
   store.objects.set(
     store.keys.secrets(service),
@@ -55,69 +55,69 @@ function answer(version: string, service = 'web', value = `value ${version}`): v
   );
 }
 
-test('a container sees its secret once it is there, as its own and nobody else’s', async () => {
-  const seen = run(OLD, 'web', '0440');
+test('a secret appears once it is delivered, owned by the container’s user', async () => {
+  const secretPath = addPod(OLD, 'web', '0440');
   const again = await secrets.round();
   assert.ok((again ?? Infinity) <= Date.now() + 1_000);
-  assert.equal(existsSync(join(seen, '..')), false, 'until then the kubelet starts nobody');
-  answer(OLD);
+  assert.equal(existsSync(join(secretPath, '..')), false, 'the kubelet cannot start the container yet');
+  respond(OLD);
   assert.equal(await secrets.round(), undefined);
-  assert.equal(readFileSync(seen, 'utf8'), `value ${OLD}`);
-  const { mode, uid } = statSync(seen);
+  assert.equal(readFileSync(secretPath, 'utf8'), `value ${OLD}`);
+  const { mode, uid } = statSync(secretPath);
   assert.deepEqual([mode & 0o777, uid], [0o440, USER]);
   assert.doesNotMatch([...store.objects.values()].join(), /value|PRIVATE KEY/);
 });
 
-test('an answer with another value is none: it is asked for again, and both are there while both run', async () => {
-  const old = run(OLD);
+test('a new version of a secret is requested, and both versions exist while both pods run', async () => {
+  const old = addPod(OLD);
   await secrets.round();
-  answer(OLD);
+  respond(OLD);
   await secrets.round();
-  const next = run(NEW);
+  const next = addPod(NEW);
   store.objects.delete(store.keys.request(secretsRequestId('web')));
   await secrets.round();
   assert.equal(existsSync(next), false);
-  answer(NEW);
+  respond(NEW);
   await secrets.round();
   assert.deepEqual([readFileSync(old, 'utf8'), readFileSync(next, 'utf8')], [`value ${OLD}`, `value ${NEW}`]);
 });
 
-test('after a boot, which forgets them, what lies there is opened again and nobody is asked', async () => {
-  const seen = run(OLD);
+test('after a reboot, secrets are restored from the sealed response without a new request', async () => {
+  const secretPath = addPod(OLD);
   await secrets.round();
-  answer(OLD);
+  respond(OLD);
   await secrets.round();
   root.files.remove(SECRETS);
   store.objects.delete(store.keys.request(secretsRequestId('web')));
-  secrets = started();
+  secrets = createAgent();
   assert.equal(await secrets.round(), undefined);
-  assert.equal(readFileSync(seen, 'utf8'), `value ${OLD}`);
+  assert.equal(readFileSync(secretPath, 'utf8'), `value ${OLD}`);
   assert.equal(requestsIn(store).size, 0);
 });
 
-test('what was sealed for another service or machine does not open, and is asked for anew', async () => {
-  const seen = run(OLD);
-  run(OLD, 'api');
+test('a secret that was sealed for another service does not open and is requested again', async () => {
+  const secretPath = addPod(OLD);
+  addPod(OLD, 'api');
   await secrets.round();
-  answer(OLD, 'api');
+  respond(OLD, 'api');
   store.objects.set(store.keys.secrets('web'), store.objects.get(store.keys.secrets('api')) ?? '');
   assert.ok(await secrets.round());
-  assert.equal(existsSync(seen), false);
-  answer(OLD);
+  assert.equal(existsSync(secretPath), false);
+  respond(OLD);
   assert.equal(await secrets.round(), undefined);
-  assert.ok(existsSync(seen));
+  assert.ok(existsSync(secretPath));
 });
 
-test('secrets of a service that left the node go', async () => {
-  const seen = run(OLD);
+test('a removed service’s secrets are deleted after the rollback window', async () => {
+  const secretPath = addPod(OLD);
   await secrets.round();
-  answer(OLD);
+  respond(OLD);
   const now = Date.now();
   await secrets.round(now);
   pods = [];
   await secrets.round(now);
   await secrets.round(now + 47 * HOUR);
-  assert.ok(existsSync(seen), 'an instance that comes back finds what it had');
+  assert.ok(existsSync(secretPath), 'the secrets are kept for a rollback');
   await secrets.round(now + 49 * HOUR);
   assert.deepEqual(root.files.list(`${SECRETS}/web`), []);
 });

@@ -1,4 +1,4 @@
-/** Every director of a zone signs service account tokens with the same key, and nobody else can read it. */
+/** All directors of a zone sign service account tokens with the same key, which only they can read. */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { statSync } from 'node:fs';
@@ -33,7 +33,7 @@ async function director() {
   return { ...machine, profile, keyPem, csrPem: signingRequest(keyPem, profile.id) };
 }
 
-const answer = (csrPem: string): string =>
+const signerResponse = (csrPem: string): string =>
   JSON.stringify({
     certificates: {},
     authorities: Object.fromEntries(AUTHORITY_IDS.map((authority) => [authority, ''])),
@@ -41,10 +41,10 @@ const answer = (csrPem: string): string =>
     serviceAccountKey: sealForMachine(csrPem, id, privateKey),
   });
 
-test('two directors end up with the same key, 0600, and publish its public half', async () => {
+test('two directors get the same key with mode 0600 and publish its public key', async () => {
   for (const machine of [await director(), await director()]) {
     const store = memoryStore();
-    const text = answer(machine.csrPem);
+    const text = signerResponse(machine.csrPem);
     assert.ok(!text.includes('PRIVATE KEY'));
     store.objects.set(store.keys.certificates, text);
     await ensureServiceAccountKey(machine.files, store, machine.profile);
@@ -52,7 +52,7 @@ test('two directors end up with the same key, 0600, and publish its public half'
     assert.equal(machine.files.read(`${path}.pub`), publicKeyPemOf(privateKey));
     assert.equal(statSync(machine.files.at(`${path}.key`)).mode & 0o777, 0o600);
     assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicKeyPemOf(privateKey));
-    // At the next boot it stays, whatever lies in the store by then.
+    // The next boot keeps the key, regardless of what is in the store.
     store.objects.delete(store.keys.certificates);
     await ensureServiceAccountKey(machine.files, store, machine.profile);
     assert.equal(machine.files.read(`${path}.key`), privateKey);
@@ -60,14 +60,14 @@ test('two directors end up with the same key, 0600, and publish its public half'
   }
 });
 
-test('what was sealed for another machine, or for another purpose, does not open', async () => {
+test('a key that was sealed for another machine or purpose does not open', async () => {
   const [mine, other] = [await director(), await director()];
   const sealed = sealForMachine(mine.csrPem, id, privateKey);
   assert.equal(openSealed(sealed, id, mine.keyPem), privateKey);
-  assert.throws(() => openSealed(sealed, id, other.keyPem), /Cannot open "service-account"/);
-  assert.throws(() => openSealed(sealed, 'another', mine.keyPem), /Cannot open "another"/);
+  assert.throws(() => openSealed(sealed, id, other.keyPem), /Cannot decrypt "service-account"/);
+  assert.throws(() => openSealed(sealed, 'another', mine.keyPem), /Cannot decrypt "another"/);
   const store = memoryStore();
-  store.objects.set(store.keys.certificates, answer(other.csrPem));
+  store.objects.set(store.keys.certificates, signerResponse(other.csrPem));
   await assert.rejects(
     ensureServiceAccountKey(mine.files, store, mine.profile),
     /it was not sealed for this machine/,
@@ -75,11 +75,11 @@ test('what was sealed for another machine, or for another purpose, does not open
   for (const machine of [mine, other]) machine.remove();
 });
 
-test('in a zone whose authorities do not keep it, the only director makes it', async () => {
+test('the only director generates the key if the zone’s CA store has none', async () => {
   const machine = await director();
   const store = memoryStore();
   await ensureServiceAccountKey(machine.files, store, machine.profile);
-  const made = machine.files.read(`${path}.key`) ?? '';
-  assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicKeyPemOf(made));
+  const generated = machine.files.read(`${path}.key`) ?? '';
+  assert.equal(store.objects.get(store.keys.serviceAccountPublicKey), publicKeyPemOf(generated));
   machine.remove();
 });

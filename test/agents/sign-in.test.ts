@@ -1,4 +1,4 @@
-/** Services for people who are signed in: real HAProxy and oauth2-proxy between a browser, an OpenID provider and a service. */
+/** Tests single sign-on with real HAProxy and oauth2-proxy between a browser, an OpenID provider and a service. */
 import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Etcd3 } from 'etcd3';
@@ -34,7 +34,7 @@ const [STAFF, OPEN] = [`staff.${DOMAIN}`, `open.${DOMAIN}`];
 const PAGE = `https://${STAFF}/x?y=1`;
 const CLIENT = { client_id: 'zone03', client_secret: 'known to two' };
 
-suite('services for people who are signed in', { timeout: 540_000 }, () => {
+suite('single sign-on', { timeout: 540_000 }, () => {
   const { files, remove } = makeRoot(machineConfig('border'));
   const place = {
     ...SIGN_IN_FILES,
@@ -61,14 +61,14 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
     authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     files.write({ path: '/authority.pem', text: authority.certificatePem });
     const installed = new InstalledCertificates(files, '/https');
-    // One for all names, as by DNS.
+    // A wildcard certificate, as the DNS challenge issues.
     const { key, cert } = await serverPair(files, authority, [`*.${DOMAIN}`]);
     installed.write(`*.${DOMAIN}`, `${key}${cert}`);
     const redirect_uris = [`https://${STAFF}/oauth2/callback`];
     const tls = await serverPair(files, authority, ['127.0.0.1']);
     options = { tls, port: await freePort(), clients: [{ ...CLIENT, redirect_uris }] };
     provider = await TestProvider.start(options);
-    await giveSecrets();
+    await deliverSecrets();
     discovery = await TestDiscovery.start();
     port = await freePort();
     const signIn = { proxy: place.proxy, router: place.router, issuer: provider.issuer };
@@ -104,18 +104,18 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
     remove();
   });
 
-  /** As a border asks for them, and the worker that signs for machines answers. */
-  async function giveSecrets(): Promise<void> {
+  /** Delivers the sign-in secrets: the border requests them, and the test responds as the Temporal worker. */
+  async function deliverSecrets(): Promise<void> {
     const store = memoryStore();
     const account = newAccountKey();
     const sealed = new SealedSecrets(files, store);
     const secrets = new SignInSecrets({ files, sealed, accountKey: async () => account, place });
-    assert.ok(await secrets.round(), 'it looks again soon');
+    assert.ok(await secrets.round(), 'another round is scheduled');
     const id = secretsRequestId(SIGN_IN);
     const values: SecretValues = [
       { name: 'zone03-sign-in', version: '0123456789ab', value: CLIENT.client_secret },
     ];
-    const csr = requestsIn(store).get(id) ?? assert.fail('nobody asked');
+    const csr = requestsIn(store).get(id) ?? assert.fail('no secret was requested');
     store.objects.set(
       store.keys.secrets(SIGN_IN),
       JSON.stringify(sealForMachine(csr, id, JSON.stringify(values))),
@@ -124,7 +124,7 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
     store.objects.delete(store.keys.request(id));
     const later = Date.now() + MINUTE;
     for (const at of [later, later + HOUR]) await secrets.round(at);
-    assert.equal(requestsIn(store).size, 1, 'what is there is not asked for all the time');
+    assert.equal(requestsIn(store).size, 1, 'a delivered secret is requested again only occasionally');
     store.objects.delete(store.keys.request(id));
     await secrets.round(later + 2 * HOUR);
     assert.equal(requestsIn(store).size, 0);
@@ -151,17 +151,17 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
         url.port === '' ? { host: '127.0.0.1', port } : { host: url.hostname, port: Number(url.port) },
       ca: [authority.certificatePem],
     });
-  /** Somebody who has signed in. */
+  /** Returns a browser that has signed in. */
   async function alice(): Promise<Browser> {
-    const person = browser();
-    const page = await person.open(PAGE);
+    const user = browser();
+    const page = await user.open(PAGE);
     assert.deepEqual([page.status, page.url.href], [200, PAGE], page.text);
-    return person;
+    return user;
   }
-  const heard = (text: string) => JSON.parse(text) as Readonly<Record<string, string>>;
+  const parseHeaders = (text: string) => JSON.parse(text) as Readonly<Record<string, string>>;
 
-  test('who comes is sent to the provider and back; the service hears who it is, from where, and no cookie of that', async () => {
-    await eventually(async () => (await browser().ask(PAGE)).status === 302, 'people can sign in', 30_000);
+  test('a user signs in at the provider, and the service gets the identity and address but not the session cookie', async () => {
+    await eventually(async () => (await browser().ask(PAGE)).status === 302, 'users can sign in', 30_000);
     const first = await browser().ask(PAGE, {
       'x-forwarded-user': 'root',
       cookie: '__Host-signed-in=forged',
@@ -172,8 +172,8 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
       first.headers['set-cookie']?.join() ?? '',
       /__Host-signed-in_csrf=[^,]*; HttpOnly; Secure; SameSite=Lax/,
     );
-    const person = await alice();
-    const cookie = `${person.cookies(STAFF)}; own=1`;
+    const user = await alice();
+    const cookie = `${user.cookies(STAFF)}; own=1`;
     const forged = {
       'x-forwarded-user': 'root',
       'x-forwarded-email': 'root@example.test',
@@ -181,8 +181,8 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
       'x-forwarded-for': '10.9.9.9',
       'x-zonewright-service': 'open',
     };
-    const { text } = await person.ask(PAGE, { ...forged, cookie, connection: 'close, x-forwarded-email' });
-    const headers = heard(text);
+    const { text } = await user.ask(PAGE, { ...forged, cookie, connection: 'close, x-forwarded-email' });
+    const headers = parseHeaders(text);
     assert.equal(headers['x-forwarded-email'], 'alice@example.test');
     assert.equal(headers['x-forwarded-preferred-username'], 'alice');
     assert.deepEqual([headers['x-forwarded-for'], headers['x-forwarded-proto']], ['127.0.0.1', 'https']);
@@ -191,15 +191,15 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
     assert.doesNotMatch(text, /root|zonewright-service/);
   });
 
-  test('nobody says who they are to a service that is open to all either', async () => {
+  test('forged identity headers are also stripped for a service without sign-in', async () => {
     const forged = { 'x-forwarded-user': 'root', x_forwarded_email: 'root', 'x-zonewright-service': 'staff' };
     const { status, text } = await browser().ask(`https://${OPEN}/`, forged);
     assert.equal(status, 200);
     assert.doesNotMatch(text, /"x.forwarded.(user|email)"/);
   });
 
-  test('there is no other way in: by path, in clear, by another name, or past the proxy', async () => {
-    const inClear = (host: string, path: string) =>
+  test('sign-in cannot be bypassed by path, plain HTTP or another host name', async () => {
+    const httpStatus = (host: string, path: string) =>
       new Promise<number | undefined>((resolve, reject) => {
         const to = { host: '127.0.0.1', port: border!.httpPort, path, headers: { host }, agent: false };
         requestInClear(to, (answer) => resolve(answer.resume().statusCode))
@@ -207,14 +207,14 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
           .end();
       });
     assert.equal((await browser().ask(`https://border.${DOMAIN}/staff/`)).status, 404);
-    assert.equal(await inClear('staff.elsewhere.example', '/'), 403);
-    assert.equal(await inClear(STAFF, '/'), 308);
+    assert.equal(await httpStatus('staff.elsewhere.example', '/'), 403);
+    assert.equal(await httpStatus(STAFF, '/'), 308);
     assert.equal((await browser().ask(`https://${OPEN}/`, { host: 'staff.elsewhere.example' })).status, 302);
     assert.equal((await browser().ask(`https://${OPEN}/`, { host: STAFF })).status, 302);
   });
 
-  test('a WebSocket is for who is signed in', async () => {
-    const person = await alice();
+  test('a WebSocket requires a signed-in user', async () => {
+    const user = await alice();
     const upgraded = async (cookie: string) => {
       const socket = connect({ host: '127.0.0.1', port, servername: STAFF, ca: authority.certificatePem });
       socket.write(
@@ -222,62 +222,62 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
       );
       return { socket, answer: String((await once(socket, 'data'))[0]) };
     };
-    const other = await person.ask(PAGE, {
-      cookie: person.cookies(STAFF),
+    const other = await user.ask(PAGE, {
+      cookie: user.cookies(STAFF),
       connection: 'upgrade',
       upgrade: 'h2c',
     });
-    assert.deepEqual([other.status, heard(other.text)['upgrade']], [200, undefined]);
-    const stranger = await upgraded('a=1');
-    assert.match(stranger.answer, /^HTTP\/1\.1 302 /);
-    stranger.socket.destroy();
-    const { socket, answer } = await upgraded(person.cookies(STAFF));
+    assert.deepEqual([other.status, parseHeaders(other.text)['upgrade']], [200, undefined]);
+    const anonymous = await upgraded('a=1');
+    assert.match(anonymous.answer, /^HTTP\/1\.1 302 /);
+    anonymous.socket.destroy();
+    const { socket, answer } = await upgraded(user.cookies(STAFF));
     assert.match(answer, /^HTTP\/1\.1 101 /);
     socket.write('hello');
     assert.equal(String((await once(socket, 'data'))[0]), 'HELLO');
     socket.destroy();
   });
 
-  test('who is known to the provider and of another domain stays outside', async () => {
+  test('a user from another email domain is refused', async () => {
     provider!.person = 'mallory@example.com';
     const page = await browser().open(PAGE);
     provider!.person = 'alice@example.test';
     assert.equal(page.status, 403);
   });
 
-  test('while the provider is away a page says so, and who is signed in works on', async () => {
-    const person = await alice();
+  test('while the provider is down, new users get an error page and existing sessions keep working', async () => {
+    const user = await alice();
     await provider!.stop();
-    const away = await eventually(
+    const errorPage = await eventually(
       async () => {
         await sleep(200);
         const page = await browser().ask(PAGE);
         return page.status === 503 && page;
       },
-      'it is noticed',
+      'the outage is detected',
       30_000,
     );
-    assert.match(away.text, /^nobody can sign in at the moment: 127\.0\.0\.1:\d+ does not answer$/);
-    assert.equal((await person.ask(PAGE)).status, 200);
+    assert.match(errorPage.text, /^nobody can sign in at the moment: 127\.0\.0\.1:\d+ does not answer$/);
+    assert.equal((await user.ask(PAGE)).status, 200);
     provider = await TestProvider.start(options);
     await eventually(
       async () => (await browser().ask(PAGE)).status === 302,
-      'people can sign in again',
+      'users can sign in again',
       30_000,
     );
     await alice();
   });
 
-  test('without what signs people in nobody comes in, whoever has', async () => {
-    const person = await alice();
+  test('while oauth2-proxy is down, even signed-in users are refused', async () => {
+    const user = await alice();
     proxy!.kill();
     const { text } = await eventually(async () => {
-      const page = await person.ask(PAGE);
+      const page = await user.ask(PAGE);
       return page.status === 503 && page;
-    }, 'the door is shut');
+    }, 'requests are refused');
     assert.match(text, /^nobody can sign in at the moment; please try again soon$/);
     assert.equal((await browser().ask(`https://${OPEN}/`)).status, 200);
     await startProxy();
-    await eventually(async () => (await person.ask(PAGE)).status === 200, 'they are known still', 30_000);
+    await eventually(async () => (await user.ask(PAGE)).status === 200, 'the session is still valid', 30_000);
   });
 });

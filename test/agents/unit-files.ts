@@ -5,18 +5,19 @@ import { agentUnits } from '../../machine/agent-files.ts';
 
 const UNITS = join(import.meta.dirname, '../../examples/images/zone/units');
 
-const OF_AGENTS = agentUnits(AGENTS);
+const AGENT_UNITS = agentUnits(AGENTS);
 
-/** Units of the zone image: of its recipe, and those that come with the agents. */
+/** The units of the zone image: those of its recipe and those generated for the agents. */
 export const UNIT_NAMES: readonly string[] = [
-  // Templates are of services: what they lack is added on the machine, see `units.test.ts`.
+  // Template units belong to services and are completed on the machine. See `units.test.ts`.
   ...readdirSync(UNITS).filter((unit) => !unit.includes('@')),
-  ...Object.keys(OF_AGENTS),
+  ...Object.keys(AGENT_UNITS),
 ];
 
-export const unitText = (unit: string): string => OF_AGENTS[unit] ?? readFileSync(join(UNITS, unit), 'utf8');
+export const unitText = (unit: string): string =>
+  AGENT_UNITS[unit] ?? readFileSync(join(UNITS, unit), 'utf8');
 
-/** Its command as systemd would run it: words of ExecStart, with the variables of its environment files put in. */
+/** Returns the words of a unit's `ExecStart`, with environment variables expanded as systemd does. */
 export function unitCommand(unit: string, variables: Readonly<Record<string, string>>): readonly string[] {
   const line = /^ExecStart=((?:.*\\\n)*.*)$/m.exec(unitText(unit))?.[1] ?? '';
   return line
@@ -31,7 +32,7 @@ export function unitCommand(unit: string, variables: Readonly<Record<string, str
     );
 }
 
-/** Variables of environment files, as systemd reads ours. */
+/** Parses the `KEY=value` lines of environment files. */
 export const readVariables = (...texts: readonly string[]): Record<string, string> =>
   Object.fromEntries(
     texts

@@ -1,4 +1,4 @@
-/** Units on a machine, where systemd and containerd are scripts that write down what they are asked. */
+/** Tests services that run as systemd units. Scripts stand in for `systemctl` and `ctr`, and record their calls. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -31,11 +31,11 @@ beforeEach((context) => {
   for (const folder of ['bin', 'run/netns', 'etc/systemd/system'])
     mkdirSync(join(root.root, folder), { recursive: true });
   for (const uid of ['one', 'two']) writeFileSync(join(root.root, 'run/netns', uid), '');
-  // Its program is the image's.
+  // The template's program exists only in the image.
   const template = readFileSync(TEMPLATE, 'utf8').replace('=/bin/busybox', '=/bin/true');
   writeFileSync(join(root.root, 'etc/systemd/system/web@.service'), template);
   script('systemctl', `echo "$*" >> ${root.root}/asked`);
-  // A pod whose container was replaced has two, of which the first has no network any more.
+  // A pod whose sandbox container was replaced lists two. The first no longer has a network namespace.
   script(
     'ctr',
     `case "$*" in
@@ -54,7 +54,7 @@ const script = (name: string, text: string) => {
   chmodSync(join(root.root, 'bin', name), 0o755);
 };
 
-/** Instance 7 as the API server has it, from the very object that a roll gives it. */
+/** Returns the pod of instance 7, built from the StatefulSet that a roll applies. */
 function podOf(uid: string, more: object = {}): Pod {
   const service = {
     service_credentials: [{ name: 'web' }],
@@ -85,24 +85,24 @@ function podFor(service: string, spec: ServiceSpec, uid: string, more: object = 
   });
 }
 
-/** Lets the agent see the pods; systemd is to be asked for this, and for nothing more, since it was looked at last. */
-async function asks(...wanted: string[]): Promise<void> {
+/** Reconciles the pods, and asserts that exactly these `systemctl` calls were made since the last check. */
+async function assertSystemctlCalls(...wanted: string[]): Promise<void> {
   units.reconcile(pods);
   const path = join(root.root, 'asked');
   const lines = () => (existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : []);
-  await eventually(lines, (asked) => asked.length >= wanted.length);
+  await eventually(lines, (calls) => calls.length >= wanted.length);
   await sleep(QUIET_MS);
   assert.deepEqual(lines(), wanted);
   writeFileSync(path, '');
 }
-/** So long nothing is done where nothing is to be done. */
+/** How long to wait for unexpected extra calls. */
 const QUIET_MS = 500;
 
 const START = ['daemon-reload', 'start --no-block web@7.service'];
 
-test('a unit runs in the network of the pod that keeps its place, and knows what containers know', async () => {
+test('a unit runs in its placeholder pod’s network, with the environment and mounts that containers get', async () => {
   pods = [podOf('one')];
-  await asks(...START);
+  await assertSystemctlCalls(...START);
   const text = readFileSync(join(root.root, DROP_IN), 'utf8');
   assert.match(text, /^NetworkNamespacePath=\/run\/netns\/one$/m);
   assert.match(text, /^Environment=ZONEWRIGHT_INSTANCE=7$/m);
@@ -117,7 +117,7 @@ test('a unit runs in the network of the pod that keeps its place, and knows what
   );
   assert.match(text, /^TemporaryFileSystem=\/run\/zonewright:ro \/var\/lib\/zonewright:ro/m);
   assert.match(text, /^InaccessiblePaths=.*-\/var\/lib\/kubelet/m);
-  await asks();
+  await assertSystemctlCalls();
   const paths = ['etc', 'run'].map((folder) => join(root.root, folder, 'systemd/system'));
   const env = { ...process.env, SYSTEMD_UNIT_PATH: `${paths.join(':')}:` };
   const verify = ['verify', '--man=no', 'web@7.service'];
@@ -163,36 +163,36 @@ test('a generated name or path is refused, or reaches the unit without anything 
   }
 });
 
-test('another agent lets it run on; a pod that is to go takes it along', async () => {
+test('a unit keeps running when the agent restarts, and stops when its pod is deleted', async () => {
   pods = [podOf('one')];
-  await asks(...START);
+  await assertSystemctlCalls(...START);
   units = agent();
-  await asks('start --no-block web@7.service');
+  await assertSystemctlCalls('start --no-block web@7.service');
   pods = [podOf('one', { deletionTimestamp: '2030-01-01T00:00:00Z' })];
-  await asks('stop web@7.service', 'daemon-reload');
+  await assertSystemctlCalls('stop web@7.service', 'daemon-reload');
   assert.equal(existsSync(join(root.root, DROP_IN)), false);
   pods = [];
-  await asks();
+  await assertSystemctlCalls();
 });
 
-test('for another pod of the same number it is started anew', async () => {
+test('a unit is restarted when its pod is replaced', async () => {
   pods = [podOf('one')];
-  await asks(...START);
+  await assertSystemctlCalls(...START);
   pods = [podOf('two')];
-  await asks('stop web@7.service', ...START);
+  await assertSystemctlCalls('stop web@7.service', ...START);
 });
 
-test('nothing is started that the image has no template for, nor for a pod that keeps no place', async (context) => {
-  const said = context.mock.method(console, 'error', () => {});
+test('no unit is started if the image lacks the template or the pod is not a placeholder', async (context) => {
+  const logged = context.mock.method(console, 'error', () => {});
   root.files.remove('/etc/systemd/system/web@.service');
   pods = [podOf('one')];
-  await asks();
+  await assertSystemctlCalls();
   assert.match(
-    String(said.mock.calls[0]?.arguments[0]),
+    String(logged.mock.calls[0]?.arguments[0]),
     /cannot start web@7\.service: .* has no .*web@\.service/,
   );
   const { 'zonewright.dev/unit': _, ...labels } = podOf('one').metadata.labels;
   writeFileSync(join(root.root, 'etc/systemd/system/web@.service'), '');
   pods = [podOf('one', { labels })];
-  await asks();
+  await assertSystemctlCalls();
 });

@@ -1,4 +1,4 @@
-/** What a machine does for which cloud-init has written nothing. On a machine that boots: `test/zone/mishaps.test.ts`. */
+/** Tests the fallback when cloud-init has written no configuration. `test/zone/mishaps.test.ts` tests it on machines. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { readUserData } from '../../agents/host/metadata.ts';
@@ -18,7 +18,7 @@ function filesOf(t: TestContext, { isConfigured = false } = {}) {
   return files;
 }
 
-test('it takes its configuration from its user data, also where a power cut has left an empty file', async (t) => {
+test('a machine reads its configuration from user data if the file is missing or empty', async (t) => {
   const files = filesOf(t);
   for (const _ of ['none', 'empty']) {
     assert.equal(await ensureConfiguration(files, async () => nodeUserData(worker)), true);
@@ -27,12 +27,12 @@ test('it takes its configuration from its user data, also where a power cut has 
   }
 });
 
-test('one that has its configuration asks nobody', async (t) => {
+test('a machine that has its configuration does not read user data', async (t) => {
   const files = filesOf(t, { isConfigured: true });
-  assert.equal(await ensureConfiguration(files, () => assert.fail('asked')), true);
+  assert.equal(await ensureConfiguration(files, () => assert.fail('user data was read')), true);
 });
 
-test('that of a boot test, or with a script, or without user data, is of no zone', async (t) => {
+test('a machine belongs to no zone if its user data is a boot test, a script or missing', async (t) => {
   const files = filesOf(t);
   const metadata = await openMetadata();
   t.after(() => metadata[Symbol.asyncDispose]());
@@ -43,7 +43,7 @@ test('that of a boot test, or with a script, or without user data, is of no zone
   assert.equal(files.read(MACHINE_CONFIG_PATH), undefined);
 });
 
-test('a metadata service that does not answer is not taken for one without user data', async (t) => {
+test('an unreachable metadata service is not mistaken for missing user data', async (t) => {
   process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = 'http://127.0.0.1:9';
   await assert.rejects(ensureConfiguration(filesOf(t), readUserData), /fetch failed/);
 });

@@ -1,4 +1,4 @@
-/** The example recipe of the zone image agrees with what the join starts, writes and expects of it. */
+/** Checks that the example recipe of the zone image matches what the join starts, writes and expects. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -49,7 +49,7 @@ test('the recipe has every unit that a role starts, and every unit file is in th
   assert.deepEqual(listed.toSorted(), readdirSync(join(FOLDER, 'units')).toSorted());
 });
 
-test('the recipe asks only for tools that are pinned', () => {
+test('the recipe uses only pinned tools', () => {
   const tools = recipe.files.flatMap(({ tool }) => (tool === undefined ? [] : [tool]));
   assert.deepEqual(
     tools.filter((tool) => !(tool in TOOLS)),
@@ -57,12 +57,12 @@ test('the recipe asks only for tools that are pinned', () => {
   );
 });
 
-test("the sandbox's source image has every package: its machines reach no archive", () => {
+test('the sandbox’s source image has every package of the recipe, because its machines cannot reach a mirror', () => {
   const others = recipe.packages.filter((name) => !BASE_PACKAGES.includes(name));
-  assert.deepEqual(others, ['e2fsprogs'], 'Debian itself needs it');
+  assert.deepEqual(others, ['e2fsprogs'], 'e2fsprogs is part of Debian’s base system');
 });
 
-test('every program that a unit runs is put there by the recipe', () => {
+test('the recipe installs every program that a unit runs', () => {
   const targets = recipe.files.map(({ to }) => to);
   for (const unit of UNIT_NAMES) {
     const programs = unitText(unit).match(/\/usr\/local\/[\w./-]+/g) ?? [];
@@ -75,10 +75,10 @@ test('every program that a unit runs is put there by the recipe', () => {
   }
 });
 
-test('every file that a role’s units are given is written by its join', () => {
+test('the join writes every file that its role’s units refer to', () => {
   for (const role of ROLES) {
     const { files, profiles } = filesOf(role);
-    const there = new Set([
+    const written = new Set([
       ...files.map(({ path }) => path),
       ...profiles.flatMap(({ path }) => [`${path}.crt`, `${path}.key`]),
       ...authorityProfiles('x').map(({ path }) => path),
@@ -91,9 +91,9 @@ test('every file that a role’s units are given is written by its join', () => 
       const named = words.flatMap(
         (word) => /(\/etc\/(?:kubernetes|etcd|zonewright)\/\S+)$/.exec(word)?.[1] ?? [],
       );
-      const isThere = (path: string) =>
-        there.has(path) || [...there].some((file) => file.startsWith(`${path}/`));
-      for (const path of named) assert.ok(isThere(path), `${unit}: ${path}`);
+      const isWritten = (path: string) =>
+        written.has(path) || [...written].some((file) => file.startsWith(`${path}/`));
+      for (const path of named) assert.ok(isWritten(path), `${unit}: ${path}`);
     }
   }
 });
@@ -102,7 +102,7 @@ test('systemd finds nothing wrong with the units', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-units-'));
   try {
     for (const unit of UNIT_NAMES) {
-      // Programs and users are the image's; here only the syntax is looked at.
+      // The programs and users exist only in the image, so check only the syntax.
       const text = unitText(unit)
         .replaceAll(/^(Exec\w+=)\/usr\/local\/\S+/gm, '$1/bin/true')
         .replaceAll(/^User=.*\n/gm, '');
@@ -122,26 +122,26 @@ test('systemd finds nothing wrong with the units', () => {
   }
 });
 
-test('units that must be there again after a failure restart for ever', () => {
+test('long-running units restart after a failure without a start limit', () => {
   for (const unit of UNIT_NAMES.filter((each) => each !== 'zonewright-pods.service')) {
     assert.match(unitText(unit), /^Restart=(always|on-failure)$/m, unit);
     assert.match(unitText(unit), /^StartLimitIntervalSec=0$/m, unit);
   }
 });
 
-test('an API server that stops ends its watches, which it would wait a minute for', () => {
+test('the API server closes its watches on shutdown instead of waiting a minute for them', () => {
   assert.match(unitText('kube-apiserver.service'), /--shutdown-watch-termination-grace-period=\ds/);
 });
 
-test('only root and the zone’s worker ask for the credentials of their machine', () => {
+test('only root and the zone’s Temporal worker can read the instance credentials', () => {
   for (const unit of UNIT_NAMES) {
     const user = /^User=(.*)$/m.exec(unitText(unit))?.[1] ?? 'root';
-    const isClosed = /^IPAddressDeny=169\.254\.169\.254$/m.test(unitText(unit));
-    assert.equal(isClosed, !['root', 'zonewright'].includes(user), unit);
+    const isDenied = /^IPAddressDeny=169\.254\.169\.254$/m.test(unitText(unit));
+    assert.equal(isDenied, !['root', 'zonewright'].includes(user), unit);
   }
 });
 
-test('settings of the image’s source win over the kubelet’s and containerd’s own, key by key', () => {
+test('settings from the source image override kubelet and containerd defaults key by key', () => {
   const profile: Record<string, string> = {
     '/etc/zonewright/profile.d/kubelet.yaml':
       'cgroupDriver: cgroupfs\nauthentication: {anonymous: {enabled: true}}\n',
@@ -161,19 +161,19 @@ test('settings of the image’s source win over the kubelet’s and containerd�
   assert.match(containerd, /SystemdCgroup = false/);
 });
 
-test('the image asks of the kernel what the sandbox’s machines cannot, and those say so', () => {
+test('the image loads its kernel modules, and the sandbox masks the image’s sysctl limits', () => {
   const text = (name: string): string => readFileSync(join(FOLDER, 'files', name), 'utf8');
   assert.deepEqual(
     text('modules.conf').match(/^\w+$/gm),
     ['overlay', 'br_netfilter', 'nf_conntrack'],
-    'without nf_conntrack kube-proxy ends at every boot',
+    'without nf_conntrack, kube-proxy crashes at every boot',
   );
   const limits = recipe.files.find(({ path }) => path === 'files/limits.conf')?.to ?? '';
   assert.equal(SOURCE_IMAGE_LINKS[`etc/sysctl.d/${basename(limits)}`], '/dev/null');
-  assert.ok(limits.startsWith('/usr/lib/sysctl.d/'), 'one of the same name in /etc wins');
+  assert.ok(limits.startsWith('/usr/lib/sysctl.d/'), 'a file of the same name in /etc overrides it');
 });
 
-test('a node registers with the joining taint, its provider id and its place', () => {
+test('a node registers with the joining taint, its provider id and its availability zone', () => {
   const { files } = filesOf('worker');
   const kubelet = files.find(({ path }) => path.endsWith('kubelet.yaml'))?.text ?? '';
   assert.match(kubelet, /registerWithTaints:\n\s+- key: zonewright\.dev\/joining\n\s+effect: NoSchedule/);
@@ -185,7 +185,7 @@ test('a node registers with the joining taint, its provider id and its place', (
   assert.match(labels ?? '', /topology\.kubernetes\.io\/zone=us-west-2a/);
 });
 
-test('only a kubelet that knows it gets the policy for verifying image pulls', () => {
+test('only kubelet versions that support it get the image pull verification policy', () => {
   const config = machineConfigSchema.parse(machineConfig('worker'));
   const hasPolicy = (kubernetes: string) => {
     const cluster = { ...config.cluster, versions: { kubernetes } };
@@ -194,7 +194,7 @@ test('only a kubelet that knows it gets the policy for verifying image pulls', (
   assert.deepEqual(['1.33.4', '1.34.3', '1.35.0', '1.36.3'].filter(hasPolicy), ['1.35.0', '1.36.3']);
 });
 
-test('workers and borders reach the API by their own proxy', () => {
+test('worker nodes and borders reach the API server through their local proxy', () => {
   for (const role of ['worker', 'border'] as const) {
     const { files } = filesOf(role);
     const proxy = files.find(({ path }) => path === '/etc/zonewright/api-proxy.cfg')?.text ?? '';

@@ -1,6 +1,6 @@
 /**
- * What AWS's own description of its services (as botocore carries it) says of an answer: names of elements, kinds of values, enums.
- * An emulator's answer that a client reads by luck is found here.
+ * Validates XML responses against botocore's service models: element names, value types and enums.
+ * This catches malformed emulator responses that a client happens to accept.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -27,17 +27,17 @@ interface Model {
   readonly shapes: Readonly<Record<string, Shape>>;
 }
 
-/** Values that AWS's pages show and the description does not have. */
-const AS_PAGES_SAY: Readonly<Record<string, RegExp>> = {
+/** Values that appear in AWS's API reference but are missing from the service models. */
+const DOCUMENTED_VALUES: Readonly<Record<string, RegExp>> = {
   // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_InternetGatewayAttachment.html
   AttachmentStatus: /^available$/,
-  // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeVpcEndpoints.html: of a VPC endpoint
+  // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeVpcEndpoints.html (VPC endpoint state)
   State: /^(available|deleting|deleted)$/,
 };
 
 const XML = ['ec2', 'iam', 'sts', 'route53'];
 
-/** Finds what is wrong in answers: `DescribeVpcs.vpcSet[].colour: no such element`. */
+/** Returns a function that lists a response's violations, e.g. `DescribeVpcs.vpcSet[].colour: no such element`. */
 export async function answerShapes(): Promise<(call: AwsCall, document: XmlDocument) => readonly string[]> {
   const data = join(dirname(dirname(await obtain('moto'))), 'packages/botocore/data');
   const models = new Map<string, Model>();
@@ -52,8 +52,8 @@ export async function answerShapes(): Promise<(call: AwsCall, document: XmlDocum
     const output = model.operations[action]?.output;
     if (output === undefined) return [];
     const { resultWrapper: wrapper } = output;
-    const held = wrapper === undefined ? fields : fields[wrapper];
-    return faults(model, output, held ?? '', action);
+    const content = wrapper === undefined ? fields : fields[wrapper];
+    return violations(model, output, content ?? '', action);
   };
 }
 
@@ -62,52 +62,55 @@ function readModel(folder: string): Model {
   return JSON.parse(gunzipSync(readFileSync(join(folder, version, 'service-2.json.gz'))).toString()) as Model;
 }
 
-function faults(model: Model, { shape: name }: Member, value: XmlValue, path: string): readonly string[] {
+function violations(model: Model, { shape: name }: Member, value: XmlValue, path: string): readonly string[] {
   const shape = model.shapes[name];
   if (shape === undefined || value === undefined) return [];
-  if (shape.type === 'structure') return faultsOfFields(model, shape, value, path);
-  if (shape.type === 'list') return faultsOfItems(model, shape, value, path);
-  const fits = AS_PAGES_SAY[name]?.test(String(value)) || (typeof value === 'string' && isOf(shape, value));
-  return fits ? [] : [`${path}: ${JSON.stringify(value)} is no ${shape.enum?.join('|') ?? shape.type}`];
+  if (shape.type === 'structure') return fieldViolations(model, shape, value, path);
+  if (shape.type === 'list') return itemViolations(model, shape, value, path);
+  const fits =
+    DOCUMENTED_VALUES[name]?.test(String(value)) || (typeof value === 'string' && matchesShape(shape, value));
+  return fits
+    ? []
+    : [`${path}: ${JSON.stringify(value)} is not a valid ${shape.enum?.join('|') ?? shape.type}`];
 }
 
-function faultsOfFields(
+function fieldViolations(
   model: Model,
   { members = {} }: Shape,
   value: XmlValue,
   path: string,
 ): readonly string[] {
   if (value === '') return [];
-  if (!isObject(value)) return [`${path}: ${JSON.stringify(value)} is no structure`];
+  if (!isObject(value)) return [`${path}: ${JSON.stringify(value)} is not a structure`];
   const byElement = new Map(
     Object.entries(members).map(([name, member]) => [member.locationName ?? name, member]),
   );
-  return elementsOf(value).flatMap(([element, held]) => {
+  return elementsOf(value).flatMap(([element, content]) => {
     const member = byElement.get(element);
     return member === undefined
       ? [`${path}.${element}: no such element`]
-      : faults(model, member, held, `${path}.${element}`);
+      : violations(model, member, content, `${path}.${element}`);
   });
 }
 
-function faultsOfItems(model: Model, shape: Shape, value: XmlValue, path: string): readonly string[] {
+function itemViolations(model: Model, shape: Shape, value: XmlValue, path: string): readonly string[] {
   const { member, flattened } = shape;
   if (member === undefined || value === '') return [];
   const element = member.locationName ?? 'member';
   const inside = flattened === true ? { [element]: value } : value;
-  if (!isObject(inside)) return [`${path}: ${JSON.stringify(value)} is no list`];
-  return elementsOf(inside).flatMap(([name, held]) =>
+  if (!isObject(inside)) return [`${path}: ${JSON.stringify(value)} is not a list`];
+  return elementsOf(inside).flatMap(([name, content]) =>
     name === element
-      ? [held].flat().flatMap((each: XmlValue) => faults(model, member, each, `${path}[]`))
+      ? [content].flat().flatMap((each: XmlValue) => violations(model, member, each, `${path}[]`))
       : [`${path}.${name}: expected <${element}>`],
   );
 }
 
-/** Without attributes, which are namespaces here, and what EC2 says in every answer and describes nowhere. */
+/** Skips attributes (only namespaces here) and the elements that EC2 adds to responses outside the model. */
 const elementsOf = (value: XmlObject): [string, XmlValue][] =>
   Object.entries(value).filter(([name]) => !name.startsWith('@') && !['requestId', 'return'].includes(name));
 
-function isOf({ type, enum: choices }: Shape, text: string): boolean {
+function matchesShape({ type, enum: choices }: Shape, text: string): boolean {
   if (choices !== undefined) return choices.includes(text);
   if (type === 'boolean') return text === 'true' || text === 'false';
   if (type === 'integer' || type === 'long') return /^-?\d+$/.test(text);

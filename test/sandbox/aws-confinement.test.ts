@@ -39,7 +39,7 @@ let userId: string;
 let instanceId: string;
 let vpcId: string;
 
-/** An instance whose profile is confined to its own prefix, and the credentials its metadata hands out. */
+/** Launches an instance whose role is restricted to its own S3 prefix, and fetches its credentials. */
 before(async () => {
   front = await startFront({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
   await front.s3.send(new CreateBucketCommand({ Bucket }));
@@ -100,9 +100,9 @@ const asMachine = () => {
 };
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-categories.html
-test('metadata says what the instance is, by its VPC and address', async () => {
-  const [card] = front.network.model!.interfaces;
-  const facts = await front.front.metadata.facts(vpcId, card!.privateIp);
+test('instance metadata is looked up by VPC and private address', async () => {
+  const [networkInterface] = front.network.model!.interfaces;
+  const facts = await front.front.metadata.facts(vpcId, networkInterface!.privateIp);
   assert.equal(facts?.instanceId, instanceId);
   assert.equal(Buffer.from(facts!.userData!).toString(), '#cloud-config\n');
   assert.deepEqual(
@@ -113,11 +113,11 @@ test('metadata says what the instance is, by its VPC and address', async () => {
     [facts?.vpcCidr, facts?.subnetCidr, facts?.instanceProfile?.roleName],
     ['172.16.0.0/23', '172.16.0.0/26', 'border'],
   );
-  assert.equal(await front.front.metadata.facts('vpc-other', card!.privateIp), undefined);
+  assert.equal(await front.front.metadata.facts('vpc-other', networkInterface!.privateIp), undefined);
 });
 
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html
-test('a machine reads and writes below its own prefix only', async () => {
+test('a machine can read and write only under its own prefix', async () => {
   const s3 = new S3Client({ ...asMachine(), forcePathStyle: true });
   const own = `machines/${userId}/csr.pem`;
   await s3.send(new PutObjectCommand({ Bucket, Key: own, Body: 'mine' }));
@@ -146,7 +146,7 @@ test('a machine reads and writes below its own prefix only', async () => {
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html: permissions
-test('whoever may not list is not told what is missing', async () => {
+test('a missing key is AccessDenied for a caller without s3:ListBucket', async () => {
   const s3 = new S3Client({ ...asMachine(), forcePathStyle: true });
   const missing = new GetObjectCommand({ Bucket, Key: `machines/${userId}/missing` });
   assert.equal(await refusal(s3.send(missing)), 'NoSuchKey');
@@ -156,7 +156,7 @@ test('whoever may not list is not told what is missing', async () => {
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
-test('other services refuse each in its own words, until a policy allows', async () => {
+test('each service denies access with its own error code until a policy allows the call', async () => {
   const ec2 = new EC2Client(asMachine());
   assert.equal(await refusal(ec2.send(new DescribeVpcsCommand({}))), 'UnauthorizedOperation');
   assert.equal(
@@ -177,7 +177,7 @@ test('other services refuse each in its own words, until a policy allows', async
 });
 
 // https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
-test('a session knows who it is; one that was assumed is confined too', async () => {
+test('GetCallerIdentity names the session, and an assumed role is restricted too', async () => {
   const { Arn, UserId } = await new STSClient(asMachine()).send(new GetCallerIdentityCommand({}));
   assert.deepEqual([Arn, UserId], [`arn:aws:sts::${ACCOUNT}:assumed-role/border/${instanceId}`, userId]);
   const RoleArn = `arn:aws:iam::${ACCOUNT}:role/border`;
@@ -195,7 +195,7 @@ test('a session knows who it is; one that was assumed is confined too', async ()
 });
 
 // https://docs.aws.amazon.com/IAM/latest/APIReference/CommonErrors.html
-test('unknown keys, wrong secrets and missing tokens are refused by each service as it does', async () => {
+test('unknown keys, wrong secrets and missing tokens fail with each service’s error code', async () => {
   const unknown = clientSettings(front, { accessKeyId: 'AKIAUNKNOWN', secretAccessKey: 'x' });
   assert.equal(await refusal(new EC2Client(unknown).send(new DescribeVpcsCommand({}))), 'AuthFailure');
   assert.equal(
@@ -221,7 +221,7 @@ test('unknown keys, wrong secrets and missing tokens are refused by each service
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html
-test('a machine whose role is gone has credentials no more', async () => {
+test('a machine loses access when its role’s policy is deleted', async () => {
   await until(async () => front.machines.running().includes(instanceId));
   await front.iam.send(new DeleteRolePolicyCommand({ RoleName: 'border', PolicyName: 'own' }));
   const s3 = new S3Client({ ...asMachine(), forcePathStyle: true });

@@ -38,7 +38,7 @@ const countVpcs = async (): Promise<number> =>
   (await front.ec2.send(new DescribeVpcsCommand({}))).Vpcs!.length;
 const onVpc = { service: 'ec2', action: 'CreateVpc' };
 
-test('an error strikes before the effect or after it, and as often as it was told to', async () => {
+test('an injected error occurs before or after the call takes effect, as many times as configured', async () => {
   const vpcs = await countVpcs();
   await front.fault({
     match: { ...onVpc, times: 1 },
@@ -52,7 +52,7 @@ test('an error strikes before the effect or after it, and as often as it was tol
   assert.equal(await countVpcs(), vpcs + 2);
 });
 
-test('the nth matching call is struck, and only with the parameters that match', async () => {
+test('a fault affects only the nth call with matching parameters', async () => {
   const match = { service: 'ec2', action: 'Create*', nth: 2, params: { CidrBlock: '10.*' } };
   await front.fault({ match, effect: { kind: 'error', code: 'Struck' } });
   await createVpc();
@@ -62,7 +62,7 @@ test('the nth matching call is struck, and only with the parameters that match',
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
 // https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
-test('each service throttles in its own words', async () => {
+test('each service throttles with its own error code', async () => {
   for (const [service, action] of [
     ['ec2', 'DescribeVpcs'],
     ['s3', 'GetObject'],
@@ -76,19 +76,19 @@ test('each service throttles in its own words', async () => {
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
-test('a budget is that of each API', async () => {
+test('each API action has its own throttling budget', async () => {
   const budget = { capacity: 2, perSecond: 0.001 };
   await front.fault({
     match: { service: 'ec2', action: 'Describe*' },
     effect: { kind: 'throttle', budget },
   });
-  const ends = [];
-  for (let n = 0; n < 3; n++) ends.push(await refusal(front.ec2.send(new DescribeVpcsCommand({}))));
-  assert.deepEqual(ends, ['no error', 'no error', 'RequestLimitExceeded']);
+  const codes = [];
+  for (let n = 0; n < 3; n++) codes.push(await refusal(front.ec2.send(new DescribeVpcsCommand({}))));
+  assert.deepEqual(codes, ['no error', 'no error', 'RequestLimitExceeded']);
   await front.ec2.send(new DescribeSubnetsCommand({}));
 });
 
-test('latency is added', async () => {
+test('a latency fault delays the response', async () => {
   await front.fault({
     match: { service: 'ec2', action: 'DescribeVpcs' },
     effect: { kind: 'latency', ms: 300 },
@@ -98,7 +98,7 @@ test('latency is added', async () => {
   assert.ok(performance.now() - start >= 290);
 });
 
-test('a time-out before has no effect, one after has it, and neither is answered', async () => {
+test('timeout-before drops the call, timeout-after applies it, and neither sends a response', async () => {
   const vpcs = await countVpcs();
   await front.fault({ match: { ...onVpc, times: 1 }, effect: { kind: 'timeout-before', holdMs: 100 } });
   assert.notEqual(await refusal(createVpc()), 'no error');
@@ -106,14 +106,14 @@ test('a time-out before has no effect, one after has it, and neither is answered
   await front.fault({ match: onVpc, effect: { kind: 'timeout-after', holdMs: 100 } });
   assert.notEqual(await refusal(createVpc()), 'no error');
   assert.equal(await countVpcs(), vpcs + 1);
-  // A client that gives up earlier ends the wait.
+  // The proxy stops holding the request when the client times out.
   await front.clearFaults();
   await front.fault({ match: onVpc, effect: { kind: 'timeout-before' } });
-  const hasty = new EC2Client({
+  const impatientClient = new EC2Client({
     ...clientSettings(front, ADMIN),
     requestHandler: { requestTimeout: 200, throwOnRequestTimeout: true },
   });
-  assert.notEqual(await refusal(createVpc(hasty)), 'no error');
+  assert.notEqual(await refusal(createVpc(impatientClient)), 'no error');
   assert.equal(await countVpcs(), vpcs + 1);
   const calls = (await front.get('calls')) as LoggedCall[];
   assert.ok(
@@ -123,7 +123,7 @@ test('a time-out before has no effect, one after has it, and neither is answered
   );
 });
 
-test('an effect is delayed past the client’s giving up, also one with a body', async () => {
+test('a delayed call takes effect after the client has seen it fail, even if it has a body', async () => {
   const vpcs = await countVpcs();
   await front.fault({ match: onVpc, effect: { kind: 'delay-effect', ms: 400 } });
   await front.fault({
@@ -143,7 +143,7 @@ test('an effect is delayed past the client’s giving up, also one with a body',
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/eventual-consistency.html
-test('what was created under stale reads is unseen for a while, in lists and by its id', async () => {
+test('with stale reads, a new resource is missing from lists and lookups for a while', async () => {
   const effect = { kind: 'stale-reads', seconds: 0.6 } as const;
   for (const [service, action] of [
     ['ec2', 'CreateVpc'],
@@ -170,7 +170,7 @@ test('what was created under stale reads is unseen for a while, in lists and by 
   await until(async () => (await refusal(role())) === 'no error' && (await refusal(zone())) === 'no error');
 });
 
-test('the inventory lists what exists, and the control endpoint refuses what it does not understand', async () => {
+test('the inventory lists existing resources, and the control endpoint rejects an invalid fault', async () => {
   const id = await createVpc();
   const inventory = (await front.get('inventory')) as InventoryItem[];
   assert.ok(inventory.some((item) => item.kind === 'vpc' && item.id === id));
@@ -190,21 +190,23 @@ test('the inventory lists what exists, and the control endpoint refuses what it 
   assert.equal(since[0]?.sequence, others[0]?.sequence);
 });
 
-test('only the computer itself may ask the control endpoint', async (t) => {
+test('the control endpoint accepts only loopback clients', async (t) => {
   const address = Object.values(networkInterfaces())
     .flat()
     .find((each) => each?.family === 'IPv4' && !each.internal)?.address;
-  if (address === undefined) return t.skip('this computer has no address beside loopback');
+  if (address === undefined) return t.skip('this host has only loopback addresses');
   const port = await front.front.listen(address, 0);
   assert.equal((await fetch(`http://${address}:${port}/_sandbox/calls`)).status, 403);
 });
 
 // https://docs.aws.amazon.com/kms/latest/APIReference/API_GenerateDataKey.html
-test('services without rules of their own pass through, errors included', async () => {
+test('services without proxy rules are passed through, including their errors', async () => {
   const kms = new KMSClient(clientSettings(front, ADMIN));
   const { KeyMetadata } = await kms.send(new CreateKeyCommand({}));
-  const made = await kms.send(new GenerateDataKeyCommand({ KeyId: KeyMetadata!.KeyId!, KeySpec: 'AES_256' }));
-  const opened = await kms.send(new DecryptCommand({ CiphertextBlob: made.CiphertextBlob! }));
-  assert.deepEqual(opened.Plaintext, made.Plaintext);
+  const dataKey = await kms.send(
+    new GenerateDataKeyCommand({ KeyId: KeyMetadata!.KeyId!, KeySpec: 'AES_256' }),
+  );
+  const opened = await kms.send(new DecryptCommand({ CiphertextBlob: dataKey.CiphertextBlob! }));
+  assert.deepEqual(opened.Plaintext, dataKey.Plaintext);
   assert.equal(await refusal(kms.send(new DescribeKeyCommand({ KeyId: 'none' }))), 'NotFoundException');
 });

@@ -1,4 +1,4 @@
-/** The front in this process, before a real emulator and a real S3 server; only network and machines are in memory. */
+/** Runs the AWS API proxy in this process, backed by moto and a real S3 server. Network and machines are in memory. */
 import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -42,7 +42,7 @@ const ADDRESSES = {
   nameServerCidr: '198.18.2.0/24',
   resolver: '198.18.2.253',
 };
-/** AWS as usual, but for its slowness. */
+/** The usual AWS profile with short delays. */
 export const QUICK: AwsProfile = {
   ...PROFILES.usual,
   delays: {
@@ -58,7 +58,7 @@ export const QUICK: AwsProfile = {
   },
 };
 
-/** Notes what it was asked for; a boot takes `bootMs`. */
+/** Records calls instead of running machines. A boot takes `bootMs`. */
 export class MemoryMachines implements Machines {
   readonly booted: MachineSpec[] = [];
   readonly halted: string[] = [];
@@ -67,7 +67,7 @@ export class MemoryMachines implements Machines {
   readonly attached: string[] = [];
   bootMs = 50;
   readonly #running = new Set<string>();
-  #tell: (instanceId: string, reason: ExitReason) => void = () => undefined;
+  #onExit: (instanceId: string, reason: ExitReason) => void = () => undefined;
 
   async boot(spec: MachineSpec): Promise<void> {
     await sleep(this.bootMs);
@@ -96,7 +96,7 @@ export class MemoryMachines implements Machines {
     return `console of ${instanceId}\n`;
   }
   async captureLayer(instanceId: string, folder: string): Promise<void> {
-    if (this.#running.has(instanceId)) throw new Error(`Cannot capture "${instanceId}": it runs`);
+    if (this.#running.has(instanceId)) throw new Error(`Cannot capture "${instanceId}": it is running`);
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, 'written-by'), instanceId);
   }
@@ -104,12 +104,12 @@ export class MemoryMachines implements Machines {
     return [...this.#running];
   }
   onExit(listener: (instanceId: string, reason: ExitReason) => void): void {
-    this.#tell = listener;
+    this.#onExit = listener;
   }
-  /** As if the machine ended by itself. */
+  /** Simulates a machine that exits by itself. */
   exit(instanceId: string, reason: ExitReason): void {
     this.#running.delete(instanceId);
-    this.#tell(instanceId, reason);
+    this.#onExit(instanceId, reason);
   }
   async destroy(): Promise<void> {
     this.#running.clear();
@@ -139,14 +139,14 @@ export interface TestFront extends AsyncDisposable {
   readonly sts: STSClient;
   readonly route53: Route53Client;
   readonly sourceImageId: string;
-  /** One that never strikes fails the test when the front is closed: it has proven nothing. */
+  /** Injects a fault. A fault that is never triggered fails the test when the proxy is closed. */
   fault(fault: FaultInput): Promise<void>;
   clearFaults(): Promise<void>;
   raiseQuotas(quotas: Partial<Quotas>): Promise<void>;
   get(path: string): Promise<unknown>;
 }
 
-/** The S3 server alone, with nobody between it and its clients. */
+/** Starts the S3 server without the proxy. */
 export async function startS3(home: string, largeObjects = false) {
   const port = await freePort();
   const root = { accessKeyId: 'root-of-s3', secretAccessKey: 'secret-of-s3' };
@@ -166,15 +166,15 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
   const motoPort = await freePort();
   const moto = await run(await obtain('moto'), ['-H', '127.0.0.1', '-p', String(motoPort)], {}, motoPort);
   const s3 = await startS3(home);
-  const faultsOf = await answerShapes();
-  const misshapen = new Set<string>();
+  const validate = await answerShapes();
+  const violations = new Set<string>();
   const watch: ProxyRule = {
-    name: 'answers have the shape that AWS describes',
+    name: 'responses match the AWS service models',
     actions: ['*'],
     apply: async (call, next) => {
-      const answer = await next(call);
-      if (answer.document) for (const fault of faultsOf(call, answer.document)) misshapen.add(fault);
-      return answer;
+      const response = await next(call);
+      if (response.document) for (const fault of validate(call, response.document)) violations.add(fault);
+      return response;
     },
   };
   const [machines, network] = [new MemoryMachines(), new MemoryNetwork()];
@@ -189,7 +189,7 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     motoUrl: `http://127.0.0.1:${motoPort}`,
     s3: { url: s3.url, ...s3.root },
     profile,
-    // No machine is there that could answer.
+    // No real machine exists to pass a health check.
     startBalancer: () => ({ serve: () => undefined, stateOf: () => 'unhealthy', close: () => undefined }),
     watch,
     logsParameters: true,
@@ -204,19 +204,19 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     sts: new STSClient(settings),
     route53: new Route53Client(settings),
   };
-  const ask = async (method: string, path: string, body?: unknown): Promise<unknown> => {
-    const answer = await fetch(`${url}/_sandbox/${path}`, {
+  const control = async (method: string, path: string, body?: unknown): Promise<unknown> => {
+    const response = await fetch(`${url}/_sandbox/${path}`, {
       method,
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
-    if (!answer.ok) throw new Error(`${method} ${path}: ${answer.status} ${await answer.text()}`);
-    return answer.json();
+    if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
+    return response.json();
   };
-  const idle: string[] = [];
+  const untriggered: string[] = [];
   const clearFaults = async () => {
-    for (const { match, effect, struck } of (await ask('GET', 'faults')) as ReturnType<Faults['list']>)
-      if (struck === 0) idle.push(`${effect.kind} of ${match.service}:${match.action}`);
-    await ask('DELETE', 'faults');
+    for (const { match, effect, struck } of (await control('GET', 'faults')) as ReturnType<Faults['list']>)
+      if (struck === 0) untriggered.push(`${effect.kind} of ${match.service}:${match.action}`);
+    await control('DELETE', 'faults');
   };
   return {
     home,
@@ -226,10 +226,10 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     network,
     sourceImageId,
     ...clients,
-    fault: async (fault) => void (await ask('POST', 'faults', fault)),
+    fault: async (fault) => void (await control('POST', 'faults', fault)),
     clearFaults,
-    raiseQuotas: async (quotas) => void (await ask('POST', 'quotas', quotas)),
-    get: (path) => ask('GET', path),
+    raiseQuotas: async (quotas) => void (await control('POST', 'quotas', quotas)),
+    get: (path) => control('GET', path),
     [Symbol.asyncDispose]: async () => {
       await clearFaults();
       for (const client of Object.values(clients)) client.destroy();
@@ -237,19 +237,19 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
       await end(moto);
       await s3.stop();
       rmSync(home, { recursive: true, force: true });
-      assert.deepEqual([...misshapen], []);
-      assert.deepEqual(idle, [], 'faults that never struck');
+      assert.deepEqual([...violations], []);
+      assert.deepEqual(untriggered, [], 'faults that were never triggered');
     },
   };
 }
 
-/** Clients that sign as somebody else. */
+/** Returns settings for a client with other credentials than the administrator's. */
 export const clientSettings = (
   front: TestFront,
   credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string },
 ) => ({ region: REGION, endpoint: front.url, credentials, maxAttempts: 1 });
 
-/** Credentials of a role, as its instance profile gives them to an EC2 instance. */
+/** Returns a role's credentials as an EC2 instance would get them from its instance profile. */
 export function instanceCredentials({ front }: TestFront, roleName: string) {
   const role = { name: roleName, id: 'AROAOFANINSTANCE' };
   const { accessKeyId, secretAccessKey, token } = front.world.identities.openSession(role, 'i-1', 3_600);
@@ -266,17 +266,17 @@ export async function refusal(call: Promise<unknown>): Promise<string> {
   return 'no error';
 }
 
-export async function until<T>(look: () => Promise<T | undefined | false>, ms = 5000): Promise<T> {
+export async function until<T>(check: () => Promise<T | undefined | false>, ms = 5000): Promise<T> {
   const end = Date.now() + ms;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== false) return found;
-    if (Date.now() > end) throw new Error('It did not come about in time');
+    if (Date.now() > end) throw new Error(`The condition was not met within ${ms} ms`);
     await sleep(25);
   }
 }
 
-/** Starts a server and returns once it listens; it ends with the test's process at the latest. */
+/** Starts a server and waits until it listens. The server is killed when the test process exits. */
 export async function run(
   command: string,
   args: string[],
@@ -284,7 +284,7 @@ export async function run(
   port: number,
 ): Promise<ChildProcess> {
   const child = spawn(command, args, { env: { ...process.env, ...env }, stdio: 'ignore' });
-  // One that does not come up in time must neither keep its test's process nor outlive it.
+  // A server that fails to start in time must neither keep the test process alive nor outlive it.
   child.unref();
   process.once('exit', () => child.kill('SIGKILL'));
   await until(() => accepts(port), 120_000);

@@ -56,13 +56,13 @@ const launch = async (input: Partial<RunInstancesCommandInput> = {}): Promise<In
   const { Instances } = await front.ec2.send(new RunInstancesCommand({ ...common, ...input }));
   return Instances![0]!;
 };
-const look = async (id: string): Promise<Instance> => {
+const describeInstance = async (id: string): Promise<Instance> => {
   const found = await front.ec2.send(new DescribeInstancesCommand({ InstanceIds: [id] }));
   return found.Reservations![0]!.Instances![0]!;
 };
-const reach = (id: string, state: string): Promise<Instance> =>
+const waitForState = (id: string, state: string): Promise<Instance> =>
   until(async () => {
-    const instance = await look(id);
+    const instance = await describeInstance(id);
     return instance.State?.Name === state && instance;
   });
 
@@ -77,8 +77,8 @@ test('an instance is pending until its machine runs, then stopping, stopped, shu
   });
   assert.equal(started.State?.Name, 'pending');
   assert.equal(started.ImageId, front.sourceImageId);
-  assert.equal((await look(id)).State?.Name, 'pending');
-  const running = await reach(id, 'running');
+  assert.equal((await describeInstance(id)).State?.Name, 'pending');
+  const running = await waitForState(id, 'running');
   front.machines.bootMs = 50;
   assert.deepEqual(
     [running.PrivateIpAddress, running.Tags, running.SecurityGroups?.[0]?.GroupId],
@@ -93,24 +93,24 @@ test('an instance is pending until its machine runs, then stopping, stopped, shu
   );
   const stop = await front.ec2.send(new StopInstancesCommand({ InstanceIds: [id] }));
   assert.equal(stop.StoppingInstances?.[0]?.CurrentState?.Name, 'stopping');
-  const stopped = await reach(id, 'stopped');
+  const stopped = await waitForState(id, 'stopped');
   assert.equal(stopped.StateReason?.Code, 'Client.UserInitiatedShutdown');
   await front.ec2.send(new StartInstancesCommand({ InstanceIds: [id] }));
-  await reach(id, 'running');
+  await waitForState(id, 'running');
   const end = await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
   assert.equal(end.TerminatingInstances?.[0]?.CurrentState?.Name, 'shutting-down');
-  const gone = await reach(id, 'terminated');
+  const gone = await waitForState(id, 'terminated');
   assert.equal(gone.PrivateIpAddress, undefined);
   assert.ok(front.machines.removed.includes(id));
   assert.deepEqual(front.network.model?.interfaces, []);
-  // Its interface is gone, so the address is free again.
+  // The interface is deleted, so its address can be reused.
   assert.equal((await launch({ PrivateIpAddress: '172.16.0.10' })).PrivateIpAddress, '172.16.0.10');
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html: filters
-test('filters on the state and the image see what the front knows', async () => {
+test('state and image filters use the proxy’s view of an instance', async () => {
   const { InstanceId: id = '' } = await launch();
-  await reach(id, 'running');
+  await waitForState(id, 'running');
   const list = async (Name: string, value: string): Promise<string[]> => {
     const found = await front.ec2.send(
       new DescribeInstancesCommand({ Filters: [{ Name, Values: [value] }] }),
@@ -123,19 +123,19 @@ test('filters on the state and the image see what the front knows', async () => 
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_ChangingInstanceInitiatedShutdownBehavior.html
-test('a machine that powers off by itself is stopped, or terminated where that was asked for', async () => {
+test('a machine that powers itself off is stopped or terminated according to its shutdown behavior', async () => {
   const { InstanceId: kept = '' } = await launch({ InstanceInitiatedShutdownBehavior: 'stop' });
   const { InstanceId: ended = '' } = await launch({ InstanceInitiatedShutdownBehavior: 'terminate' });
-  await Promise.all([reach(kept, 'running'), reach(ended, 'running')]);
+  await Promise.all([waitForState(kept, 'running'), waitForState(ended, 'running')]);
   front.machines.exit(kept, 'poweroff');
   front.machines.exit(ended, 'poweroff');
-  const stopped = await reach(kept, 'stopped');
+  const stopped = await waitForState(kept, 'stopped');
   assert.equal(stopped.StateReason?.Code, 'Client.InstanceInitiatedShutdown');
-  await reach(ended, 'terminated');
+  await waitForState(ended, 'terminated');
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html and API_RunInstances.html
-test('what AWS refuses of a launch is refused', async () => {
+test('invalid launches fail with AWS’s error codes', async () => {
   const long = Buffer.alloc(16 * 1024 + 1, 'x').toString('base64');
   assert.equal(await refusal(launch({ UserData: long })), 'InvalidParameterValue');
   assert.equal(await refusal(launch({ ImageId: 'ami-0123456789abcdef0' })), 'InvalidAMIID.NotFound');
@@ -143,28 +143,28 @@ test('what AWS refuses of a launch is refused', async () => {
   assert.equal(await refusal(launch({ PrivateIpAddress: '172.16.0.20' })), 'InvalidIPAddress.InUse');
   assert.equal(await refusal(launch({ PrivateIpAddress: '172.16.0.3' })), 'InvalidParameterValue');
   assert.equal(await refusal(launch({ PrivateIpAddress: '172.16.9.9' })), 'InvalidParameterValue');
-  assert.equal(await refusal(look('i-0123456789abcdef0')), 'InvalidInstanceID.NotFound');
+  assert.equal(await refusal(describeInstance('i-0123456789abcdef0')), 'InvalidInstanceID.NotFound');
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-console.html
-test('console output is what the machine wrote', async () => {
+test('GetConsoleOutput returns the machine’s console', async () => {
   const { InstanceId } = await launch();
   const { Output } = await front.ec2.send(new GetConsoleOutputCommand({ InstanceId }));
   assert.equal(Buffer.from(Output!, 'base64').toString(), `console of ${InstanceId}\n`);
 });
 
 // https://docs.aws.amazon.com/vpc/latest/userguide/WorkWithEIPs.html
-test('Elastic IPs come from the sandbox, reach the network, and are free after their instance ended', async () => {
+test('an Elastic IP comes from the sandbox’s range, is routed, and is disassociated when its instance terminates', async () => {
   const { InstanceId: id = '' } = await launch();
-  await reach(id, 'running');
-  assert.equal((await look(id)).PublicIpAddress, undefined);
+  await waitForState(id, 'running');
+  assert.equal((await describeInstance(id)).PublicIpAddress, undefined);
   const { AllocationId, PublicIp } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
   assert.match(PublicIp!, /^198\.18\.1\./);
   await front.ec2.send(new AssociateAddressCommand({ AllocationId, InstanceId: id }));
   assert.equal(front.network.model?.interfaces.find((each) => each.instanceId === id)?.publicIp, PublicIp);
-  assert.equal((await look(id)).PublicIpAddress, PublicIp);
+  assert.equal((await describeInstance(id)).PublicIpAddress, PublicIp);
   await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
-  await reach(id, 'terminated');
+  await waitForState(id, 'terminated');
   const { Addresses } = await front.ec2.send(
     new DescribeAddressesCommand({ AllocationIds: [AllocationId!] }),
   );
@@ -172,9 +172,9 @@ test('Elastic IPs come from the sandbox, reach the network, and are free after t
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AssociateAddress.html
-test('an Elastic IP moves from one instance to another, unless that is forbidden', async () => {
+test('an Elastic IP moves to another instance unless AllowReassociation is false', async () => {
   const [{ InstanceId: one = '' }, { InstanceId: two = '' }] = [await launch(), await launch()];
-  await Promise.all([reach(one, 'running'), reach(two, 'running')]);
+  await Promise.all([waitForState(one, 'running'), waitForState(two, 'running')]);
   const { AllocationId, PublicIp } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
   const associate = (InstanceId: string, more: object = {}) =>
     front.ec2.send(new AssociateAddressCommand({ AllocationId, InstanceId, ...more }));
@@ -183,7 +183,7 @@ test('an Elastic IP moves from one instance to another, unless that is forbidden
   assert.equal(await refusal(associate(two, { AllowReassociation: false })), 'Resource.AlreadyAssociated');
   await associate(two);
   assert.deepEqual(
-    [(await look(one)).PublicIpAddress, (await look(two)).PublicIpAddress],
+    [(await describeInstance(one)).PublicIpAddress, (await describeInstance(two)).PublicIpAddress],
     [undefined, PublicIp],
   );
   const holders = front.network.model?.interfaces.filter(({ publicIp }) => publicIp === PublicIp);
@@ -193,14 +193,14 @@ test('an Elastic IP moves from one instance to another, unless that is forbidden
   );
 });
 
-test('a pending instance gets no address; the log says what was asked, but for content', async () => {
+test('a pending instance cannot get an Elastic IP, and the call log shows parameters but hides user data', async () => {
   front.machines.bootMs = 300;
   const { InstanceId = '' } = await launch({ UserData: Buffer.from('a secret').toString('base64') });
   const { AllocationId } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
   const associate = () => refusal(front.ec2.send(new AssociateAddressCommand({ AllocationId, InstanceId })));
   assert.equal(await associate(), 'InvalidInstanceID');
   front.machines.bootMs = 50;
-  await reach(InstanceId, 'running');
+  await waitForState(InstanceId, 'running');
   assert.equal(await associate(), 'no error');
   const calls = (await front.get('calls')) as readonly LoggedCall[];
   const last = (action: string) => calls.findLast((call) => call.action === action)?.parameters ?? {};
@@ -210,11 +210,11 @@ test('a pending instance gets no address; the log says what was asked, but for c
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/using-eni.html
-test('an interface that was there before survives its instance, and its source check reaches the network', async () => {
-  const made = await front.ec2.send(
+test('an existing interface outlives its instance, and the source/destination check is applied to the network', async () => {
+  const created = await front.ec2.send(
     new CreateNetworkInterfaceCommand({ SubnetId, PrivateIpAddress: '172.16.0.30' }),
   );
-  const NetworkInterfaceId = made.NetworkInterface!.NetworkInterfaceId!;
+  const NetworkInterfaceId = created.NetworkInterface!.NetworkInterfaceId!;
   const { Instances } = await front.ec2.send(
     new RunInstancesCommand({
       ImageId: front.sourceImageId,
@@ -224,7 +224,7 @@ test('an interface that was there before survives its instance, and its source c
     }),
   );
   const { InstanceId: id = '' } = Instances![0]!;
-  assert.equal((await reach(id, 'running')).PrivateIpAddress, '172.16.0.30');
+  assert.equal((await waitForState(id, 'running')).PrivateIpAddress, '172.16.0.30');
   await front.ec2.send(
     new ModifyInstanceAttributeCommand({ InstanceId: id, SourceDestCheck: { Value: false } }),
   );
@@ -233,7 +233,7 @@ test('an interface that was there before survives its instance, and its source c
     false,
   );
   await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
-  await reach(id, 'terminated');
+  await waitForState(id, 'terminated');
   const { NetworkInterfaces } = await front.ec2.send(
     new DescribeNetworkInterfacesCommand({ NetworkInterfaceIds: [NetworkInterfaceId] }),
   );
@@ -245,11 +245,11 @@ test('an interface that was there before survives its instance, and its source c
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateImage.html
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSnapshot.html
-test('an image of a stopped instance is its disk over the layers below, kept until image and snapshot go', async () => {
+test('an image adds a stopped instance’s disk as a layer, which is kept while anything uses it', async () => {
   const { InstanceId: id = '' } = await launch();
-  await reach(id, 'running');
+  await waitForState(id, 'running');
   await front.ec2.send(new StopInstancesCommand({ InstanceIds: [id] }));
-  await reach(id, 'stopped');
+  await waitForState(id, 'stopped');
   const tags = [{ Key: 'recipe', Value: 'zone' }];
   const TagSpecifications = [
     { ResourceType: 'image', Tags: tags },
@@ -261,7 +261,7 @@ test('an image of a stopped instance is its disk over the layers below, kept unt
     TagSpecifications: [...TagSpecifications],
   });
   const { ImageId = '' } = await front.ec2.send(create);
-  // The name is used once, whoever asks.
+  // Image names are unique, even for an identical request.
   assert.equal(await refusal(front.ec2.send(create)), 'InvalidAMIName.Duplicate');
   const describe = async () =>
     (await front.ec2.send(new DescribeImagesCommand({ ImageIds: [ImageId] }))).Images![0]!;
@@ -283,7 +283,7 @@ test('an image of a stopped instance is its disk over the layers below, kept unt
   );
   assert.ok((await describe()).Tags?.some(({ Key }) => Key === 'verified'));
   const { InstanceId: second = '' } = await launch({ ImageId });
-  await reach(second, 'running');
+  await waitForState(second, 'running');
   const [own, below] = front.machines.booted.find((spec) => spec.instanceId === second)!.layers;
   assert.ok(existsSync(join(own!, 'written-by')));
   assert.equal(below, join(front.home, 'source'));
@@ -291,18 +291,18 @@ test('an image of a stopped instance is its disk over the layers below, kept unt
   assert.equal(await refusal(front.ec2.send(remove)), 'InvalidSnapshot.InUse');
   await front.ec2.send(new DeregisterImageCommand({ ImageId }));
   await front.ec2.send(remove);
-  assert.ok(existsSync(own!), 'a running instance stands on the layer');
+  assert.ok(existsSync(own!), 'a running instance still uses the layer');
   await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [id, second] }));
-  await Promise.all([reach(id, 'terminated'), reach(second, 'terminated')]);
+  await Promise.all([waitForState(id, 'terminated'), waitForState(second, 'terminated')]);
   assert.equal(existsSync(own!), false);
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RegisterImage.html
-test('an image registered from a snapshot keeps the snapshot’s id and asks for IMDSv2', async () => {
+test('an image registered from a snapshot keeps the snapshot’s id and requires IMDSv2', async () => {
   const { InstanceId: id = '' } = await launch();
-  await reach(id, 'running');
+  await waitForState(id, 'running');
   await front.ec2.send(new StopInstancesCommand({ InstanceIds: [id] }));
-  await reach(id, 'stopped');
+  await waitForState(id, 'stopped');
   const { ImageId: first = '' } = await front.ec2.send(
     new CreateImageCommand({ InstanceId: id, Name: 'zone-2' }),
   );

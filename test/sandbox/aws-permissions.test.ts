@@ -1,4 +1,4 @@
-/** What the front demands of workers that run under their own policies, and what it says of it beforehand. */
+/** Tests how the AWS API proxy enforces the Temporal workers' IAM policies, including dry runs and simulations. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import {
@@ -49,7 +49,7 @@ let front: TestFront;
 let ec2: EC2Client;
 let iam: IAMClient;
 
-/** A session of the role that the host `aws` runs under. */
+/** Assumes the role that the `aws` worker host runs under. */
 before(async () => {
   front = await startFront({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
   const document = (host: 'zone' | 'aws') => JSON.stringify(workerPolicy(host, place));
@@ -59,7 +59,7 @@ before(async () => {
   await front.iam.send(new CreateRoleCommand({ RoleName: 'worker-aws', ...trust }));
   const policy = { RoleName: 'worker-aws', PolicyName: 'own', PolicyDocument: document('aws') };
   await front.iam.send(new PutRolePolicyCommand(policy));
-  // Workers may give any tag to what they make; this account forbids one.
+  // The workers' policy allows any tag on new resources. This account denies one.
   const Condition = { 'ForAllValues:StringLike': { 'aws:TagKeys': ['team'] } };
   const Statement = [{ Effect: 'Deny', Action: ['ec2:CreateTags'], Resource: ['*'], Condition }];
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
@@ -77,7 +77,7 @@ before(async () => {
 });
 after(() => front[Symbol.asyncDispose]());
 
-test('tags at creation need their own permission', async () => {
+test('tagging at creation needs its own permission', async () => {
   assert.equal(
     await refusal(ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', 'team') }))),
     'UnauthorizedOperation',
@@ -86,14 +86,14 @@ test('tags at creation need their own permission', async () => {
   await ec2.send(new DeleteVpcCommand({ VpcId: Vpc!.VpcId! }));
 });
 
-test('deleting is refused for what others made, and for what does not exist and so has no tags', async () => {
+test('deleting is denied for resources without the operation tag, including nonexistent ones', async () => {
   const { Vpc } = await front.ec2.send(new CreateVpcCommand(vpc));
   const remove = (VpcId: string) => refusal(ec2.send(new DeleteVpcCommand({ VpcId })));
   assert.equal(await remove(Vpc!.VpcId!), 'UnauthorizedOperation');
   assert.equal(await remove('vpc-0123456789abcdef0'), 'UnauthorizedOperation');
 });
 
-test('roles are made below the path and within the boundary only, and only such are given to machines', async () => {
+test('roles can be created and passed to instances only under the path and with the permissions boundary', async () => {
   const create = (RoleName: string, more: object) =>
     refusal(iam.send(new CreateRoleCommand({ RoleName, ...trust, ...more })));
   assert.equal(await create('free', { Path }), 'AccessDenied');
@@ -115,30 +115,30 @@ test('roles are made below the path and within the boundary only, and only such 
   assert.equal(await launch('bound'), 'no error');
 });
 
-test('a role that is not there can be looked for, and is denied to whoever deletes below a path', async () => {
+test('a nonexistent role is NoSuchEntity on read, but AccessDenied on a delete that is limited to a path', async () => {
   const RoleName = 'nowhere';
   assert.match(await refusal(iam.send(new GetRoleCommand({ RoleName }))), /^NoSuchEntity/);
   assert.equal(await refusal(iam.send(new DeleteRoleCommand({ RoleName }))), 'AccessDenied');
 });
 
-suite('said beforehand', () => {
-  test('by DryRun, which makes nothing', async () => {
+suite('permission checks without side effects', () => {
+  test('DryRun reports the decision and creates nothing', async () => {
     const count = async () => (await front.ec2.send(new DescribeVpcsCommand({}))).Vpcs?.length;
-    const there = await count();
+    const initialCount = await count();
     const dry = (key: string) =>
       refusal(ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', key), DryRun: true })));
     assert.equal(await dry('team'), 'UnauthorizedOperation');
     assert.equal(await dry(OURS), 'DryRunOperation');
-    assert.equal(await count(), there);
+    assert.equal(await count(), initialCount);
   });
 
   // https://docs.aws.amazon.com/IAM/latest/APIReference/API_SimulatePrincipalPolicy.html
-  test('by a simulation of the role', async () => {
+  test('SimulatePrincipalPolicy evaluates the role’s policies', async () => {
     const decisions = async (ActionNames: string[], ResourceArns: string[], boundary?: string) => {
       const entry = { ContextKeyName: 'iam:PermissionsBoundary', ContextKeyType: 'string' as const };
       const ContextEntries = boundary === undefined ? [] : [{ ...entry, ContextKeyValues: [boundary] }];
-      const asked = { PolicySourceArn: ROLE, ActionNames, ResourceArns, ContextEntries };
-      const { EvaluationResults = [] } = await front.iam.send(new SimulatePrincipalPolicyCommand(asked));
+      const input = { PolicySourceArn: ROLE, ActionNames, ResourceArns, ContextEntries };
+      const { EvaluationResults = [] } = await front.iam.send(new SimulatePrincipalPolicyCommand(input));
       return EvaluationResults.map(({ EvalDecision }) => EvalDecision);
     };
     const own = `arn:aws:iam::${ACCOUNT}:role${Path}x`;

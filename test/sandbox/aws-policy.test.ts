@@ -6,7 +6,7 @@ const bucket = 'arn:aws:s3:::store';
 const userId = 'AROAEXAMPLE:i-0123456789abcdef0';
 
 interface Row {
-  readonly says: string;
+  readonly title: string;
   readonly statements: readonly PolicyStatement[];
   readonly action?: string;
   readonly resource?: string;
@@ -35,69 +35,69 @@ const conditional = (operator: string, key: string, value: string | string[]): P
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition_operators.html
 const ROWS: readonly Row[] = [
-  { says: 'nothing is allowed by default', statements: [], expected: 'not allowed' },
+  { title: 'nothing is allowed by default', statements: [], expected: 'not allowed' },
   {
-    says: 'an own prefix is allowed by the variable',
+    title: 'a policy variable allows the caller’s own prefix',
     statements: [own],
     resource: `${bucket}/machines/${userId}/csr`,
     expected: 'allowed',
   },
   {
-    says: 'another machine’s prefix is not',
+    title: 'another machine’s prefix is not allowed',
     statements: [own],
     resource: `${bucket}/machines/AROAEXAMPLE:i-other/csr`,
     expected: 'not allowed',
   },
   {
-    says: 'another action is not',
+    title: 'an unlisted action is not allowed',
     statements: [own],
     action: 's3:DeleteObject',
     resource: `${bucket}/machines/${userId}/csr`,
     expected: 'not allowed',
   },
   {
-    says: 'what a variable holds is no pattern',
+    title: 'a wildcard in a variable’s value is matched literally',
     statements: [own],
     context: { 'aws:userid': '*' },
     resource: `${bucket}/machines/any/csr`,
     expected: 'not allowed',
   },
   {
-    says: 'an unknown variable matches nothing',
+    title: 'an unknown variable matches nothing',
     statements: [{ ...all, Resource: `${bucket}/\${aws:PrincipalTag/team}/*` }],
     resource: `${bucket}//x`,
     expected: 'not allowed',
   },
   {
-    says: 'a default stands in for a missing variable',
+    title: 'a missing variable uses its default value',
     statements: [{ ...all, Resource: `${bucket}/\${aws:PrincipalTag/team, 'none'}/*` }],
     resource: `${bucket}/none/x`,
     expected: 'allowed',
   },
   {
-    says: 'actions are compared without regard to case',
+    title: 'actions are case-insensitive',
     statements: [{ ...all, Action: 'S3:putobject' }],
     expected: 'allowed',
   },
-  { says: 'an action pattern matches', statements: [{ ...all, Action: 's3:Put*' }], expected: 'allowed' },
+  { title: 'an action pattern matches', statements: [{ ...all, Action: 's3:Put*' }], expected: 'allowed' },
   {
-    says: 'an explicit deny wins',
+    title: 'an explicit deny wins',
     statements: [all, { ...all, Effect: 'Deny', Action: 's3:PutObject' }],
     expected: 'denied',
   },
   {
-    says: 'NotAction leaves out',
+    title: 'NotAction excludes the listed actions',
     statements: [{ Effect: 'Allow', NotAction: 's3:*', Resource: '*' }],
     expected: 'not allowed',
   },
   {
-    says: 'NotResource leaves out',
+    title: 'NotResource matches all other resources',
     statements: [{ Effect: 'Deny', Action: '*', NotResource: `${bucket}/a/*` }, all],
     resource: `${bucket}/b/x`,
     expected: 'denied',
   },
   {
-    says: 'a list of the own prefix is allowed',
+    title: 'listing the caller’s own prefix is allowed',
     statements: [listOwn],
     action: 's3:ListBucket',
     resource: bucket,
@@ -105,7 +105,7 @@ const ROWS: readonly Row[] = [
     expected: 'allowed',
   },
   {
-    says: 'a list of everything is not',
+    title: 'listing the whole bucket is not allowed',
     statements: [listOwn],
     action: 's3:ListBucket',
     resource: bucket,
@@ -113,83 +113,83 @@ const ROWS: readonly Row[] = [
     expected: 'not allowed',
   },
   {
-    says: 'StringEquals needs the key',
+    title: 'StringEquals fails if the key is missing',
     statements: [conditional('StringEquals', 'aws:RequestTag/zone', 'a')],
     expected: 'not allowed',
   },
   {
-    says: 'IfExists does not',
+    title: 'StringEqualsIfExists matches if the key is missing',
     statements: [conditional('StringEqualsIfExists', 'aws:RequestTag/zone', 'a')],
     expected: 'allowed',
   },
   {
-    says: 'StringNotEquals holds without the key',
+    title: 'StringNotEquals matches if the key is missing',
     statements: [conditional('StringNotEquals', 'aws:RequestTag/zone', 'a')],
     expected: 'allowed',
   },
   {
-    says: 'Null tells whether there is a key',
+    title: 'Null checks whether the key is missing',
     statements: [conditional('Null', 'aws:RequestTag/zone', 'true')],
     expected: 'allowed',
   },
   {
-    says: 'ForAllValues holds where every value does',
+    title: 'ForAllValues matches if every value matches',
     statements: [conditional('ForAllValues:StringEquals', 'aws:TagKeys', ['zone', 'name'])],
     context: { 'aws:TagKeys': ['zone'] },
     expected: 'allowed',
   },
   {
-    says: 'ForAllValues fails on one that does not',
+    title: 'ForAllValues fails if one value does not match',
     statements: [conditional('ForAllValues:StringEquals', 'aws:TagKeys', ['zone'])],
     context: { 'aws:TagKeys': ['zone', 'other'] },
     expected: 'not allowed',
   },
   {
-    says: 'ForAnyValue holds on one that does',
+    title: 'ForAnyValue matches if one value matches',
     statements: [conditional('ForAnyValue:StringEquals', 'aws:TagKeys', ['zone'])],
     context: { 'aws:TagKeys': ['zone', 'other'] },
     expected: 'allowed',
   },
   {
-    says: 'an address in the range matches',
+    title: 'IpAddress matches an address in the range',
     statements: [conditional('IpAddress', 'aws:SourceIp', '10.0.0.0/8')],
     context: { 'aws:SourceIp': '10.1.2.3' },
     expected: 'allowed',
   },
   {
-    says: 'NotIpAddress is its opposite',
+    title: 'NotIpAddress fails for an address in the range',
     statements: [conditional('NotIpAddress', 'aws:SourceIp', '10.0.0.0/8')],
     context: { 'aws:SourceIp': '10.1.2.3' },
     expected: 'not allowed',
   },
   {
-    says: 'Bool compares',
+    title: 'Bool fails if the value differs',
     statements: [conditional('Bool', 'aws:SecureTransport', 'true')],
     context: { 'aws:SecureTransport': 'false' },
     expected: 'not allowed',
   },
   {
-    says: 'ArnLike compares with wildcards',
+    title: 'ArnLike supports wildcards',
     statements: [conditional('ArnLike', 'aws:PrincipalArn', 'arn:aws:iam::*:role/border-*')],
     context: { 'aws:PrincipalArn': 'arn:aws:iam::1:role/border-a' },
     expected: 'allowed',
   },
   {
-    says: 'an unknown operator never holds',
+    title: 'an unknown operator never matches',
     statements: [conditional('BinaryEquals', 'aws:userid', userId)],
     expected: 'not allowed',
   },
 ];
 
 for (const {
-  says,
+  title,
   statements,
   action = 's3:PutObject',
   resource = `${bucket}/x`,
   context,
   expected,
 } of ROWS) {
-  test(says, () => {
+  test(title, () => {
     const request = { action, resource, context: { 'aws:userid': userId, ...context } };
     assert.equal(evaluatePolicies([{ Statement: statements }], request), expected);
   });

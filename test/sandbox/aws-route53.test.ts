@@ -27,25 +27,25 @@ after(() => front[Symbol.asyncDispose]());
 
 const create = async (Name: string, CallerReference = Name, DelegationSetId?: string) => {
   const input = { Name, CallerReference, ...(DelegationSetId === undefined ? {} : { DelegationSetId }) };
-  const made = await front.route53.send(new CreateHostedZoneCommand(input));
-  return { id: made.HostedZone!.Id!, servers: made.DelegationSet!.NameServers! };
+  const created = await front.route53.send(new CreateHostedZoneCommand(input));
+  return { id: created.HostedZone!.Id!, servers: created.DelegationSet!.NameServers! };
 };
 const change = async (HostedZoneId: string, ...changes: Array<[ChangeAction, string, RRType, string[]]>) => {
   const Changes = changes.map(([Action, Name, Type, values]) => ({
     Action,
     ResourceRecordSet: { Name, Type, TTL: 60, ResourceRecords: values.map((Value) => ({ Value })) },
   }));
-  const answer = await front.route53.send(
+  const response = await front.route53.send(
     new ChangeResourceRecordSetsCommand({ HostedZoneId, ChangeBatch: { Changes } }),
   );
-  return answer.ChangeInfo!;
+  return response.ChangeInfo!;
 };
 const list = async (HostedZoneId: string, more: object = {}) =>
   (await front.route53.send(new ListResourceRecordSetsCommand({ HostedZoneId, ...more })))
     .ResourceRecordSets!;
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html
-test('a caller reference makes one zone, with four name servers of its own and right apex records', async () => {
+test('a caller reference creates one hosted zone, with its own four name servers and apex records', async () => {
   const first = await create('a.example.test');
   assert.equal(await refusal(create('other.example.test', 'a.example.test')), 'HostedZoneAlreadyExists');
   const second = await create('a.example.test', 'again');
@@ -61,7 +61,7 @@ test('a caller reference makes one zone, with four name servers of its own and r
 });
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateReusableDelegationSet.html
-test('zones of one reusable delegation set share its servers and may not contain each other', async () => {
+test('hosted zones in a reusable delegation set share name servers and must not overlap', async () => {
   const reusable = async (CallerReference: string) =>
     (await front.route53.send(new CreateReusableDelegationSetCommand({ CallerReference }))).DelegationSet!;
   const set = await reusable('account');
@@ -77,7 +77,7 @@ test('zones of one reusable delegation set share its servers and may not contain
 });
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeResourceRecordSets.html
-test('a batch holds as a whole or not at all, and says what stands against it', async () => {
+test('a change batch is atomic, and its error names the conflict', async () => {
   const { id } = await create('batch.test');
   await change(id, ['CREATE', 'www.batch.test', 'A', ['192.0.2.1']]);
   await assert.rejects(
@@ -127,7 +127,7 @@ test('a change is pending until all name servers have it', async () => {
 });
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_DeleteHostedZone.html
-test('a zone that holds records is not deleted; an empty one is, with its servers', async () => {
+test('a hosted zone can be deleted only when it has no records', async () => {
   const { id } = await create('delete.test');
   await change(id, ['CREATE', 'a.delete.test', 'A', ['192.0.2.1']]);
   const remove = () => front.route53.send(new DeleteHostedZoneCommand({ Id: id }));
@@ -138,7 +138,7 @@ test('a zone that holds records is not deleted; an empty one is, with its server
 });
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_ListHostedZonesByName.html
-test('zones are listed in pages, by name, and carry tags', async () => {
+test('hosted zones can be listed in pages or by name, and can be tagged', async () => {
   const { id } = await create('zone.list.test');
   await create('list.test');
   const page = await front.route53.send(new ListHostedZonesCommand({ MaxItems: 1 }));

@@ -50,8 +50,10 @@ async function makeNetwork(): Promise<{ VpcId: string; SubnetId: string; other: 
   const { Vpc } = await front.ec2.send(new CreateVpcCommand({ CidrBlock: `${prefix}.0/23` }));
   const VpcId = Vpc!.VpcId!;
   const subnet = async (cidr: string, AvailabilityZone: string): Promise<string> => {
-    const made = await front.ec2.send(new CreateSubnetCommand({ VpcId, CidrBlock: cidr, AvailabilityZone }));
-    return made.Subnet!.SubnetId!;
+    const created = await front.ec2.send(
+      new CreateSubnetCommand({ VpcId, CidrBlock: cidr, AvailabilityZone }),
+    );
+    return created.Subnet!.SubnetId!;
   };
   const SubnetId = await subnet(`${prefix}.0/26`, 'us-east-1a');
   return { VpcId, SubnetId, other: await subnet(`${prefix}.64/26`, 'us-east-1b') };
@@ -67,7 +69,7 @@ async function attachInternet(VpcId: string): Promise<string> {
 const natGateway = async (id: string) =>
   (await front.ec2.send(new DescribeNatGatewaysCommand({ NatGatewayIds: [id] }))).NatGateways![0]!;
 
-test('an account begins without a default VPC', async () => {
+test('a new account has no default VPC', async () => {
   const { Vpcs } = await front.ec2.send(new DescribeVpcsCommand({}));
   assert.deepEqual(
     Vpcs?.filter((vpc) => vpc.IsDefault),
@@ -76,7 +78,7 @@ test('an account begins without a default VPC', async () => {
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
-test('a repeated launch answers the same instance as it is now; other parameters and ended instances are refused', async () => {
+test('a repeated client token returns the same instance, unless the parameters differ or it is terminated', async () => {
   const { SubnetId, other } = await makeNetwork();
   const input = { ImageId: front.sourceImageId, SubnetId, MinCount: 1, MaxCount: 1, ClientToken: 'step-1' };
   const launch = async (more: object = {}): Promise<[string, string]> => {
@@ -88,7 +90,7 @@ test('a repeated launch answers the same instance as it is now; other parameters
   await until(async () => (await launch())[1] === 'running');
   assert.equal((await launch())[0], id);
   assert.equal(await refusal(launch({ InstanceType: 't3.large' })), 'IdempotentParameterMismatch');
-  // Tokens are zonal: the same one makes another instance in another zone.
+  // Client tokens are zonal: the same token creates another instance in another availability zone.
   assert.notEqual((await launch({ SubnetId: other }))[0], id);
   const { Reservations } = await front.ec2.send(
     new DescribeInstancesCommand({ Filters: [{ Name: 'client-token', Values: ['step-1'] }] }),
@@ -99,15 +101,15 @@ test('a repeated launch answers the same instance as it is now; other parameters
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
-test('launches that arrive at once with one token make one instance', async () => {
+test('concurrent launches with one client token create one instance', async () => {
   const { SubnetId } = await makeNetwork();
   const input = { ImageId: front.sourceImageId, SubnetId, MinCount: 1, MaxCount: 1, ClientToken: 'at-once' };
-  const answers = await Promise.all([1, 2, 3, 4].map(() => front.ec2.send(new RunInstancesCommand(input))));
-  assert.equal(new Set(answers.map(({ Instances }) => Instances![0]!.InstanceId)).size, 1);
+  const responses = await Promise.all([1, 2, 3, 4].map(() => front.ec2.send(new RunInstancesCommand(input))));
+  assert.equal(new Set(responses.map(({ Instances }) => Instances![0]!.InstanceId)).size, 1);
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
-test('tokens of route tables and volumes hold too', async () => {
+test('client tokens also apply to route tables and volumes', async () => {
   const { VpcId } = await makeNetwork();
   const table = async (vpc: string) =>
     (await front.ec2.send(new CreateRouteTableCommand({ VpcId: vpc, ClientToken: 'table' }))).RouteTable!
@@ -117,7 +119,7 @@ test('tokens of route tables and volumes hold too', async () => {
   const { RouteTables } = await front.ec2.send(
     new DescribeRouteTablesCommand({ Filters: [{ Name: 'vpc-id', Values: [VpcId] }] }),
   );
-  assert.equal(RouteTables?.length, 2, 'the main table and the one made');
+  assert.equal(RouteTables?.length, 2, 'the main table and the new one');
   const volume = async () =>
     (
       await front.ec2.send(
@@ -128,7 +130,7 @@ test('tokens of route tables and volumes hold too', async () => {
 });
 
 // https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-working-with.html
-test('a NAT gateway is pending, then available, takes a free address of its subnet, and lets go of everything', async () => {
+test('a NAT gateway becomes available, uses an address of its subnet, and releases its resources on deletion', async () => {
   const { VpcId, SubnetId } = await makeNetwork();
   await attachInternet(VpcId);
   const { AllocationId } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
@@ -166,7 +168,7 @@ test('a NAT gateway is pending, then available, takes a free address of its subn
 });
 
 // https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
-test('a NAT gateway in a VPC without internet gateway fails and says why', async () => {
+test('a NAT gateway in a VPC without an internet gateway fails with Gateway.NotAttached', async () => {
   const { SubnetId } = await makeNetwork();
   const { AllocationId } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
   const { NatGateway } = await front.ec2.send(new CreateNatGatewayCommand({ SubnetId, AllocationId }));
@@ -178,7 +180,7 @@ test('a NAT gateway in a VPC without internet gateway fails and says why', async
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html: DependencyViolation
-test('what is in use is not deleted, and in the right order all of it is', async () => {
+test('resources in use cannot be deleted, but deleting in dependency order succeeds', async () => {
   const { VpcId, SubnetId, other } = await makeNetwork();
   const group = async (GroupName: string): Promise<string> =>
     (await front.ec2.send(new CreateSecurityGroupCommand({ VpcId, GroupName, Description: GroupName })))
@@ -248,7 +250,7 @@ test('what is in use is not deleted, and in the right order all of it is', async
 });
 
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_general.html#troubleshoot_general_eventual-consistency
-test('a new instance profile is unseen by launches for a while', async () => {
+test('a new instance profile is not visible to launches for a while', async () => {
   const { SubnetId } = await makeNetwork();
   const names = { InstanceProfileName: 'fresh', RoleName: 'fresh' };
   await front.iam.send(new CreateRoleCommand({ RoleName: 'fresh', AssumeRolePolicyDocument: '{}' }));

@@ -30,7 +30,7 @@ before(async () => {
 });
 after(() => front[Symbol.asyncDispose]());
 
-test('an object with odd characters in its key comes back as it was put, with its version', async () => {
+test('an object with special characters in its key can be read back by version', async () => {
   const Key = "zones/zone 03/a+b=c&d'(é)*.json";
   const { VersionId } = await front.s3.send(new PutObjectCommand({ Bucket, Key, Body: 'hello' }));
   assert.ok(VersionId);
@@ -39,7 +39,7 @@ test('an object with odd characters in its key comes back as it was put, with it
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html
-test('a write that must not overwrite is refused while there is a version, and no longer', async () => {
+test('a write with If-None-Match fails only while the object exists', async () => {
   const object = { Bucket, Key: 'once' };
   const write = () => front.s3.send(new PutObjectCommand({ ...object, Body: '1', IfNoneMatch: '*' }));
   const { VersionId } = await write();
@@ -56,7 +56,7 @@ test('a body that does not match its SHA-256 is refused', async () => {
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-streaming-trailers.html
-test('a stream of unknown content with a checksum in its trailer, and one in parts, arrive whole', async () => {
+test('a stream with a trailing checksum and a multipart upload arrive intact', async () => {
   const data = randomBytes(11 * 1024 * 1024);
   const put = new PutObjectCommand({
     Bucket,
@@ -93,19 +93,19 @@ test('presigned URLs read and write until they expire', async () => {
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
-test('unknown keys and wrong secrets are told apart', async () => {
-  const ask = (accessKeyId: string) =>
+test('an unknown access key and a wrong secret fail with different codes', async () => {
+  const getWithWrongSecret = (accessKeyId: string) =>
     new S3Client({
       ...clientSettings(front, { accessKeyId, secretAccessKey: 'wrong' }),
       forcePathStyle: true,
     }).send(new GetObjectCommand({ Bucket, Key: 'once' }));
-  assert.equal(await refusal(ask('AKIAUNKNOWN')), 'InvalidAccessKeyId');
-  assert.equal(await refusal(ask('AKIASANDBOXADMIN0000')), 'SignatureDoesNotMatch');
+  assert.equal(await refusal(getWithWrongSecret('AKIAUNKNOWN')), 'InvalidAccessKeyId');
+  assert.equal(await refusal(getWithWrongSecret('AKIASANDBOXADMIN0000')), 'SignatureDoesNotMatch');
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLifecycleConfiguration.html
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/default-encryption-faq.html
-test('settings that the S3 server lacks are kept', async () => {
+test('the proxy stores bucket settings that the S3 server does not support', async () => {
   const get = () => front.s3.send(new GetBucketLifecycleConfigurationCommand({ Bucket }));
   assert.equal(await refusal(get()), 'NoSuchLifecycleConfiguration');
   const rule = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expiration: { Days: 7 } } as const;
@@ -123,7 +123,7 @@ test('settings that the S3 server lacks are kept', async () => {
   );
 });
 
-test('the log names each call with its operation, status and error, and no secret', async () => {
+test('the call log has each call’s action, status and error, and no secrets', async () => {
   await refusal(front.s3.send(new GetObjectCommand({ Bucket, Key: 'missing' })));
   const calls = (await front.get('calls')) as Array<Record<string, unknown>>;
   const last = calls.at(-1)!;

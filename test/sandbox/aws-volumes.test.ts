@@ -15,7 +15,7 @@ import {
 import { QUICK, refusal, startFront, until } from './aws-front.ts';
 import type { TestFront } from './aws-front.ts';
 
-/** Long enough to be seen on a busy computer. */
+/** Long enough to observe intermediate states on a busy host. */
 const SLOW_MS = 5_000;
 
 let front: TestFront;
@@ -30,16 +30,17 @@ after(() => front[Symbol.asyncDispose]());
 
 const create = async (AvailabilityZone: string): Promise<string> =>
   (await front.ec2.send(new CreateVolumeCommand({ AvailabilityZone, Size: 8 }))).VolumeId!;
-const look = async (id: string) =>
+const describeVolume = async (id: string) =>
   (await front.ec2.send(new DescribeVolumesCommand({ VolumeIds: [id] }))).Volumes![0]!;
-const reach = (id: string, state: string) => until(async () => (await look(id)).State === state, 4 * SLOW_MS);
+const waitForState = (id: string, state: string) =>
+  until(async () => (await describeVolume(id)).State === state, 4 * SLOW_MS);
 
 // https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
-test('a volume is attached in its time, to a running instance of its zone, and stays when that goes', async () => {
+test('a volume attaches after a delay to a running instance in its availability zone, and outlives the instance', async () => {
   const { ec2, machines, sourceImageId: ImageId } = front;
   machines.bootMs = SLOW_MS;
   const [id, elsewhere] = [await create('us-east-1a'), await create('us-east-1b')];
-  assert.equal((await look(id)).State, 'creating');
+  assert.equal((await describeVolume(id)).State, 'creating');
   assert.equal(await refusal(create('us-east-1x')), 'InvalidZone.NotFound');
   const withoutDisks = { ImageId, InstanceType: 't3.micro' } as const;
   const launch = new RunInstancesCommand({ ...withoutDisks, SubnetId, MinCount: 1, MaxCount: 1 });
@@ -47,7 +48,7 @@ test('a volume is attached in its time, to a running instance of its zone, and s
   const attach = (VolumeId: string) =>
     ec2.send(new AttachVolumeCommand({ VolumeId, InstanceId, Device: '/dev/sdf' }));
   assert.equal(await refusal(attach(id)), 'IncorrectState');
-  await Promise.all([reach(id, 'available'), reach(elsewhere, 'available')]);
+  await Promise.all([waitForState(id, 'available'), waitForState(elsewhere, 'available')]);
   const isIn = (state: string) => async () => {
     const { Reservations } = await ec2.send(new DescribeInstancesCommand({ InstanceIds: [InstanceId] }));
     return Reservations![0]!.Instances![0]!.State!.Name === state;
@@ -56,17 +57,17 @@ test('a volume is attached in its time, to a running instance of its zone, and s
   machines.bootMs = 50;
   assert.equal(await refusal(attach(elsewhere)), 'InvalidVolume.ZoneMismatch');
   assert.equal((await attach(id)).State, 'attaching');
-  assert.deepEqual([(await look(id)).State, machines.attached], ['in-use', []]);
+  assert.deepEqual([(await describeVolume(id)).State, machines.attached], ['in-use', []]);
   assert.equal(await refusal(attach(id)), 'VolumeInUse');
   await until(async () => machines.attached.length > 0, 4 * SLOW_MS);
-  const [attachment] = (await look(id)).Attachments!;
+  const [attachment] = (await describeVolume(id)).Attachments!;
   assert.deepEqual([attachment?.State, attachment?.DeleteOnTermination], ['attached', false]);
   assert.equal(await refusal(ec2.send(new DeleteVolumeCommand({ VolumeId: id }))), 'VolumeInUse');
   await ec2.send(new DetachVolumeCommand({ VolumeId: id, InstanceId }));
   assert.equal((await attach(id)).State, 'attaching');
   await ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));
   await until(isIn('terminated'));
-  await reach(id, 'available');
+  await waitForState(id, 'available');
   assert.ok(!machines.removed.includes(id));
   await ec2.send(new DeleteVolumeCommand({ VolumeId: id }));
   assert.ok(machines.removed.includes(id));

@@ -49,8 +49,8 @@ after(async () => {
   await front[Symbol.asyncDispose]();
 });
 
-/** Asks one server from inside the sandbox's internet; an error's code where it has no answer. */
-async function ask(server: string, host: string, type: string): Promise<unknown> {
+/** Queries one server from the sandbox's internet namespace. Returns the records, or the error code. */
+async function query(server: string, host: string, type: string): Promise<unknown> {
   const script = `const r = new (require('node:dns').promises.Resolver)({ timeout: 1000, tries: 2 });
     r.setServers([process.argv[1]]);
     r.resolve(process.argv[2], process.argv[3]).then((a) => a, (e) => e.code).then((a) => console.log(JSON.stringify(a)));`;
@@ -59,10 +59,10 @@ async function ask(server: string, host: string, type: string): Promise<unknown>
 }
 
 const createZone = async (domain: string): Promise<{ id: string; servers: string[] }> => {
-  const made = await front.route53.send(
+  const create = await front.route53.send(
     new CreateHostedZoneCommand({ Name: domain, CallerReference: `create-${domain}` }),
   );
-  return { id: made.HostedZone!.Id!, servers: made.DelegationSet!.NameServers! };
+  return { id: create.HostedZone!.Id!, servers: create.DelegationSet!.NameServers! };
 };
 const put = (
   HostedZoneId: string,
@@ -76,25 +76,25 @@ const put = (
 };
 
 // https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/dns-routing-traffic-for-subdomains.html
-test('a hosted zone is reached from the root once its parent has NS records for it, and no sooner', async () => {
+test('a hosted zone resolves from the root only once its parent delegates to it', async () => {
   const parent = await createZone('dev.zonewright.test');
   const child = await createZone('zone03.dev.zonewright.test');
   await put(parent.id, 'www.dev.zonewright.test', 'A', ['192.0.2.1']);
   await put(child.id, 'api.zone03.dev.zonewright.test', 'A', ['192.0.2.7', '192.0.2.8']);
   await until(
-    async () => JSON.stringify(await ask(RESOLVER, 'www.dev.zonewright.test', 'A')) === '["192.0.2.1"]',
+    async () => JSON.stringify(await query(RESOLVER, 'www.dev.zonewright.test', 'A')) === '["192.0.2.1"]',
   );
   const own = front.front.route53.store.zones.get(child.id.split('/').at(-1)!)!.delegationSet.addresses;
   const atServer = await until(async () => {
-    const found = await ask(own[2]!, 'api.zone03.dev.zonewright.test', 'A');
+    const found = await query(own[2]!, 'api.zone03.dev.zonewright.test', 'A');
     return Array.isArray(found) && (found as string[]);
   });
   assert.deepEqual(atServer.toSorted(), ['192.0.2.7', '192.0.2.8']);
   assert.deepEqual(
-    ((await ask(own[0]!, 'zone03.dev.zonewright.test', 'NS')) as string[]).toSorted(),
+    ((await query(own[0]!, 'zone03.dev.zonewright.test', 'NS')) as string[]).toSorted(),
     child.servers.toSorted(),
   );
-  assert.equal(await ask(RESOLVER, 'api.zone03.dev.zonewright.test', 'A'), 'ENOTFOUND');
+  assert.equal(await query(RESOLVER, 'api.zone03.dev.zonewright.test', 'A'), 'ENOTFOUND');
   await put(
     parent.id,
     'zone03.dev.zonewright.test',
@@ -102,17 +102,17 @@ test('a hosted zone is reached from the root once its parent has NS records for 
     child.servers.map((server) => `${server}.`),
   );
   const walked = await until(async () => {
-    const found = await ask(RESOLVER, 'api.zone03.dev.zonewright.test', 'A');
+    const found = await query(RESOLVER, 'api.zone03.dev.zonewright.test', 'A');
     return Array.isArray(found) && (found as string[]);
   });
   assert.deepEqual(walked.toSorted(), ['192.0.2.7', '192.0.2.8']);
 });
 
 // https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/ResourceRecordTypes.html
-test('records of other types, wildcards and aliases are served as they were put', async () => {
+test('other record types, wildcards and aliases are served', async () => {
   const zone = await createZone('types.zonewright.test');
   dns.register('types.zonewright.test');
-  const at = (host: string, type: string): Promise<unknown> => ask(RESOLVER, host, type);
+  const at = (host: string, type: string): Promise<unknown> => query(RESOLVER, host, type);
   await put(zone.id, 'types.zonewright.test', 'A', ['192.0.2.9']);
   await put(zone.id, '*.types.zonewright.test', 'CNAME', ['types.zonewright.test.']);
   await put(zone.id, 'note.types.zonewright.test', 'TXT', ['"a note" "in two"']);
@@ -140,12 +140,12 @@ test('records of other types, wildcards and aliases are served as they were put'
   assert.equal(srv[0]?.port, 2380);
 });
 
-test('a zone that is deleted is no longer served, and one that is not registered never was', async () => {
+test('a hosted zone resolves only after its domain is registered and until it is deleted', async () => {
   const { id } = await createZone('short.zonewright.test');
   await put(id, 'a.short.zonewright.test', 'A', ['192.0.2.3']);
-  assert.equal(await ask(RESOLVER, 'a.short.zonewright.test', 'A'), 'ENOTFOUND');
+  assert.equal(await query(RESOLVER, 'a.short.zonewright.test', 'A'), 'ENOTFOUND');
   dns.register('short.zonewright.test');
-  await until(async () => Array.isArray(await ask(RESOLVER, 'a.short.zonewright.test', 'A')));
+  await until(async () => Array.isArray(await query(RESOLVER, 'a.short.zonewright.test', 'A')));
   const { ResourceRecordSets } = await front.route53.send(
     new ListResourceRecordSetsCommand({ HostedZoneId: id }),
   );
@@ -156,12 +156,12 @@ test('a zone that is deleted is no longer served, and one that is not registered
     new ChangeResourceRecordSetsCommand({ HostedZoneId: id, ChangeBatch: { Changes } }),
   );
   await front.route53.send(new DeleteHostedZoneCommand({ Id: id }));
-  await until(async () => (await ask(ROOT, 'short.zonewright.test', 'NS')) === 'ENOTFOUND');
-  await until(async () => (await ask(RESOLVER, 'a.short.zonewright.test', 'A')) === 'ENOTFOUND', 8000);
+  await until(async () => (await query(ROOT, 'short.zonewright.test', 'NS')) === 'ENOTFOUND');
+  await until(async () => (await query(RESOLVER, 'a.short.zonewright.test', 'A')) === 'ENOTFOUND', 8000);
 });
 
 // https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/health-checks-how-route-53-chooses-records.html
-test('of weighted records each is answered by turns, and none whose endpoint takes no connection', async () => {
+test('weighted records are served in turn, except those that fail their health check', async () => {
   const zone = await createZone('shared.zonewright.test');
   dns.register('shared.zonewright.test');
   const endpoint = createServer().listen(0, '127.0.0.1');
@@ -172,8 +172,8 @@ test('of weighted records each is answered by turns, and none whose endpoint tak
     await put(zone.id, FullyQualifiedDomainName, 'A', ['127.0.0.1']);
     const config = { Type: 'TCP', RequestInterval: 10, FailureThreshold: 1 } as const;
     const HealthCheckConfig = { ...config, FullyQualifiedDomainName, Port };
-    const made = new CreateHealthCheckCommand({ CallerReference: host, HealthCheckConfig });
-    return (await front.route53.send(made)).HealthCheck!.Id!;
+    const create = new CreateHealthCheckCommand({ CallerReference: host, HealthCheckConfig });
+    return (await front.route53.send(create)).HealthCheck!.Id!;
   };
   const Changes = await Promise.all(
     ['one', 'two'].map(async (host) => ({
@@ -193,11 +193,12 @@ test('of weighted records each is answered by turns, and none whose endpoint tak
   await front.route53.send(new ChangeResourceRecordSetsCommand(batch));
   const [address = ''] = front.front.route53.store.zones.get(zone.id.split('/').at(-1)!)!.delegationSet
     .addresses;
-  const answer = async () => String(await ask(address, 'any.shared.zonewright.test', 'CNAME')).split('.')[0];
+  const answer = async () =>
+    String(await query(address, 'any.shared.zonewright.test', 'CNAME')).split('.')[0];
   for (const host of ['one', 'two']) await until(async () => (await answer()) === host, 20_000);
   endpoint.close();
   const [check] = activeHealthChecks(front.front.route53.store);
   await until(async () => check?.isHealthy === false, 30_000);
   await until(async () => (await answer()) === 'one', 20_000);
-  for (let look = 0; look < 5; look++) assert.equal(await answer(), 'one');
+  for (let attempt = 0; attempt < 5; attempt++) assert.equal(await answer(), 'one');
 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { raiseKernelLimits, restoreKernelLimits } from '../../sandbox/kernel-limits.ts';
 
-test('a limit is raised, never lowered, and left alone where it cannot be; in the end all is as it was', () => {
+test('kernel limits are only raised, skipped if missing, and restored afterwards', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-limits-'));
   const kept = join(folder, 'kept.json');
   const inotify = join(folder, 'fs/inotify');
@@ -15,19 +15,19 @@ test('a limit is raised, never lowered, and left alone where it cannot be; in th
     raiseKernelLimits(folder, kept);
     restoreKernelLimits(folder, kept);
     for (const path of [inotify, join(folder, 'kernel')]) mkdirSync(path, { recursive: true });
-    for (const [there, then] of [
+    for (const [original, raised] of [
       ['128', '8192'],
       ['65536', '65536'],
     ] as const) {
-      writeFileSync(limit, `${there}\n`);
+      writeFileSync(limit, `${original}\n`);
       writeFileSync(panic, '0\n');
       raiseKernelLimits(folder, kept);
-      assert.equal(read(limit), then);
-      // As a kubelet does, before a second sandbox comes.
+      assert.equal(read(limit), raised);
+      // A kubelet changes this setting before a second sandbox starts.
       writeFileSync(panic, '10\n');
       raiseKernelLimits(folder, kept);
       restoreKernelLimits(folder, kept);
-      assert.deepEqual([read(limit), read(panic)], [there, '0']);
+      assert.deepEqual([read(limit), read(panic)], [original, '0']);
     }
   } finally {
     rmSync(folder, { recursive: true });

@@ -1,4 +1,4 @@
-/** Two whole sandboxes on one computer, of which one dies with machines running in it. */
+/** Runs two sandboxes on one host and kills one while its machines are running. */
 import assert from 'node:assert/strict';
 import { existsSync, globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ after(async () => {
   rmSync(join(home, '..'), { recursive: true });
 });
 
-/** Two machines that have booted, and the ids of their instances. */
+/** Boots two machines and returns their instance ids. */
 async function bootMachines(state: SandboxState): Promise<readonly string[]> {
   const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey } = state;
   const ec2 = new EC2Client({ region, endpoint, credentials: { accessKeyId, secretAccessKey } });
@@ -65,17 +65,17 @@ async function bootMachines(state: SandboxState): Promise<readonly string[]> {
   }
 }
 
-/** In the unified hierarchy and in those of version 1. */
+/** Finds a machine's cgroups in both the v2 and the v1 hierarchies. */
 const cgroupsOf = (id: string): string[] => globSync(`/sys/fs/cgroup/{,*/}zonewright-${id}`);
 
-/** What containers in a machine would have made. */
+/** Creates the cgroups that containers in the machines would create. */
 function makeContainerCgroups(instances: readonly string[]): void {
   for (const id of instances) {
     for (const folder of cgroupsOf(id)) mkdirSync(join(folder, 'pod/container'), { recursive: true });
   }
 }
 
-/** What the kernel shows of the sandbox, asked in other ways than the sandbox itself does. */
+/** Counts the sandbox's kernel resources, independently of the sandbox's own cleanup code. */
 async function traces(home: string, { addresses: { index } }: SandboxState, instances: readonly string[]) {
   const lines = async (command: string, ...args: string[]) =>
     (await runCommand(command, args)).split('\n').filter(Boolean);
@@ -99,9 +99,9 @@ async function traces(home: string, { addresses: { index } }: SandboxState, inst
   };
 }
 
-test('down leaves nothing of a sandbox whose processes were all killed with machines running, and another alone', async () => {
+test('down removes everything of a sandbox that was killed with running machines, and leaves another sandbox alone', async () => {
   const state = await up({ home });
-  const beside = await up({ home: other, workers: [] });
+  const otherState = await up({ home: other, workers: [] });
   assert.equal((await status({ home })).state, 'up');
   const instances = await bootMachines(state);
   makeContainerCgroups(instances);
@@ -111,7 +111,7 @@ test('down leaves nothing of a sandbox whose processes were all killed with mach
   for (const kind of ['namespaces', 'links', 'routes', 'tables', 'commands', 'machines'] as const)
     assert.ok(found[kind] > 0, `a sandbox that is up has ${kind}`);
 
-  // The managers die with the rest, so that the machines have nobody left; what is inside them runs on.
+  // Kill systemd-nspawn too, so that the processes inside the machines keep running as orphans.
   const processes = markedProcesses(home);
   assert.ok(state.processes.every(({ pid }) => processes.some((each) => each.pid === pid)));
   killNow([...processes.map(({ pid }) => pid), ...nspawnProcessesBelow(folder)]);
@@ -132,8 +132,8 @@ test('down leaves nothing of a sandbox whose processes were all killed with mach
   assert.deepEqual(await findLeftovers({ home, index, instances }), []);
   assert.equal(reservedIndex(home), undefined);
   assert.deepEqual(readdirSync(home), ['images']);
-  const { state: is, inventory } = await status({ home: other });
-  assert.equal(is, 'up');
+  const { state: otherStatus, inventory } = await status({ home: other });
+  assert.equal(otherStatus, 'up');
   assert.ok(Array.isArray(inventory) && !inventory.some(({ kind }) => kind === 'instance'));
-  assert.ok((await traces(other, beside, [])).namespaces > 0, 'its network is there');
+  assert.ok((await traces(other, otherState, [])).namespaces > 0, 'the other sandbox keeps its network');
 });

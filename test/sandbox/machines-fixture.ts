@@ -1,4 +1,4 @@
-/** A sandbox's network, metadata and machines without its AWS front: tests say what each instance is given. */
+/** A sandbox's network, metadata service and machines, without the AWS API proxy. Tests supply the user data. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,10 +27,10 @@ export interface TestSandbox extends AsyncDisposable {
   readonly home: string;
   readonly network: ObservableNetwork;
   readonly machines: Machines;
-  /** Folder of the source image, or of one that was captured. */
+  /** Folder of the source image. */
   readonly image: string;
   readonly exits: readonly (readonly [instanceId: string, reason: ExitReason])[];
-  /** What `#cloud-config` the instance of an interface boots with. */
+  /** Sets the `#cloud-config` that an instance boots with. */
   userData(instanceId: string, text: string): void;
   readonly spec: (name: string, ...layers: string[]) => MachineSpec;
 }
@@ -45,8 +45,8 @@ export async function openTestSandbox(
   const userData = new Map<string, string>();
   const source = {
     facts: async (vpcId: string, privateIp: string) => {
-      const card = model.interfaces.find((each) => each.vpcId === vpcId && each.privateIp === privateIp);
-      return card && factsOf(card, userData.get(card.instanceId));
+      const nic = model.interfaces.find((each) => each.vpcId === vpcId && each.privateIp === privateIp);
+      return nic && factsOf(nic, userData.get(nic.instanceId));
     },
     credentials: async () => undefined,
   };
@@ -84,18 +84,18 @@ export const sourceImage = async (): Promise<string> =>
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
   });
 
-function factsOf(card: InterfaceModel, userData: string | undefined): InstanceMetadata {
+function factsOf(nic: InterfaceModel, userData: string | undefined): InstanceMetadata {
   return {
-    instanceId: card.instanceId,
+    instanceId: nic.instanceId,
     imageId: 'ami-source',
     instanceType: 't3.small',
-    hostname: `host-${card.instanceId}.eu-central-1.compute.internal`,
-    privateIp: card.privateIp,
-    macAddress: card.macAddress,
-    interfaceId: card.id,
-    subnetId: card.subnetId,
+    hostname: `host-${nic.instanceId}.eu-central-1.compute.internal`,
+    privateIp: nic.privateIp,
+    macAddress: nic.macAddress,
+    interfaceId: nic.id,
+    subnetId: nic.subnetId,
     subnetCidr: '172.16.0.0/26',
-    vpcId: card.vpcId,
+    vpcId: nic.vpcId,
     vpcCidr: '172.16.0.0/23',
     availabilityZone: 'eu-central-1a',
     region: 'eu-central-1',
@@ -107,7 +107,7 @@ function factsOf(card: InterfaceModel, userData: string | undefined): InstanceMe
   };
 }
 
-/** Waits until the console shows a text; the console is part of the failure. */
+/** Waits until the console contains `text`. The timeout error includes the console output. */
 export async function consoleShows(
   machines: Machines,
   instanceId: string,
@@ -124,7 +124,7 @@ export async function consoleShows(
   }
 }
 
-/** Runs a command inside a running machine, as its root. */
+/** Runs a command as root inside a running machine. */
 export async function inside(home: string, instanceId: string, ...command: string[]): Promise<string> {
   const { pid } = JSON.parse(await readFile(diskOf(home, instanceId).record, 'utf8')) as { pid: number };
   const init = containerInitPid(pid);

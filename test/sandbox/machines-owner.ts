@@ -1,4 +1,4 @@
-/** Owns a machine until it is killed: `node machines-owner.ts HOME LAYER`; prints a line once the machine runs. */
+/** Runs a machine until this process is killed: `node machines-owner.ts HOME LAYER`. Prints a line once it is up. */
 import { openMachines } from '../../sandbox/machines/machines.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
 import { OWNER_TEST_ADDRESSES, model, settings } from './network-fixture.ts';

@@ -1,4 +1,4 @@
-/** Real machines: systemd and cloud-init from a source image, in namespaces of a VPC. */
+/** Tests real machines: systemd and cloud-init boot from a source image in a VPC's network namespaces. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ import { MACHINES_TEST_ADDRESSES, OWNER_TEST_ADDRESSES, model, tcp, everything }
 const cloudConfig = (...commands: string[]): string =>
   `#cloud-config\nruncmd:\n${commands.map((each) => `  - ${JSON.stringify(['sh', '-c', each])}\n`).join('')}`;
 const IMAGE = join(import.meta.dirname, '../../examples/images/zone');
-const say = (text: string): string => `echo "${text}" >/dev/console`;
+const echoToConsole = (text: string): string => `echo "${text}" >/dev/console`;
 const SERVE = 'systemd-run --unit=web busybox httpd -f -p 80 -h /srv';
 
 describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
@@ -45,9 +45,9 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     sandbox = await openTestSandbox(MACHINES_TEST_ADDRESSES, network);
     sandbox.userData(
       'i-b',
-      cloudConfig('echo from-b >/srv/index.html', SERVE, say('b serves on $(hostname)')),
+      cloudConfig('echo from-b >/srv/index.html', SERVE, echoToConsole('b serves on $(hostname)')),
     );
-    sandbox.userData('i-a', cloudConfig(say('a runs')));
+    sandbox.userData('i-a', cloudConfig(echoToConsole('a runs')));
     const { machines, spec } = sandbox;
     await Promise.all([machines.boot(spec('a')), machines.boot(spec('b'))]);
     await Promise.all([consoleShows(machines, 'i-a', 'a runs'), consoleShows(machines, 'i-b', 'b serves')]);
@@ -70,7 +70,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   test('cloud-init runs the user data that the metadata service hands out', async () => {
     assert.match(await sandbox.machines.console('i-b'), /b serves on host-i-b/);
     assert.equal((await inside(sandbox.home, 'i-a', 'hostname')).trim(), 'host-i-a');
-    // The console says what the last stage runs; the result is written after it.
+    // The console output comes from the last stage, and the result file is written after that stage.
     await inside(sandbox.home, 'i-a', 'cloud-init', 'status', '--wait');
     const result = JSON.parse(await inside(sandbox.home, 'i-a', 'cat', '/run/cloud-init/result.json'));
     assert.deepEqual([result.v1.datasource, result.v1.errors], ['DataSourceEc2Local', []]);
@@ -98,7 +98,7 @@ install(session, archive, unpack(session, archive))`;
     assert.equal(await inside(home, 'i-a', 'cat', '/srv/installed'), 'installed\n');
   });
 
-  test('machines of two subnets talk as their groups allow', async () => {
+  test('machines in two subnets can connect as their security groups allow', async () => {
     const get = ['curl', '-s', '--max-time', '1', 'http://172.16.0.70'];
     assert.equal((await inside(sandbox.home, 'i-a', ...get)).trim(), 'from-b');
     await inside(
@@ -117,20 +117,20 @@ install(session, archive, unpack(session, archive))`;
     await assert.rejects(inside(sandbox.home, 'i-a', ...get.slice(0, 4), 'http://172.16.0.70:81'));
   });
 
-  test('everything on a machine finds the AWS endpoint', async () => {
+  test('units and login sessions on a machine get the AWS endpoint', async () => {
     const units = await inside(sandbox.home, 'i-a', 'systemctl', 'show-environment');
     assert.match(units, /^AWS_ENDPOINT_URL=http:\/\/198\.18\.255\.1$/m);
     assert.match(await inside(sandbox.home, 'i-a', 'cat', '/etc/environment'), /^AWS_ENDPOINT_URL=/m);
   });
 
-  test('containers’ cgroups can be made, and lie below the machine’s own', async () => {
-    const made = '/sys/fs/cgroup/memory/of-a-pod';
+  test('container cgroups are created under the machine’s cgroup', async () => {
+    const cgroup = '/sys/fs/cgroup/memory/of-a-pod';
     if (!existsSync('/sys/fs/cgroup/memory')) return;
-    await inside(sandbox.home, 'i-a', 'mkdir', made);
+    await inside(sandbox.home, 'i-a', 'mkdir', cgroup);
     assert.ok(existsSync('/sys/fs/cgroup/memory/zonewright-i-a/of-a-pod'));
   });
 
-  test('booting twice changes nothing; a running machine is neither removed nor captured', async () => {
+  test('booting is idempotent, and a running machine cannot be removed or captured', async () => {
     const { machines, spec, home } = sandbox;
     const before = await machines.console('i-a');
     await machines.boot(spec('a'));
@@ -144,7 +144,7 @@ install(session, archive, unpack(session, archive))`;
     assert.deepEqual([...machines.running()].toSorted(), ['i-a', 'i-b']);
   });
 
-  test('a machine that powers itself off becomes the layer another boots from', async () => {
+  test('the disk of a machine that powered itself off can be captured as another machine’s layer', async () => {
     const { machines, spec, home, exits } = sandbox;
     const fill = 'mkdir -p /var/lib/containerd/content && echo kept >/var/lib/containerd/content/blob';
     const work = 'echo baked >/baked; rm /etc/debian_version; mv /srv /served; ln -s served /srv';
@@ -163,7 +163,7 @@ install(session, archive, unpack(session, archive))`;
 
     const check =
       'cat /baked /var/lib/containerd/content/blob; readlink /srv; ls /etc/debian_version || echo gone';
-    sandbox.userData('i-c', cloudConfig(`${say('$( (' + check + ') 2>/dev/null | xargs)')}`));
+    sandbox.userData('i-c', cloudConfig(`${echoToConsole('$( (' + check + ') 2>/dev/null | xargs)')}`));
     await machines.boot(spec('c', layer));
     await consoleShows(machines, 'i-c', 'baked kept served gone');
     assert.equal(await readFile(join(layer, 'var/lib/containerd/content/blob'), 'utf8'), 'kept\n');
@@ -171,16 +171,16 @@ install(session, archive, unpack(session, archive))`;
     await machines.remove('i-c');
   });
 
-  test('stop halts politely, and the disk stays for the next boot', async () => {
+  test('stop shuts down gracefully and keeps the disk for the next boot', async () => {
     const { machines, spec, home, exits } = sandbox;
     await inside(home, 'i-a', 'sh', '-c', 'touch /stays; ip link add left0 type bridge');
     await machines.stop('i-a', 20);
     assert.match(await machines.console('i-a'), /Halting system|Power-Off|System Halt/);
     assert.ok(!machines.running().includes('i-a'));
-    assert.ok(!exits.some(([id]) => id === 'i-a'), 'who asked for it is not told');
+    assert.ok(!exits.some(([id]) => id === 'i-a'), 'a requested stop is not reported as an exit');
     await machines.boot(spec('a'));
     await inside(home, 'i-a', 'test', '-e', '/stays');
-    assert.doesNotMatch(await inside(home, 'i-a', 'ip', 'link'), /left0/, 'what its kernel held is gone');
+    assert.doesNotMatch(await inside(home, 'i-a', 'ip', 'link'), /left0/, 'kernel state does not survive');
   });
 
   test('a reboot from inside boots the same disk again', async () => {
@@ -196,7 +196,7 @@ install(session, archive, unpack(session, archive))`;
     await inside(home, 'i-a', 'test', '-e', '/rebooted');
   });
 
-  test('after a power cut peers hear nothing, and the disk is as it was', async () => {
+  test('a power cut does not close peers’ connections, and the disk survives', async () => {
     const { machines, spec, network: links, home } = sandbox;
     const socket =
       "require('net').connect(80, '172.16.0.70', () => console.log('open')).on('close', () => process.exit())";
@@ -227,7 +227,7 @@ install(session, archive, unpack(session, archive))`;
     assert.ok(!machines.running().includes('i-b'));
   });
 
-  test('etcd of a director gets the volume that is attached for it, and the next machine what is on it', async () => {
+  test('a director mounts its attached etcd volume, and the data survives a move to another machine', async () => {
     const { machines, spec, home } = sandbox;
     const volume = { id: 'vol-1', gib: 1, attachedAs: '/dev/sdf' };
     const mount = (id: string) => inside(home, id, 'sh', '/usr/local/lib/zonewright/mount-disks', 'etcd');
@@ -235,7 +235,7 @@ install(session, archive, unpack(session, archive))`;
     const source = (id: string, folder = 'etcd') =>
       inside(home, id, 'findmnt', '-n', '-o', 'SOURCE,FSTYPE', `/var/lib/${folder}`);
     const boot = async (id: string) => {
-      sandbox.userData('i-c', cloudConfig(say(`${id} runs`)));
+      sandbox.userData('i-c', cloudConfig(echoToConsole(`${id} runs`)));
       await machines.boot({ ...spec('c'), instanceId: id });
       await consoleShows(machines, id, `${id} runs`);
       for (const [from, to] of [
@@ -248,13 +248,13 @@ install(session, archive, unpack(session, archive))`;
     };
     await boot('i-c');
     await start('i-c');
-    await assert.rejects(source('i-c'), 'a director without the mark has none, and starts all the same');
+    await assert.rejects(source('i-c'), 'without the marker file, the unit starts and mounts nothing');
     const mark = 'mkdir -p /etc/zonewright; touch /etc/zonewright/etcd-volume';
     await inside(home, 'i-c', 'sh', '-c', mark);
     await assert.rejects(mount('i-c'), /expected one that is empty, got: none/, 'it is not attached yet');
     await machines.volumes.attach('i-c', volume);
-    const secondName = () => inside(home, 'i-c', 'readlink', '-e', '/dev/sdf');
-    assert.equal(await secondName(), '/dev/nvme1n1\n');
+    const resolveAlias = () => inside(home, 'i-c', 'readlink', '-e', '/dev/sdf');
+    assert.equal(await resolveAlias(), '/dev/nvme1n1\n');
     await mount('i-c');
     await start('i-c');
     assert.match(await source('i-c'), /^\/dev\/nvme1n1\[\/etcd\] +ext4/);
@@ -263,7 +263,7 @@ install(session, archive, unpack(session, archive))`;
     await machines.powerCut('i-c');
     await machines.boot(spec('c'));
     await consoleShows(machines, 'i-c', 'Multi-User System');
-    assert.equal(await secondName(), '/dev/nvme1n1\n');
+    assert.equal(await resolveAlias(), '/dev/nvme1n1\n');
     await start('i-c');
     await mount('i-c');
     assert.equal(await inside(home, 'i-c', 'cat', '/var/lib/etcd/member'), 'kept\n');
@@ -273,11 +273,11 @@ install(session, archive, unpack(session, archive))`;
     await machines.volumes.attach('i-d', volume);
     await mount('i-d');
     assert.equal(await inside(home, 'i-d', 'cat', '/var/lib/etcd/member'), 'kept\n');
-    // Somebody else's disk is not formatted.
+    // A disk with another label is not formatted.
     const leave = 'umount /var/lib/etcd /var/lib/etcd-discovery /var/lib/zonewright/etcd-volume';
     await inside(home, 'i-d', 'sh', '-c', `${leave}; e2label /dev/nvme1n1 other`);
     await assert.rejects(mount('i-d'), /expected one that is empty, got: none/);
-    // Of two volumes with the label, neither is mounted.
+    // If two volumes have the label, neither is mounted.
     await machines.volumes.attach('i-d', { id: 'vol-2', gib: 1, attachedAs: '/dev/sdg' });
     const label = 'e2label /dev/sdf zonewright-etcd; mkfs.ext4 -q -L zonewright-etcd /dev/sdg';
     await inside(home, 'i-d', 'sh', '-ec', label);
@@ -288,7 +288,7 @@ install(session, archive, unpack(session, archive))`;
     await machines.volumes.remove(volume.id);
   });
 
-  test('what a killed owner leaves is found and removed', async () => {
+  test('the machines of a killed owner process are found and removed', async () => {
     const home = await mkdtemp(join(tmpdir(), 'zonewright-test-'));
     const args = [join(import.meta.dirname, 'machines-owner.ts'), home, sandbox.image];
     const owner = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });

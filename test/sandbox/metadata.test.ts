@@ -1,4 +1,4 @@
-/** The metadata service as EC2 documents it: sessions, paths, hop limit. */
+/** Tests the metadata service against EC2's documentation: sessions, paths and the hop limit. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { handleMetadataRequest, type MetadataResponse } from '../../sandbox/machines/metadata/handler.ts';
@@ -55,11 +55,11 @@ const source = (changes: Partial<InstanceMetadata> = {}): MetadataSource => ({
 
 describe('IMDSv2', () => {
   const tokens = new SessionTokens();
-  const ask = (method: string, path: string, headers = {}, from = source()): Promise<MetadataResponse> =>
+  const send = (method: string, path: string, headers = {}, from = source()): Promise<MetadataResponse> =>
     handleMetadataRequest({ method, path, headers, vpcId: 'vpc-one', address: '172.16.0.10' }, from, tokens);
   const get = async (path: string, changes: Partial<InstanceMetadata> = {}): Promise<MetadataResponse> => {
     const session = { [TOKEN]: tokens.issue('i-a', 60) };
-    return ask('GET', path, session, source(changes));
+    return send('GET', path, session, source(changes));
   };
   const body = async (path: string, changes?: Partial<InstanceMetadata>): Promise<string> => {
     const found = await get(path, changes);
@@ -69,22 +69,22 @@ describe('IMDSv2', () => {
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/configuring-instance-metadata-service.html
   test('a session starts with PUT and a lifetime between a second and six hours', async () => {
-    const granted = await ask('PUT', '/latest/api/token', { [TTL]: '21600' });
+    const granted = await send('PUT', '/latest/api/token', { [TTL]: '21600' });
     assert.equal(granted.status, 200);
     assert.equal(granted.headers?.[TTL], '21600');
     assert.ok(tokens.valid(String(granted.body), 'i-a'));
     for (const ttl of [undefined, '0', '21601', 'x', '-1']) {
-      assert.equal((await ask('PUT', '/latest/api/token', { [TTL]: ttl })).status, 400, ttl);
+      assert.equal((await send('PUT', '/latest/api/token', { [TTL]: ttl })).status, 400, ttl);
     }
-    assert.equal((await ask('GET', '/latest/api/token', { [TTL]: '60' })).status, 405);
+    assert.equal((await send('GET', '/latest/api/token', { [TTL]: '60' })).status, 405);
     assert.equal(
-      (await ask('PUT', '/latest/api/token', { [TTL]: '60', 'x-forwarded-for': '1.2.3.4' })).status,
+      (await send('PUT', '/latest/api/token', { [TTL]: '60', 'x-forwarded-for': '1.2.3.4' })).status,
       403,
     );
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-returns.html
-  test('nothing is said without a token, with one of another instance, or with an old one', async () => {
+  test('a missing, expired or other instance’s token is rejected', async () => {
     let now = 0;
     const aging = new SessionTokens(() => now);
     const token = aging.issue('i-a', 10);
@@ -93,13 +93,13 @@ describe('IMDSv2', () => {
     now = 10_000;
     assert.ok(!aging.valid(token, 'i-a'));
     const path = '/latest/meta-data/instance-id';
-    assert.equal((await ask('GET', path)).status, 401);
-    assert.equal((await ask('GET', path, { [TOKEN]: 'forged' })).status, 401);
-    assert.equal((await ask('GET', path, { [TOKEN]: tokens.issue('i-b', 60) })).status, 401);
-    assert.equal((await ask('POST', path, { [TOKEN]: tokens.issue('i-a', 60) })).status, 405);
+    assert.equal((await send('GET', path)).status, 401);
+    assert.equal((await send('GET', path, { [TOKEN]: 'forged' })).status, 401);
+    assert.equal((await send('GET', path, { [TOKEN]: tokens.issue('i-b', 60) })).status, 401);
+    assert.equal((await send('POST', path, { [TOKEN]: tokens.issue('i-a', 60) })).status, 405);
   });
 
-  test('who is no instance of the VPC learns nothing', async () => {
+  test('a caller that is not an instance in the VPC gets 404', async () => {
     const request = { method: 'PUT', path: '/latest/api/token', headers: { [TTL]: '60' } };
     for (const [vpcId, address] of [
       ['vpc-two', '172.16.0.10'],
@@ -113,7 +113,7 @@ describe('IMDSv2', () => {
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-retrieval.html
-  test('folders list their entries with and without a slash at the end', async () => {
+  test('directories list their entries with or without a trailing slash', async () => {
     for (const path of ['/latest/meta-data', '/latest/meta-data/', '/2021-03-23/meta-data/']) {
       const entries = (await body(path)).split('\n');
       for (const entry of ['ami-id', 'iam/', 'instance-id', 'network/', 'placement/', 'tags/']) {
@@ -127,7 +127,7 @@ describe('IMDSv2', () => {
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-categories.html
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-identity-documents.html
-  test('leaves say what EC2 says of the instance', async () => {
+  test('metadata paths return the instance’s attributes', async () => {
     const base = '/2021-03-23/meta-data';
     assert.equal(await body(`${base}/instance-id`), 'i-a');
     assert.equal(await body(`${base}/placement/region`), 'eu-central-1');
@@ -139,7 +139,7 @@ describe('IMDSv2', () => {
     assert.deepEqual([instanceId, region, accountId], ['i-a', 'eu-central-1', '123456789012']);
   });
 
-  test('what an instance does not have is not there', async () => {
+  test('unknown paths and attributes that the instance lacks return 404', async () => {
     for (const path of [
       '/latest/user-data',
       '/latest/meta-data/nonsense',
@@ -153,12 +153,12 @@ describe('IMDSv2', () => {
     const { instanceProfile: __, ...barer } = bare;
     const from = { ...source(), facts: async () => barer };
     const session = { [TOKEN]: tokens.issue('i-a', 60) };
-    assert.equal((await ask('GET', '/latest/meta-data/iam/info', session, from)).status, 404);
-    assert.equal((await ask('GET', '/latest/meta-data/public-ipv4', session, from)).status, 404);
+    assert.equal((await send('GET', '/latest/meta-data/iam/info', session, from)).status, 404);
+    assert.equal((await send('GET', '/latest/meta-data/public-ipv4', session, from)).status, 404);
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-add-user-data.html
-  test('user data come as the bytes that were given', async () => {
+  test('user data is returned byte for byte', async () => {
     const userData = Uint8Array.from([0, 255, 10, 128]);
     assert.deepEqual((await get('/latest/user-data', { userData })).body, userData);
   });
@@ -170,7 +170,7 @@ describe('IMDSv2', () => {
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html
-  test('a role’s credentials are handed out in the form the SDK reads', async () => {
+  test('a role’s credentials are returned in the format that the SDK reads', async () => {
     const base = '/latest/meta-data/iam/security-credentials/';
     assert.equal(await body(base), 'zone01-director');
     const credentials = JSON.parse(await body(`${base}zone01-director`));
@@ -181,7 +181,7 @@ describe('IMDSv2', () => {
   });
 });
 
-describe('the service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
+describe('the metadata service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   let network: ObservableNetwork;
   let service: MetadataService;
   const nested = 'zw14-nested';
@@ -210,7 +210,7 @@ describe('the service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-retrieval.html
-  test('instances are told apart by address, and groups do not filter it', async () => {
+  test('identifies instances by address and is not filtered by security groups', async () => {
     for (const [name, id] of [
       ['a', 'i-a'],
       ['b', 'i-b'],
@@ -222,7 +222,7 @@ describe('the service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root
     }
   });
 
-  test('an address that is not the interface’s own gets no answer', async () => {
+  test('does not respond to a spoofed source address', async () => {
     const namespace = network.machineNamespace('eni-a');
     await from(namespace, ['ip', 'addr', 'add', '172.16.0.70/32', 'dev', 'lo']);
     assert.equal(await from(namespace, [...put, '--interface', '172.16.0.70']), '');
@@ -230,17 +230,17 @@ describe('the service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_InstanceMetadataOptionsRequest.html: HttpPutResponseHopLimit
-  test('answers travel as many hops as the instance allows', async () => {
+  test('applies the instance’s hop limit to responses', async () => {
     await nest(network.machineNamespace('eni-a'), nested);
     const inside = `/run/netns/${nested}`;
-    assert.equal(await from(inside, put), '', 'one hop ends at the machine');
+    assert.equal(await from(inside, put), '', 'a hop limit of 1 does not reach a container');
     const [a, ...others] = model().interfaces;
     assert.ok(a);
     await network.apply(model({ interfaces: [{ ...a, metadataHopLimit: 2 }, ...others] }));
     assert.notEqual(await from(inside, put), '');
   });
 
-  test('it comes and goes with VPCs', async () => {
+  test('starts and stops listening as VPCs are created and deleted', async () => {
     const two = {
       ...model(),
       vpcs: [...model().vpcs, { id: 'vpc-two', cidrs: ['172.16.2.0/24'], internetGateway: false }],
@@ -254,14 +254,14 @@ describe('the service in a VPC', { skip: process.getuid?.() !== 0 && 'needs root
       ],
     };
     await network.apply(two);
-    // Nothing is known of this instance, but somebody answers.
+    // The instance is unknown, but the 404 shows that the service is listening.
     assert.match(await from(network.machineNamespace('eni-z'), put), /404/);
     await network.apply(model());
     assert.notEqual(await from(network.machineNamespace('eni-b'), put), '');
   });
 });
 
-/** A namespace behind a machine's, as a container on a bridge has: one more hop, translated to the machine's address. */
+/** Creates a namespace behind a machine's, like a container on a bridge: one more hop, with NAT. */
 async function nest(machine: string, name: string): Promise<void> {
   const script = `set -e
     ip netns add ${name}

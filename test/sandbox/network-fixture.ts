@@ -1,4 +1,4 @@
-/** A small model of two subnets and the commands that tests run in its namespaces. */
+/** A network model with two subnets, and helpers to run commands in its namespaces. */
 import { sandboxAddresses } from '../../sandbox/addresses.ts';
 import { CommandError, run } from '../../sandbox/network/commands.ts';
 import type { NetworkSettings } from '../../sandbox/network/internet.ts';
@@ -9,13 +9,13 @@ import type {
   SecurityRuleModel,
 } from '../../sandbox/network/model.ts';
 
-/** The last indexes: no sandbox that a person started is likely to have them. Each test file has its own. */
+/** Each test file has its own index. They are the highest, so a user's sandbox is unlikely to hold them. */
 export const ADDRESSES: SandboxAddresses = sandboxAddresses(15);
 export const METADATA_TEST_ADDRESSES: SandboxAddresses = sandboxAddresses(14);
 export const MACHINES_TEST_ADDRESSES: SandboxAddresses = sandboxAddresses(13);
 export const OWNER_TEST_ADDRESSES: SandboxAddresses = sandboxAddresses(12);
 
-/** Services nobody listens at, for tests that need none. */
+/** Network settings with fixed service addresses. Nothing listens on them unless a test does. */
 export const settings = (addresses: SandboxAddresses): NetworkSettings => ({
   addresses,
   awsEndpoint: { host: addresses.computer, port: 18_080 },
@@ -30,7 +30,7 @@ export const tcp = (port: number, peer: SecurityRuleModel['peer']): SecurityRule
   peer,
 });
 
-/** `a` in a public subnet with an Elastic IP, `b` and `c` in a private one; open towards the outside, shut from it. */
+/** `a` is in a public subnet with an Elastic IP, `b` and `c` are private. All egress is allowed, and no ingress. */
 export function model(changes: Partial<NetworkModel> = {}): NetworkModel {
   return {
     vpcs: [{ id: 'vpc-one', cidrs: ['172.16.0.0/23'], internetGateway: true }],
@@ -78,7 +78,7 @@ export function card(
   };
 }
 
-/** Runs a command in a namespace given by path; false when it fails or takes longer than `seconds`. */
+/** Runs a command in the namespace at a path. Returns false if it fails or takes longer than `seconds`. */
 export async function succeeds(namespace: string, command: readonly string[], seconds = 1): Promise<boolean> {
   try {
     await run('nsenter', [`--net=${namespace}`, 'timeout', String(seconds), ...command]);

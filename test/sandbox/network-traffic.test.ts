@@ -1,4 +1,4 @@
-/** Packets through real namespaces: what a model lets through, and what it does not. */
+/** Sends packets through real namespaces to test what a network model allows and blocks. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -17,17 +17,17 @@ import { openNetwork } from '../../sandbox/network/network.ts';
 import { machineConfig, nodeFacts } from '../agents/machine-fixture.ts';
 import { ADDRESSES, card, everything, model, settings, succeeds, tcp } from './network-fixture.ts';
 
-const HERE = '/proc/self/ns/net';
+const HOST_NAMESPACE = '/proc/self/ns/net';
 const POD = '10.200.1.5';
 const ECHO = `require('http').createServer((q, r) => r.end(q.socket.remoteAddress))
   .listen(Number(process.argv[1]), process.argv[2], () => console.log('listening'))`;
 
-describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
+describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   let network: Network;
   const listeners: ChildProcess[] = [];
   const at = (name: string): string => network.machineNamespace(`eni-${name}`);
 
-  /** A server in a namespace that answers with the address it was reached from. */
+  /** Starts a server in a namespace that responds with the client's address. */
   const listen = async (namespace: string, port: number, address = '0.0.0.0'): Promise<void> => {
     const args = [`--net=${namespace}`, process.execPath, '-e', ECHO, String(port), address];
     const child = spawn('nsenter', args, { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -40,7 +40,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
   };
   const fetchFrom = (namespace: string, url: string, ...more: string[]): Promise<string | undefined> =>
     get(10, namespace, url, more);
-  /** For what is expected to be dropped: waits as long as a packet could need, and no longer. */
+  /** Like `fetchFrom`, with a short timeout, for requests that should be dropped. */
   const refusedFrom = (namespace: string, url: string, ...more: string[]): Promise<string | undefined> =>
     get(0.7, namespace, url, more);
   const withIngress = (...ingress: NetworkModel['securityGroups'][number]['ingress']): NetworkModel =>
@@ -58,17 +58,17 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     for (const child of listeners) child.kill('SIGKILL');
     await network.destroy();
     assert.deepEqual(await namespacesOf(ADDRESSES.index), []);
-    assert.equal(await succeeds(HERE, ['ip', 'link', 'show', `zw${ADDRESSES.index}`]), false);
+    assert.equal(await succeeds(HOST_NAMESPACE, ['ip', 'link', 'show', `zw${ADDRESSES.index}`]), false);
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html
-  test('groups refuse what no rule names, between subnets and inside one', async () => {
+  test('security groups drop traffic that no rule allows, within and between subnets', async () => {
     await network.apply(model());
     assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined);
     assert.equal(await refusedFrom(at('b'), 'http://172.16.0.71'), undefined);
   });
 
-  test('a network ACL judges each packet at the edge of its subnet by its first entry that matches', async () => {
+  test('a network ACL applies its first matching entry to each packet that crosses the subnet boundary', async () => {
     const open = withIngress(everything('0.0.0.0/0'));
     const withAcl = (...acl: AclEntryModel[]) =>
       network.apply({
@@ -84,9 +84,13 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
     await withAcl(web, all, out);
     assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined);
-    assert.equal(await fetchFrom(at('b'), 'http://172.16.0.71'), '172.16.0.70', 'inside it');
+    assert.equal(
+      await fetchFrom(at('b'), 'http://172.16.0.71'),
+      '172.16.0.70',
+      'the ACL does not apply within the subnet',
+    );
     await withAcl(all);
-    assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined, 'no answer leaves');
+    assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined, 'the response is blocked');
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/security-group-rules.html
@@ -94,10 +98,10 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     await network.apply(withIngress(tcp(80, { securityGroupId: 'sg-one' })));
     assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
     assert.equal(await fetchFrom(at('b'), 'http://172.16.0.71'), '172.16.0.70');
-    assert.equal(await refusedFrom(HERE, 'http://198.19.30.10'), undefined);
+    assert.equal(await refusedFrom(HOST_NAMESPACE, 'http://198.19.30.10'), undefined);
   });
 
-  test('the sender’s groups count as the receiver’s do', async () => {
+  test('the sender’s egress rules apply too', async () => {
     const open = withIngress(tcp(80, { cidr: '0.0.0.0/0' })).securityGroups[0];
     assert.ok(open);
     await network.apply(model({ securityGroups: [{ ...open, egress: [everything('172.16.0.70/32')] }] }));
@@ -106,17 +110,17 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/vpc-eips.html
-  test('the computer enters by an Elastic IP, and only there', async () => {
+  test('the host reaches a machine only through its Elastic IP', async () => {
     await network.apply(withIngress(tcp(80, { cidr: '0.0.0.0/0' })));
-    assert.equal(await fetchFrom(HERE, 'http://198.19.30.10'), ADDRESSES.computer);
-    assert.equal(await refusedFrom(HERE, 'http://198.19.30.11'), undefined);
-    // Not even from the namespace that the computer's route ends in.
+    assert.equal(await fetchFrom(HOST_NAMESPACE, 'http://198.19.30.10'), ADDRESSES.computer);
+    assert.equal(await refusedFrom(HOST_NAMESPACE, 'http://198.19.30.11'), undefined);
+    // The private address is not reachable from the internet namespace either.
     assert.equal(await refusedFrom(network.internetNamespace(), 'http://172.16.0.10'), undefined);
     const route = await run('ip', ['route', 'get', '172.16.0.10'], { lenient: true });
     assert.doesNotMatch(route, new RegExp(`zw${ADDRESSES.index}`));
   });
 
-  test('another computer of the same network reaches nothing of it', async () => {
+  test('another host on the same network cannot reach the sandbox', async () => {
     const { index, computer } = ADDRESSES;
     const stranger = `zw${index}-stranger`;
     const [here, there] = [`zws${index}h`, `zws${index}t`];
@@ -135,9 +139,9 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
       served.listen(0, '0.0.0.0');
       await once(served, 'listening');
       const { port } = served.address() as { port: number };
-      const way = namespacePath(stranger);
-      assert.equal(await fetchFrom(way, `http://203.0.113.1:${port}`), 'ours');
-      assert.equal(await refusedFrom(way, `http://${computer}:${port}`), undefined);
+      const namespace = namespacePath(stranger);
+      assert.equal(await fetchFrom(namespace, `http://203.0.113.1:${port}`), 'ours');
+      assert.equal(await refusedFrom(namespace, `http://${computer}:${port}`), undefined);
     } finally {
       served.close();
       await run('ip', ['link', 'del', here]);
@@ -145,7 +149,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     }
   });
 
-  test('a machine reaches the AWS front with its Elastic IP, and no other port of the computer', async () => {
+  test('a machine reaches the AWS API proxy from its Elastic IP, and no other port of the host', async () => {
     const served = createServer((request, response) => response.end(request.socket.remoteAddress));
     const { port } = settings(ADDRESSES).awsEndpoint;
     served.listen(port, ADDRESSES.computer);
@@ -156,20 +160,20 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.equal(
       await refusedFrom(at('b'), 'http://198.18.255.1'),
       undefined,
-      'no route leads out of its subnet',
+      'the private subnet has no default route',
     );
     served.close();
   });
 
-  test('what lies outside the sandbox gets no packet, although machines have a route to the internet', async () => {
+  test('no packet leaves the sandbox, although machines have a route to the internet gateway', async () => {
     const outside = '203.0.113.7';
     const received = (): number =>
       Number(readFileSync(`/sys/class/net/zw${ADDRESSES.index}/statistics/rx_packets`, 'utf8'));
     await run('ip', ['addr', 'add', `${outside}/32`, 'dev', 'lo']);
     try {
-      await listen(HERE, 8099, outside);
+      await listen(HOST_NAMESPACE, 8099, outside);
       await network.apply(model());
-      assert.equal(await fetchFrom(HERE, `http://${outside}:8099`), outside);
+      assert.equal(await fetchFrom(HOST_NAMESPACE, `http://${outside}:8099`), outside);
       const before = received();
       assert.equal(await refusedFrom(at('a'), `http://${outside}:8099`), undefined);
       assert.equal(received(), before);
@@ -179,7 +183,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/vpc-nat-gateway.html
-  test('a NAT gateway lends its address once it is available', async () => {
+  test('a NAT gateway translates to its public address once it is available', async () => {
     const gateway = {
       id: 'nat-one',
       subnetId: 'subnet-public',
@@ -193,14 +197,18 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.equal(await refusedFrom(at('b'), 'http://198.19.30.10'), undefined);
     await network.apply({ ...open, natGateways: [{ ...gateway, available: true }] });
     assert.equal(await fetchFrom(at('b'), 'http://198.19.30.10'), '198.19.30.20');
-    assert.equal(await refusedFrom(HERE, 'http://198.19.30.20'), undefined, 'nothing comes in by it');
+    assert.equal(
+      await refusedFrom(HOST_NAMESPACE, 'http://198.19.30.20'),
+      undefined,
+      'the gateway accepts no inbound connections',
+    );
     await network.apply(open);
     assert.equal(await refusedFrom(at('b'), 'http://198.19.30.10'), undefined);
   });
 
-  test('a pod gets out of the zone by its node’s address, and keeps its own inside', async () => {
-    const lent = { id: 'nat-one', subnetId: 'subnet-public', privateIp: '172.16.0.5', available: true };
-    const natGateways = [{ ...lent, publicIp: '198.19.30.20' }];
+  test('pod traffic is masqueraded when it leaves the zone, and keeps the pod’s address inside it', async () => {
+    const gateway = { id: 'nat-one', subnetId: 'subnet-public', privateIp: '172.16.0.5', available: true };
+    const natGateways = [{ ...gateway, publicIp: '198.19.30.20' }];
     const routes = [
       { destination: '0.0.0.0/0', target: { kind: 'nat-gateway', id: 'nat-one' } as const },
       { destination: '10.200.1.0/24', target: { kind: 'interface', id: 'eni-b' } as const },
@@ -223,7 +231,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyNetworkInterfaceAttribute.html: SourceDestCheck
-  test('a pod range is reached by its interface, once source/destination check is off', async () => {
+  test('a pod CIDR is routed through its interface once the source/destination check is off', async () => {
     const routes = [{ destination: '10.200.1.0/24', target: { kind: 'interface', id: 'eni-b' } as const }];
     const routeTables = ['rtb-public', 'rtb-private'].map((id) => ({ id, vpcId: 'vpc-one', routes }));
     const open = { ...withIngress(tcp(80, { cidr: '0.0.0.0/0' })), routeTables };
@@ -269,7 +277,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html
-  test('the resolver answers at 169.254.169.253 and base + 2, from any subnet, past the groups', async () => {
+  test('the resolver responds at 169.254.169.253 and the VPC base + 2, regardless of security groups', async () => {
     const script = `const s = require('dgram').createSocket('udp4');
       s.on('message', (m, r) => s.send('answer', r.port, r.address)).bind(53, '198.18.255.54', () => console.log('up'))`;
     const child = spawn('nsenter', [`--net=${network.internetNamespace()}`, process.execPath, '-e', script]);
@@ -278,23 +286,23 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     await network.apply(
       model({ securityGroups: [{ id: 'sg-one', vpcId: 'vpc-one', ingress: [], egress: [] }] }),
     );
-    const ask = `const s = require('dgram').createSocket('udp4'); s.send('?', 53, process.argv[1]);
+    const queryScript = `const s = require('dgram').createSocket('udp4'); s.send('?', 53, process.argv[1]);
       s.on('message', (m) => { console.log(String(m)); process.exit() }); setTimeout(() => process.exit(1), 700)`;
     for (const address of ['169.254.169.253', '172.16.0.2']) {
-      assert.ok(await succeeds(at('b'), [process.execPath, '-e', ask, address], 3), address);
+      assert.ok(await succeeds(at('b'), [process.execPath, '-e', queryScript, address], 3), address);
     }
-    assert.equal(await succeeds(at('a'), [process.execPath, '-e', ask, '198.18.255.54'], 3), false);
+    assert.equal(await succeeds(at('a'), [process.execPath, '-e', queryScript, '198.18.255.54'], 3), false);
   });
 
   test('name servers can be bound to any address of their block', async () => {
     await network.apply(model());
     await listen(network.internetNamespace(), 53, '198.19.31.77');
     await listen(network.internetNamespace(), 53, ROOT_NAME_SERVER_ADDRESS);
-    assert.equal(await fetchFrom(HERE, 'http://198.19.31.77:53'), ADDRESSES.computer);
+    assert.equal(await fetchFrom(HOST_NAMESPACE, 'http://198.19.31.77:53'), ADDRESSES.computer);
     assert.equal(await fetchFrom(at('a'), `http://${ROOT_NAME_SERVER_ADDRESS}:53`), '198.19.30.10');
   });
 
-  test('a cut link swallows packets until it is up again, whatever is applied meanwhile', async () => {
+  test('a link that is down drops packets until it is set up again, even if the model changes', async () => {
     const open = withIngress(tcp(80, { cidr: '0.0.0.0/0' }));
     await network.apply(open);
     await network.setLink('eni-b', false);
@@ -308,7 +316,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
   });
 
-  test('an interface that is gone leaves no namespace, link or rule', async () => {
+  test('a deleted interface leaves no namespace, link or rule', async () => {
     await network.apply(model({ interfaces: model().interfaces.slice(0, 2) }));
     assert.equal((await namespacesOf(ADDRESSES.index)).includes('zw15-eni-c'), false);
     const links = await run('ip', ['-n', 'zw15-vpc-one', '-br', 'link']);
@@ -318,7 +326,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.doesNotMatch(rules, /detached/);
   });
 
-  test('a model that cannot be carried out leaves the one before in force', async () => {
+  test('the previous model stays in effect if a new one cannot be applied', async () => {
     const open = withIngress(tcp(80, { cidr: '0.0.0.0/0' }));
     await network.apply(open);
     const wrong = card('e', '172.16.0.73', 'subnet-private', { macAddress: 'not-an-address' });
@@ -334,7 +342,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.ok(await succeeds(at('e'), ['ip', 'route', 'get', '172.16.0.70']));
   });
 
-  test('a renewed namespace holds nothing of what was made in it', async () => {
+  test('a renewed machine namespace has none of its old links', async () => {
     await network.apply(withIngress(tcp(80, { cidr: '0.0.0.0/0' })));
     await run('nsenter', [`--net=${at('c')}`, 'ip', 'link', 'add', 'left0', 'type', 'bridge']);
     await network.renewMachine?.('eni-c');
@@ -342,7 +350,7 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     assert.equal(await fetchFrom(at('c'), 'http://172.16.0.70'), '172.16.0.71');
   });
 
-  test('a second owner starts from nothing', async () => {
+  test('reopening the network removes the previous owner’s namespaces', async () => {
     network = await openNetwork(settings(ADDRESSES));
     assert.deepEqual(await namespacesOf(ADDRESSES.index), ['zw15-inet']);
     assert.equal(network.internetNamespace(), namespacePath('zw15-inet'));

@@ -1,4 +1,4 @@
-/** What a model comes down to: text of rules and commands, without running any. */
+/** Tests the nftables rules and `ip` commands that a network model renders to, without running them. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { cidrContains, prefixLength, subnetAddress } from '../../sandbox/network/addresses.ts';
@@ -11,12 +11,12 @@ import { renderNetwork } from '../../sandbox/network/render.ts';
 import { renderRouter } from '../../sandbox/network/router.ts';
 import { ADDRESSES, card, everything, model, settings, tcp } from './network-fixture.ts';
 
-const NOBODY: ReadonlySet<string> = new Set();
+const NO_LINKS_DOWN: ReadonlySet<string> = new Set();
 const router = (
   changes: Partial<NetworkModel> = {},
 ): { readonly rules: string; readonly commands: string[] } => {
-  const made = model(changes);
-  const plan = renderRouter(made, made.vpcs[0]!, ADDRESSES.index, NOBODY);
+  const network = model(changes);
+  const plan = renderRouter(network, network.vpcs[0]!, ADDRESSES.index, NO_LINKS_DOWN);
   return { rules: plan.ruleset, commands: plan.steps.map((step) => step.add) };
 };
 const withRoute = (route: RouteModel, changes: Partial<NetworkModel> = {}): string[] => {
@@ -41,7 +41,7 @@ describe('addresses', () => {
     assert.ok(!cidrContains('172.16.0.0/23', '172.16.2.0/26'));
   });
 
-  test('of links lie in shared address space, and differ', () => {
+  test('of links are distinct and in the shared address space (100.64.0.0/10)', () => {
     const { internet, router: other } = linkAddresses('vpc-0123456789abcdef0');
     assert.ok(
       cidrContains('100.64.0.0/10', `${internet}/32`) && cidrContains('100.64.0.0/10', `${other}/32`),
@@ -50,7 +50,7 @@ describe('addresses', () => {
     assert.notEqual(internet, linkAddresses('vpc-0123456789abcdef1').internet);
   });
 
-  test('links’ names fit the kernel', () => {
+  test('link names fit the kernel’s 15-character limit', () => {
     for (const name of [interfaceLink('eni-0123456789abcdef0'), natLink('nat-0123456789abcdef0')]) {
       assert.ok(name.length <= 15, name);
     }
@@ -59,14 +59,14 @@ describe('addresses', () => {
 
 describe('routes', () => {
   // https://docs.aws.amazon.com/vpc/latest/userguide/VPC_Internet_Gateway.html
-  test('lead to gateways that are attached', () => {
+  test('use the internet gateway only if it is attached', () => {
     const route = { destination: '0.0.0.0/0', target: { kind: 'internet-gateway' } } as const;
     assert.match(withRoute(route)[0] ?? '', /^route replace 0\.0\.0\.0\/0 via 100\.\S+ dev inet0 onlink/);
     const vpcs = [{ ...model().vpcs[0]!, internetGateway: false }];
     assert.match(withRoute(route, { vpcs })[0] ?? '', /^route replace blackhole 0\.0\.0\.0\/0/);
   });
 
-  test('lead through NAT gateways that are available and reach the internet themselves', () => {
+  test('use a NAT gateway only if it is available and in a public subnet', () => {
     const gateway = {
       id: 'nat-one',
       subnetId: 'subnet-public',
@@ -82,12 +82,12 @@ describe('routes', () => {
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/subnet-route-tables.html
-  test('inside the VPC never win over the local one', () => {
+  test('inside the VPC’s CIDR never override the local route', () => {
     const route = { destination: '172.16.0.0/26', target: { kind: 'blackhole' } } as const;
     assert.deepEqual(withRoute(route), []);
   });
 
-  test('to an interface that is gone swallow packets', () => {
+  test('to a deleted interface become blackholes', () => {
     const to = (id: string): string =>
       withRoute({ destination: '10.200.0.0/24', target: { kind: 'interface', id } })[0] ?? '';
     assert.match(to('eni-b'), /via 172\.16\.0\.70 dev e-eni-b onlink/);
@@ -96,7 +96,7 @@ describe('routes', () => {
 });
 
 describe('security groups', () => {
-  test('become matches by protocol, port and peer', () => {
+  test('are rendered as matches on protocol, port and peer', () => {
     assert.equal(withRule(tcp(443, { cidr: '10.0.0.0/8' })), 'ip saddr 10.0.0.0/8 tcp dport 443 accept');
     assert.equal(
       withRule(tcp(80, { securityGroupId: 'sg-one' })),
@@ -113,15 +113,15 @@ describe('security groups', () => {
     );
   });
 
-  test('that name a group which is gone admit nobody', () => {
+  test('allow no traffic through a reference to a deleted group', () => {
     assert.equal(withRule(tcp(80, { securityGroupId: 'sg-gone' })), '');
     const interfaces = [card('a', '172.16.0.10', 'subnet-public', { securityGroupIds: ['sg-gone'] })];
     assert.match(router({ interfaces }).rules, /chain in-eni-a \{\s+drop\s+\}/);
   });
 });
 
-describe('the internet', () => {
-  test('knows the Elastic IPs of VPCs whose gateway is attached', () => {
+describe('the internet namespace', () => {
+  test('routes the Elastic IPs of VPCs with an attached internet gateway', () => {
     const commands = (changes: Partial<NetworkModel>): string =>
       renderInternet(model(changes), settings(ADDRESSES))
         .steps.map((step) => step.add)
@@ -129,22 +129,22 @@ describe('the internet', () => {
     assert.match(commands({}), /route replace 198\.19\.30\.10\/32 via 100\.\S+ dev v-vpc-one onlink/);
     const vpcs = [{ ...model().vpcs[0]!, internetGateway: false }];
     assert.doesNotMatch(commands({ vpcs }), /198\.19\.30\.10/);
-    assert.doesNotMatch(commands({}), /default/, 'it has no way out');
+    assert.doesNotMatch(commands({}), /default/, 'there is no default route');
   });
 
-  test('cannot be given a service that no namespace reaches', async () => {
+  test('rejects a service address that namespaces cannot reach', async () => {
     const loopback = { ...settings(ADDRESSES), temporal: { host: '127.0.0.1', port: 7233 } };
     await assert.rejects(openNetwork(loopback), /service address "127\.0\.0\.1": expected an IPv4 address/);
   });
 });
 
-describe('a change', () => {
-  test('gives the same text for the same model', () => {
-    const text = (): string => JSON.stringify(renderNetwork(model(), settings(ADDRESSES), NOBODY));
+describe('applying a model', () => {
+  test('renders the same text for the same model', () => {
+    const text = (): string => JSON.stringify(renderNetwork(model(), settings(ADDRESSES), NO_LINKS_DOWN));
     assert.equal(text(), text());
   });
 
-  test('comes down to the commands that differ, the old ones taken back in reverse', () => {
+  test('runs only the commands that differ, and undoes old ones in reverse order', () => {
     const step = (n: number): { readonly add: string; readonly remove: string } => ({
       add: `+${n}`,
       remove: `-${n}`,
@@ -153,7 +153,7 @@ describe('a change', () => {
     assert.deepEqual(diffSteps([step(1)], [step(1)]), []);
   });
 
-  test('replaces a route in one go', () => {
+  test('replaces a route with a single command', () => {
     const before = { add: 'route replace 0.0.0.0/0 via a', remove: 'route del 0.0.0.0/0' };
     const after = { add: 'route replace blackhole 0.0.0.0/0', remove: 'route del 0.0.0.0/0' };
     assert.deepEqual(diffSteps([before], [after]), [after.add]);

@@ -1,4 +1,4 @@
-/** Small services for the supervisor to run; as a program, the server itself: `<port> [die | silent | parent]`. */
+/** Test services for the supervisor. Run as a program, this file is the server: `<port> [die | silent | parent]`. */
 import { createServer } from 'node:http';
 import { spawn } from 'node:child_process';
 import { fetch } from 'undici';
@@ -29,7 +29,7 @@ if (import.meta.main) {
     console.error('the disk is on fire');
     process.exit(3);
   }
-  // A process that the state file does not know.
+  // Start a process that is not in the state file.
   if (behaviour === 'parent') spawn('sleep', ['1000'], { stdio: 'ignore', detached: true });
   if (behaviour === 'silent') setInterval(() => {}, 1_000);
   else createServer((_request, response) => response.end('ready')).listen(Number(port), '127.0.0.1');

@@ -50,10 +50,10 @@ async function assertNothingLeft(index: number | undefined): Promise<void> {
 }
 
 describe('up()', { timeout: 60_000 }, () => {
-  test('starts services in order, writes private state, and status() tells how they are', async () => {
+  test('starts services in order and writes private state files, and status() reports the processes', async () => {
     const ports = [await freePort(), await freePort()] as const;
-    const said: string[] = [];
-    const onProgress = ({ step, state }: SandboxProgress) => void said.push(`${step} ${state}`);
+    const events: string[] = [];
+    const onProgress = ({ step, state }: SandboxProgress) => void events.push(`${step} ${state}`);
     const state = await start([httpService('one', ports[0])], {
       workers: [httpService('two', ports[1])],
       onProgress,
@@ -61,7 +61,7 @@ describe('up()', { timeout: 60_000 }, () => {
 
     const steps = ['tools', 'one', 'environment', 'two'];
     assert.deepEqual(
-      said,
+      events,
       steps.flatMap((step) => [`${step} running`, `${step} done`]),
     );
     assert.deepEqual(readState(home), state);
@@ -82,20 +82,23 @@ describe('up()', { timeout: 60_000 }, () => {
     assert.ok(!JSON.stringify(now).includes(state.secretAccessKey));
   });
 
-  test('refuses when it is up already', async () => {
+  test('refuses to start a sandbox that is already up', async () => {
     await start([httpService('one', await freePort())]);
-    await assert.rejects(start([]), { code: 'already-up', exitCode: 2, message: /it is up \(one\)/ });
+    await assert.rejects(start([]), { code: 'already-up', exitCode: 2, message: /it is already up \(one\)/ });
     assert.equal((await status({ home })).state, 'up');
   });
 
-  test('starts again what has died and was outlived by what it knows, beside the rest', async () => {
+  test('restarts a dead service if its state is not lost, and keeps the others running', async () => {
     const one = httpService('one', await freePort());
     const two = { ...httpService('two', await freePort()), outlived: true } as const;
     const first = await start([one], { workers: [two] });
     const [kept, died] = first.processes;
     assert.ok(kept && died);
     await terminateProcesses([died], 0);
-    assert.equal((await status({ home })).repair, '"zonewright sandbox up" starts two again beside the rest');
+    assert.equal(
+      (await status({ home })).repair,
+      '"zonewright sandbox up" restarts two and keeps the other processes running',
+    );
     const again = await start([one], { workers: [two] });
     assert.deepEqual(
       again.processes.map(({ name }) => name),
@@ -109,34 +112,35 @@ describe('up()', { timeout: 60_000 }, () => {
     await terminateProcesses([kept], 0);
     assert.match(
       (await status({ home })).repair ?? '',
-      /^"zonewright sandbox down", then "up": what one knew/,
+      /^"zonewright sandbox down", then "up": the account state held by one is lost/,
     );
     await assert.rejects(start([one], { workers: [two] }), {
       code: 'already-up',
-      message: /it is up \(two\) but for one, which cannot be started again alone, .*sandbox down/,
+      message:
+        /it is already up \(two\) except for one, which cannot be restarted separately; .*sandbox down/,
     });
   });
 
-  test('takes down what it had started when a service dies, and quotes its log', async () => {
+  test('stops the started services if one exits, and quotes its log', async () => {
     const servers = [httpService('one', await freePort()), httpService('two', await freePort(), 'die')];
     await assert.rejects(start(servers), {
       code: 'start-failed',
       exitCode: 1,
-      message: 'Cannot start two: it ended; its log ends with:\nthe disk is on fire',
+      message: 'Cannot start two: it exited; its log ends with:\nthe disk is on fire',
     });
     await assertNothingLeft(undefined);
   });
 
-  test('gives up on a service that stays silent', async () => {
+  test('times out on a service that never becomes ready', async () => {
     const servers = [httpService('mute', await freePort(), 'silent')];
     await assert.rejects(start(servers), {
       code: 'start-failed',
-      message: /mute: it did not answer within 0.6 s/,
+      message: /mute: it was not ready within 0.6 s/,
     });
     await assertNothingLeft(undefined);
   });
 
-  test('says that a command is not there', async () => {
+  test('reports a command that does not exist', async () => {
     const absent: Service = {
       ...httpService('absent', 1),
       launch: () => ({ command: '/nowhere/server', args: [] }),
@@ -178,7 +182,7 @@ describe('up()', { timeout: 60_000 }, () => {
 });
 
 describe('down()', { timeout: 60_000 }, () => {
-  test('ends exactly its own processes and keeps images, which reset() removes', async () => {
+  test('stops only its own processes and keeps images, which reset() removes', async () => {
     const bystander = spawn('sleep', ['1000'], { stdio: 'ignore' });
     try {
       const { processes, addresses } = await start([httpService('one', await freePort())]);
@@ -197,7 +201,7 @@ describe('down()', { timeout: 60_000 }, () => {
     }
   });
 
-  test('leaves alone a process that took the pid of one that died', async () => {
+  test('does not kill a process that has reused a service’s pid', async () => {
     const { processes } = await start([httpService('one', await freePort())]);
     const bystander = spawn('sleep', ['1000'], { stdio: 'ignore' });
     try {
@@ -212,7 +216,7 @@ describe('down()', { timeout: 60_000 }, () => {
     }
   });
 
-  test('finds children and mounts and loop devices after the state file is lost', async () => {
+  test('finds child processes, mounts and loop devices without the state file', async () => {
     const { processes, addresses } = await start([httpService('parent', await freePort(), 'parent')]);
     while (markedProcesses(home).length < 2) await sleep(20);
     mkdirSync(join(home, 'mounted'));
@@ -232,7 +236,7 @@ describe('down()', { timeout: 60_000 }, () => {
     await assertNothingLeft(addresses.index);
   });
 
-  test('cleans up after an up() that was killed half way', async () => {
+  test('cleans up after an up() that was killed halfway', async () => {
     const script = `
       import { up } from ${JSON.stringify(join(import.meta.dirname, '../../sandbox/up.ts'))};
       import { httpService } from ${JSON.stringify(join(import.meta.dirname, 'supervisor-services.ts'))};
@@ -254,7 +258,7 @@ describe('down()', { timeout: 60_000 }, () => {
     await assertNothingLeft(undefined);
   });
 
-  test('is not confused by the mark of another sandbox', async () => {
+  test('does not kill a process with another sandbox’s marker', async () => {
     const other = spawn('sleep', ['1000'], {
       stdio: 'ignore',
       env: { ...process.env, [PROCESS_MARKER_VARIABLE]: `${home}-other` },
@@ -269,7 +273,7 @@ describe('down()', { timeout: 60_000 }, () => {
   });
 });
 
-test('endProcesses() kills what does not heed SIGTERM', { timeout: 10_000 }, async () => {
+test('terminateProcesses() kills a process that ignores SIGTERM', { timeout: 10_000 }, async () => {
   const script = `process.on('SIGTERM', () => {}); setInterval(() => {}, 1000); console.log('ready');`;
   const stubborn = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = once(stubborn, 'close');
@@ -280,14 +284,14 @@ test('endProcesses() kills what does not heed SIGTERM', { timeout: 10_000 }, asy
   assert.deepEqual(await ended, [null, 'SIGKILL']);
 });
 
-test('status() sees that a process has died', async () => {
+test('status() reports a dead process', async () => {
   const { processes } = await start([httpService('one', await freePort())]);
   process.kill(processes[0]?.pid ?? 0, 'SIGKILL');
   while (processes.some(isAlive)) await sleep(20);
   const now = await status({ home });
   assert.equal(now.state, 'partly');
   assert.equal(now.processes[0]?.alive, false);
-  assert.match(now.repair ?? '', /^"zonewright sandbox up" makes a new one/);
+  assert.match(now.repair ?? '', /^"zonewright sandbox up" creates a new sandbox/);
 });
 
 test('checkComputer() refuses other systems, other users and full disks, and names the alternative', () => {

@@ -17,48 +17,51 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** Notes what apt is asked for instead of asking it; `answer` may fail. */
-function recorder(answer: (args: readonly string[]) => void = () => {}) {
-  const asked: string[] = [];
+/** Records apt commands instead of running them. `onRun` can throw to simulate a failure. */
+function recorder(onRun: (args: readonly string[]) => void = () => {}) {
+  const commands: string[] = [];
   let running = 0;
   let together = 0;
   const context: BuildContext = {
     platform: { os: 'linux', arch: 'amd64' },
     signal: undefined,
     report: () => {},
-    obtainDependency: () => Promise.reject(new Error('nothing is needed')),
+    obtainDependency: () => Promise.reject(new Error('no dependency is expected')),
     run: async (command, args) => {
-      asked.push(`${command} ${args[0]} ${args.at(-1)}`);
+      commands.push(`${command} ${args[0]} ${args.at(-1)}`);
       together = Math.max(together, ++running);
       await sleep(30);
       running -= 1;
-      answer(args);
+      onRun(args);
       return '';
     },
   };
-  return { context, asked, together: () => together };
+  return { context, asked: commands, together: () => together };
 }
 
-test('packages that are there are not asked for, others are named', async () => {
-  const { context, asked } = recorder();
+test('installed packages are skipped, and missing ones are listed', async () => {
+  const { context, asked: commands } = recorder();
   assert.deepEqual(await missingPackages(['bash', 'zonewright-none', 'coreutils']), ['zonewright-none']);
   await installPackages(['bash', 'coreutils'], context);
-  assert.deepEqual(asked, []);
+  assert.deepEqual(commands, []);
 });
 
-test('lists are read when an installation fails, and it is tried once more', async () => {
+test('a failed installation is retried after apt-get update', async () => {
   let failures = 1;
-  const { context, asked } = recorder(([verb]) => {
+  const { context, asked: commands } = recorder(([verb]) => {
     if (verb === 'install' && failures-- > 0) throw new Error('Unable to locate package');
   });
   await installPackages(['zonewright-none'], context);
   const install = 'apt-get install zonewright-none';
-  assert.deepEqual([asked[0], asked[1]?.slice(0, 14), asked[2]], [install, 'apt-get update', install]);
+  assert.deepEqual(
+    [commands[0], commands[1]?.slice(0, 14), commands[2]],
+    [install, 'apt-get update', install],
+  );
 });
 
-test('installations at once follow each other, because apt does not wait for its own lists', async () => {
-  const { context, asked, together } = recorder();
+test('concurrent installations are serialized, because apt does not wait for the lock on its package lists', async () => {
+  const { context, asked: commands, together } = recorder();
   await Promise.all(['one', 'two', 'three'].map((name) => installPackages([`zonewright-${name}`], context)));
-  assert.equal(asked.length, 3);
+  assert.equal(commands.length, 3);
   assert.equal(together(), 1);
 });

@@ -43,7 +43,7 @@ let journal: string;
 const path = process.env['PATH'];
 const none = () => undefined;
 const obtain = (tool: Tool) => obtainTool(tool, none, { onProgress: () => {} });
-const madeTimes = () => (existsSync(journal) ? readFileSync(journal, 'utf8').trim().split('\n').length : 0);
+const buildCount = () => (existsSync(journal) ? readFileSync(journal, 'utf8').trim().split('\n').length : 0);
 const cacheEntries = () => {
   const tools = join(folder, 'cache', 'tools', 'toy');
   return existsSync(tools) ? readdirSync(tools) : [];
@@ -74,7 +74,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-describe('obtainTool() looks in order', () => {
+describe('obtainTool()', () => {
   test('the environment variable wins over PATH', async () => {
     putOnPath('bin', '2.1.0');
     const mine = join(folder, 'mine');
@@ -83,7 +83,7 @@ describe('obtainTool() looks in order', () => {
     assert.equal(await obtain(toyTool({ journal })), mine);
   });
 
-  test('a variable that names no file is an error that says so', async () => {
+  test('a variable that points at a missing file is an error', async () => {
     process.env['ZONEWRIGHT_TOY'] = '/nowhere/toy';
     await assert.rejects(obtain(toyTool()), {
       name: 'ToolUnavailableError',
@@ -92,36 +92,36 @@ describe('obtainTool() looks in order', () => {
     });
   });
 
-  test('the right version on PATH is taken behind a wrong one', async () => {
+  test('the right version on PATH is found even after a wrong one', async () => {
     const right = putOnPath('right', '2.1.0');
     putOnPath('wrong', '2.0.9');
     assert.equal(await obtain(toyTool({ journal })), right);
-    assert.equal(madeTimes(), 0);
+    assert.equal(buildCount(), 0);
   });
 
-  test('what goes into an image is never what PATH has, whatever version that says', async () => {
+  test('a tool for an image is never taken from PATH, even if the version matches', async () => {
     const onPath = putOnPath('right', '2.1.0');
     const baked = await obtainTool(toyTool({ journal }), none, { pinned: true, onProgress: () => {} });
     assert.notEqual(baked, onPath);
-    assert.equal(madeTimes(), 1);
+    assert.equal(buildCount(), 1);
   });
 
-  test('a wrong version on PATH is ignored and the tool is made once', async () => {
+  test('a wrong version on PATH is ignored and the tool is built once', async () => {
     putOnPath('wrong', '2.0.9');
     const tool = toyTool({ journal });
     assert.equal(await locateTool(tool, none), undefined);
     const first = await obtain(tool);
     assert.equal(await runCommand(first, []), 'toy version 2.1.0\n');
     assert.equal(await obtain(tool), first);
-    assert.equal(madeTimes(), 1);
+    assert.equal(buildCount(), 1);
     assert.deepEqual(await locateTool(tool, none), { origin: 'cache', path: first, version: '2.1.0' });
   });
 
-  test('another recipe lies in another folder', async () => {
+  test('different cache keys use different folders', async () => {
     assert.notEqual(await obtain(toyTool({ flavour: 'salt' })), await obtain(toyTool({ flavour: 'pepper' })));
   });
 
-  test('a failure gives the cause for each source and only advice that can work', async () => {
+  test('a failure lists the cause for each source, and only the remedies that apply', async () => {
     process.env['PATH'] = folder;
     const conda = condaPackage({ name: 'toy', version: '2.1.0', packages: ['toy'], programs: ['toy'] });
     const tool = toyFrom(conda, failing('echo downloading; echo 403 $0 >&2; exit 1'));
@@ -141,7 +141,7 @@ describe('obtainTool() looks in order', () => {
     assert.deepEqual(cacheEntries(), []);
   });
 
-  test('a cache that cannot be written names the variable that moves it', async () => {
+  test('the error for an unwritable cache names ZONEWRIGHT_CACHE', async () => {
     writeFileSync(join(folder, 'cache'), '');
     await assert.rejects(obtain(toyTool()), { name: 'CacheError', message: /set ZONEWRIGHT_CACHE/ });
   });
@@ -150,20 +150,20 @@ describe('obtainTool() looks in order', () => {
 describe('a tool for another platform', () => {
   const obtainOther = (tool: Tool) => obtainTool(tool, none, { platform: OTHER, onProgress: none });
 
-  test('is never the one of this computer, from whatever source', async () => {
+  test('is never this host’s copy, whether from the variable, PATH or the cache', async () => {
     const own = await obtain(toyTool({ journal }));
     process.env['ZONEWRIGHT_TOY'] = own;
     const onPath = putOnPath('bin', '2.1.0');
     assert.ok(![own, onPath].includes(await obtainOther(toyTool({ journal }))));
-    assert.equal(madeTimes(), 2);
+    assert.equal(buildCount(), 2);
   });
 
-  test('has a variable of its own', async () => {
+  test('has its own environment variable', async () => {
     process.env[OTHER_VARIABLE] = folder;
     assert.equal(await obtainOther(toyTool()), folder);
   });
 
-  test('is refused if it can only be made on that platform', async () => {
+  test('is refused if it can only be built on that platform', async () => {
     await assert.rejects(obtainOther(toyFrom(failing('true'))), {
       message: new RegExp(`needs a linux-${OTHER.arch} computer[^]*set ${OTHER_VARIABLE} to`),
     });
@@ -182,28 +182,28 @@ describe('the cache', () => {
     return { code, text };
   };
 
-  test('is filled once by two runs at once', async () => {
+  test('is filled only once by two concurrent runs', async () => {
     const [one, two] = await Promise.all([result(start(600)), result(start(600))]);
     assert.equal(one.code, 0);
     assert.deepEqual(two, one);
-    assert.equal(madeTimes(), 1);
+    assert.equal(buildCount(), 1);
     assert.equal(cacheEntries().length, 1);
   });
 
-  test('is cleaned of what a killed run left, lock included', async () => {
+  test('recovers from the partial build and the lock of a killed run', async () => {
     const killed = start(60_000);
     const closed = once(killed, 'close');
-    while (madeTimes() === 0) await sleep(20);
+    while (buildCount() === 0) await sleep(20);
     assert.ok(killed.kill('SIGKILL'));
     await closed;
     assert.ok(cacheEntries().some((entry) => entry.endsWith('.partial')));
     assert.ok(cacheEntries().some((entry) => entry.endsWith('.lock')));
 
-    const made = await obtain(toyTool({ journal }));
+    const built = await obtain(toyTool({ journal }));
 
-    assert.equal(await runCommand(made, []), 'toy version 2.1.0\n');
+    assert.equal(await runCommand(built, []), 'toy version 2.1.0\n');
     assert.equal(cacheEntries().length, 1);
-    assert.equal(madeTimes(), 2);
+    assert.equal(buildCount(), 2);
   });
 });
 
@@ -229,23 +229,23 @@ describe('an official release', () => {
   });
   afterEach(() => server.close());
 
-  test('is taken when its checksum is the pinned one', async () => {
+  test('is used if its checksum matches the pinned one', async () => {
     const got = await obtain(toyTool({ journal, downloads: [{ url: url(), sha256: sha256(), to }] }));
     assert.equal(await runCommand(got, []), 'toy version 2.1.0\n');
-    assert.equal(madeTimes(), 0);
+    assert.equal(buildCount(), 0);
   });
 
-  test('is refused when it is not, and nothing is built in its place', async () => {
+  test('is refused if its checksum differs, without falling back to a build', async () => {
     const downloads = [{ url: url(), sha256: '0'.repeat(64), to }];
     await assert.rejects(obtain(toyTool({ journal, downloads })), {
       name: 'ToolUnavailableError',
       message: new RegExp(`the SHA-256 of ${url()} is ${sha256()}, expected 0{64}`),
     });
-    assert.equal(madeTimes(), 0);
+    assert.equal(buildCount(), 0);
     assert.deepEqual(cacheEntries(), []);
   });
 
-  test("is checked against its maker's checksum file if none is pinned", async () => {
+  test('is checked against the publisher’s checksum file if no checksum is pinned', async () => {
     const checkedBy = (file: string) =>
       obtain(
         toyTool({ journal, downloads: [{ url: url(), sha256: { url: new URL(file, url()).href }, to }] }),
@@ -253,41 +253,41 @@ describe('an official release', () => {
     for (const file of ['SUMS', 'bare'])
       assert.equal(await runCommand(await checkedBy(file), []), 'toy version 2.1.0\n');
     await assert.rejects(checkedBy('wrong'), /expected 2{64}/);
-    assert.equal(madeTimes(), 0);
+    assert.equal(buildCount(), 0);
   });
 
-  test('is not asked for when release downloads are switched off', async () => {
+  test('is not requested if release downloads are disabled', async () => {
     process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'] = 'off';
-    server.on('request', () => assert.fail('the release was asked for'));
+    server.on('request', () => assert.fail('the release was requested'));
     await obtain(toyTool({ journal, downloads: [{ url: url(), sha256: sha256(), to }] }));
-    assert.equal(madeTimes(), 1);
+    assert.equal(buildCount(), 1);
   });
 
-  test('is passed over when its server does not answer', async () => {
+  test('falls back to a build if its server is unreachable', async () => {
     const address = url();
     const downloads = [{ url: address, sha256: sha256(), to }];
     server.close();
     await once(server, 'close');
-    const said: Progress[] = [];
+    const events: Progress[] = [];
     const tool = toyTool({ journal, downloads });
-    const got = await obtainTool(tool, none, { onProgress: (progress) => said.push(progress) });
+    const got = await obtainTool(tool, none, { onProgress: (progress) => events.push(progress) });
     assert.equal(await runCommand(got, []), 'toy version 2.1.0\n');
-    assert.equal(madeTimes(), 1);
-    assert.ok(said.every(({ tool: name }) => name === 'toy'));
-    assert.ok(said.some(({ message }) => message === 'downloading release 2.1.0'));
-    assert.equal(said.at(-1)?.message, READY);
-    assert.ok(said.every(({ elapsedMs }, at) => elapsedMs >= (said[at - 1]?.elapsedMs ?? 0)));
+    assert.equal(buildCount(), 1);
+    assert.ok(events.every(({ tool: name }) => name === 'toy'));
+    assert.ok(events.some(({ message }) => message === 'downloading release 2.1.0'));
+    assert.equal(events.at(-1)?.message, READY);
+    assert.ok(events.every(({ elapsedMs }, at) => elapsedMs >= (events[at - 1]?.elapsedMs ?? 0)));
   });
 });
 
-test('Maven fetches jars, and one that is not the listed one is refused', async () => {
+test('a jar from Maven is refused if its checksum differs from the listed one', async () => {
   const path = 'io/perfmark/perfmark-api/0.27.0/perfmark-api-0.27.0.jar';
   const listed = parseJarList(readJarList('temporal-test-server')).find((jar) => jar.path === path);
   const context = {
     platform: thisPlatform(),
     signal: undefined,
-    say: none,
-    need: async () => 'mvn',
+    report: none,
+    obtainDependency: async () => 'mvn',
     run: runCommand,
   };
   const refused = fetchJars([{ path, sha256: '0'.repeat(64) }], folder, context);

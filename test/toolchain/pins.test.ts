@@ -22,7 +22,7 @@ const downloadsOf = (tool: Tool, arch: string) =>
 for (const name of readdirSync(join(folder, 'go'))) {
   test(`the Go module of ${name} is pinned and verified`, () => {
     const built = [...packages].filter((one) => (one as GoPackage).goModule === name);
-    assert.ok(built.length > 0, `no tool is made from go/${name}`);
+    assert.ok(built.length > 0, `no tool is built from go/${name}`);
     const sums = read('go', name, 'go.sum').trim().split('\n');
     assert.ok(sums.every((line) => /^\S+ v\S+ h1:[\w+/]{43}=$/.test(line)));
     for (const { name: tool, version } of built) {
@@ -32,7 +32,7 @@ for (const name of readdirSync(join(folder, 'go'))) {
   });
 }
 
-test('what Temporal shares with the other programs of a sandbox is compiled once', () => {
+test('Temporal and the other sandbox programs pin the same Go module versions, so each is compiled once', () => {
   const versions = (name: string) =>
     new Map(
       Array.from(
@@ -61,7 +61,7 @@ test('the jars of the test server are listed with their version', () => {
   assert.ok(jars.every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256)));
 });
 
-test('Kubernetes of any version comes from its official release, by a checksum', () => {
+test('any Kubernetes version is downloaded from its official release and verified by checksum', () => {
   const names = [
     'kube-apiserver',
     'kube-controller-manager',
@@ -78,7 +78,7 @@ test('Kubernetes of any version comes from its official release, by a checksum',
   for (const { url, sha256 } of downloads) assert.deepEqual(sha256, { url: `${url}.sha256` });
 });
 
-test('what a zone runs by default is pinned for both architectures', () => {
+test('a zone’s default tools have pinned checksums for both architectures', () => {
   for (const arch of ['amd64', 'arm64']) {
     for (const tool of [
       TOOLS.etcd,
@@ -125,7 +125,7 @@ test('status() lists every tool and obtains none', async () => {
   );
 });
 
-test('containerd is the one that machines run, and unbound runs with libraries of its own', async () => {
+test('containerd has the version that machines run, and unbound runs with its own libraries', async () => {
   const { containerd, unbound } = await obtainAll(['containerd', 'unbound']);
   const { version } = TOOLS.containerd;
   assert.ok((await runCommand(containerd, ['--version'])).includes(` ${version}`));

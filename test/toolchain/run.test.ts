@@ -1,4 +1,4 @@
-/** Commands that build tools: they cannot end this process, and do not outlive it. */
+/** Tests that build commands can neither kill this process nor outlive it. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { runCommand } from '../../toolchain/run.ts';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-run-'));
 after(() => rmSync(folder, { recursive: true }));
 
-/** Starts a child of its own, as `go build` does, and writes that child's pid to the file. */
+/** Starts a child process, as `go build` does, and writes the child's pid to the file `$0`. */
 const WITH_CHILD = 'sleep 600 & echo $! > "$0.new"; mv "$0.new" "$0"; wait';
 
 async function grandchild(file: string) {
@@ -23,7 +23,7 @@ async function grandchild(file: string) {
   return identity;
 }
 
-/** A parent in a process group of its own, so that a failure of these tests cannot reach the test runner. */
+/** Starts a parent in its own process group, so that a failing test cannot signal the test runner. */
 function parentOf(...args: string[]) {
   const script = `const { runCommand } = await import(${JSON.stringify(import.meta.resolve('../../toolchain/run.ts'))});
     await runCommand('sh', ${JSON.stringify(['-c', ...args])}).catch((error) => console.log(error.message));`;
@@ -32,10 +32,10 @@ function parentOf(...args: string[]) {
 
 test('a command that signals its process group does not end its parent', async () => {
   const parent = parentOf('kill -HUP 0');
-  let said = '';
-  parent.stdout.on('data', (chunk) => (said += chunk));
+  let output = '';
+  parent.stdout.on('data', (chunk) => (output += chunk));
   assert.deepEqual(await once(parent, 'close'), [0, null]);
-  assert.match(said, /was ended by SIGHUP/);
+  assert.match(output, /was ended by SIGHUP/);
 });
 
 test('an abort ends the command and its children', { timeout: 60_000 }, async () => {

@@ -1,4 +1,4 @@
-/** A toy tool that needs no network; run as a program it obtains itself, `slowly` where that is its argument. */
+/** A toy tool that needs no network. Run as `node toy.ts JOURNAL DELAY_MS`, it obtains the tool and prints its path. */
 import { appendFileSync, chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import type { Package, Tool } from '../../toolchain/tool.ts';
 
 export interface ToyOptions {
   readonly downloads?: readonly Download[];
-  /** Gets a line for each time the toy is made. */
+  /** A file that gets one line for each build. */
   readonly journal?: string;
   readonly delayMs?: number;
   readonly flavour?: string;
