@@ -6,23 +6,23 @@ import { activeZone } from './zones.ts';
 const strays = [{ kind: 'vpc' as const, id: 'vpc-of-nobody' }];
 
 decisions({ type: 'AdoptZone', world: activeZone(), input: {} }, [
-  { when: 'nothing is in the way', then: 'done', changes: ['zone.revive'] },
+  { when: 'every step passes', then: 'done', changes: ['zone.revive'] },
   {
-    when: 'something is in no manifest',
+    when: 'a resource is not in the manifest',
     answers: { 'zone.found': { strays } },
     then: 'done',
     changes: ['zone.revive'],
   },
   {
-    when: 'it may remove that',
+    when: 'a resource is not in the manifest, with --remove',
     input: { remove: true },
     answers: { 'zone.found': { strays } },
     then: 'done',
     changes: ['sweep.remove', 'zone.revive'],
   },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'the watch cannot be begun',
+    when: 'the zone watch cannot be started',
     answers: { 'zone.revive': fails('CloudRefused', 'no') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'CloudRefused',

@@ -11,7 +11,7 @@ import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
 
 const nothing = (): undefined => undefined;
-const NOBODY_MOVES = {
+const NO_PODS = {
   cordoned: false,
   blocked: [],
   evict: [],
@@ -62,7 +62,7 @@ export const answers: Answers = {
   'cluster.made': () => ({ volumes: 0, loadBalancers: 0 }),
   'components.ready': () => ({ 'kube-scheduler': 'director-0', 'kube-controller-manager': 'director-0' }),
   'node.ready': ({ node = '', instanceId }) => ({ node, uid: `uid-of-${instanceId}` }),
-  'node.look': ({ instanceId }) => ({ uid: `uid-of-${instanceId}`, ready: true, ...NOBODY_MOVES }),
+  'node.look': ({ instanceId }) => ({ uid: `uid-of-${instanceId}`, ready: true, ...NO_PODS }),
   'node.labels': ({ keys }) => Object.fromEntries(keys.map((key) => [key, null])),
   'node.drain': () => ({ state: 'empty', ready: true, blocked: [] }),
   'node.empty': nothing,
@@ -79,7 +79,7 @@ export const answers: Answers = {
   'resources.apply': ({ stage }) => ({ awaited: stage % 2 }),
   'resources.ready': () => ({ ready: 1 }),
   'resources.lasting': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
-  // In two pages.
+  // Returns two pages.
   'resources.page': ({ from }) => ({
     namespace: 'default',
     objects: [''],

@@ -11,25 +11,25 @@ const world = withSent(withServices(activeZone(), servicesOf({ web: 'web:1' })),
 const none = servicesText({}).digest;
 const services = servicesText(wanted).digest;
 const apiOnly = servicesText(lacking).digest;
-const partsOf = (service: string) =>
+const resourcesOf = (service: string) =>
   ['budget', 'definition', 'g1', 'placement'].map((part) => `services/${service}/${part}`);
-const API = partsOf('api');
-const WEB = partsOf('web');
+const API = resourcesOf('api');
+const WEB = resourcesOf('web');
 
-/** The first service is settled by then. */
+/** Fails the second service, after the first has been committed. */
 const WEB_FAILS: Script = {
   'service.grow': ({ service }) => (service === 'web' ? fails('GateFailed', 'web:2 crashes') : USUAL),
 };
 
 decisions({ type: 'ApplyServices', world, input: { services } }, [
-  { when: 'all is well', then: 'done', left: [...API, 'services/web/g2'], gone: ['services/web/g1'] },
+  { when: 'every step passes', then: 'done', left: [...API, 'services/web/g2'], gone: ['services/web/g1'] },
   {
     when: 'the input contains the services, as in 0.1.0',
     input: { services: servicesOf({ api: 'api:7' }) as never },
     then: 'done',
     left: API,
   },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
     when: 'the file lacks a service',
     input: { services: apiOnly },
@@ -44,46 +44,54 @@ decisions({ type: 'ApplyServices', world, input: { services } }, [
     gone: WEB,
   },
   {
-    when: 'one service is to go',
+    when: 'one service is to be removed',
     input: { services: none, prune: true, only: ['web'] },
     then: 'done',
     gone: WEB,
   },
   {
-    when: 'it is only about one of them',
+    when: 'it is limited to one service',
     input: { only: ['api'], prune: true },
     then: 'done',
     left: API,
   },
   {
-    when: 'it holds what its plan changes',
+    when: 'it has locked every service that its plan changes',
     input: { changes: ['web', 'api'] },
     then: 'done',
     left: [...API, 'services/web/g2'],
     gone: ['services/web/g1'],
   },
   {
-    when: 'its plan changes a service that it does not hold',
+    when: 'its plan changes a service that it has not locked',
     input: { changes: ['api'] },
     then: 'Conflict',
-    says: /Cannot change web: only api/,
+    message: /Cannot change web: the request covers only api/,
     changes: [],
   },
   {
-    when: 'the second service fails, and nobody answers',
+    when: 'the second service fails and the question times out',
     answers: WEB_FAILS,
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GateFailed',
-    says: /web:2 crashes/,
+    message: /web:2 crashes/,
     left: API,
   },
   {
-    when: 'aborted once the first is settled',
+    when: 'it is aborted after the first service is committed',
     aborted: 'service-generation.create services/web/g2',
     then: 'Aborted',
-    says: /^(?!.*everything was undone)/,
+    message: /^(?!.*everything was undone)/,
     left: API,
   },
-  { when: 'aborted before the first is settled', aborted: 'service.announced', then: 'Aborted' },
-  { when: 'cancelled before the first is settled', cancelled: 'service.steady', then: 'Aborted' },
+  {
+    when: 'it is aborted before the first service is committed',
+    aborted: 'service.announced',
+    then: 'Aborted',
+  },
+  {
+    when: 'it is cancelled before the first service is committed',
+    cancelled: 'service.steady',
+    then: 'Aborted',
+  },
 ]);

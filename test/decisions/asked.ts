@@ -1,12 +1,12 @@
 import type { MutationActivities, QueryActivities } from '../../activities/index.ts';
 import type { World } from './world.ts';
 
-type Asked = QueryActivities & MutationActivities;
+type Activities = QueryActivities & MutationActivities;
 
-/** What each look and act answers where nothing is amiss. A new one does not compile before it has an answer here. */
+/** The default response of every activity. A new activity does not compile until it has one. */
 export type Answers = {
-  readonly [N in keyof Asked & string]: (
-    input: Exclude<Parameters<Asked[N]>[0], undefined>,
+  readonly [N in keyof Activities & string]: (
+    input: Exclude<Parameters<Activities[N]>[0], undefined>,
     world: World,
-  ) => Awaited<ReturnType<Asked[N]>> | ReturnType<Asked[N]>;
+  ) => Awaited<ReturnType<Activities[N]>> | ReturnType<Activities[N]>;
 };

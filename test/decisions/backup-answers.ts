@@ -23,13 +23,13 @@ const snapshotOf = (backup: string, folder: string): SnapshotRecord => ({
   endedAt: AT,
 });
 
-type OfBackups = Extract<
+type BackupActivity = Extract<
   keyof Answers,
   `backup.${string}` | 'etcd.snapshot' | 'etcd.prove' | 'etcd.mark' | 'etcd.restored'
 >;
 
-/** A zone whose backups are whole: each that is asked for is there and proven. */
-export const backupAnswers: Pick<Answers, OfBackups> = {
+/** Responses for a zone in which every requested backup exists and is proven. */
+export const backupAnswers: Pick<Answers, BackupActivity> = {
   'backup.describe': ({ zone, backup }, { manifest, backups: state }) => {
     const folder = backupFolder(zone, backup);
     const origin = { zone, domain: manifest?.domain ?? '', zoneCreatedAt: manifest?.createdAt ?? AT };

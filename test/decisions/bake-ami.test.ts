@@ -30,21 +30,21 @@ const phases = [
 
 decisions({ type: 'BakeAmi', world: new World(), input: { content, availabilityZone: 'us-east-1a' } }, [
   {
-    when: 'it was baked before',
+    when: 'the image already exists',
     answers: { 'image.find': { id: 'ami-1', name: 'zone' } },
     then: 'done',
     changes: [],
   },
-  { when: 'builder and boot test succeed', then: 'done', left: IMAGE },
+  { when: 'the builder and the boot test succeed', then: 'done', left: IMAGE },
   {
-    when: 'the builder fails, and nobody answers',
+    when: 'the builder fails and the question times out',
     answers: { 'bake.result': broken },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'MachineFailed',
-    says: /apt: no such package/,
+    message: /apt: no such package/,
   },
   {
-    when: 'the first builder fails',
+    when: 'the first builder fails and the user retries',
     answers: { 'bake.result': inTurn(broken, USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
@@ -64,9 +64,9 @@ decisions({ type: 'BakeAmi', world: new World(), input: { content, availabilityZ
     left: ['image'],
   },
   ...phases.map((during): Case<'BakeAmi'> => ({
-    when: `aborted during ${during}`,
+    when: `it is aborted during ${during}`,
     aborted: during,
     then: 'Aborted',
   })),
-  { when: 'cancelled while the builder works', cancelled: 'instance.state', then: 'Aborted' },
+  { when: 'it is cancelled while the builder is running', cancelled: 'instance.state', then: 'Aborted' },
 ]);

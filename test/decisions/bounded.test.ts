@@ -1,4 +1,4 @@
-/** Whatever size a zone has: no run of an operation has a long history, and no payload is large. */
+/** Histories stay short and payloads stay small, whatever the size of the zone. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { keeperId } from '../../domain/lock/leases.ts';
@@ -16,15 +16,15 @@ import { activeZone, withWorkers } from './zones.ts';
 import { mustBeSmall, runsOf, type Event, type Runs } from './histories.ts';
 
 const ZONE = 'zone03';
-/** Of the services that a file names, how many it changes: each takes as long as a roll does. */
+/** How many of the services in the file change. Each one takes a full roll. */
 const CHANGED = isExhaustive ? 200 : 16;
-/** With 30 workers a zone has 300 parts. */
+/** With 30 workers, a zone has 300 resources. */
 const workers = [{ instanceType: 't3.medium', count: 30 }];
 
 const all = (image: string, count = 200) =>
   servicesOf(Object.fromEntries(Array.from({ length: count }, (_, at) => [`service-${at}`, image])));
 
-suite('in a large zone', () => {
+suite('histories and payloads stay small in a large zone', () => {
   let server: Server;
   before(async () => {
     server = await Server.open(ZONE);
@@ -46,7 +46,7 @@ suite('in a large zone', () => {
     return { runs: runs.length, world, result: end.result };
   }
 
-  test(`200 services, of which ${CHANGED} are rolled`, async () => {
+  test(`rolling ${CHANGED} of 200 services`, async () => {
     const wanted = { ...all('x:1'), ...all('x:2', CHANGED) };
     const world = withSent(withServices(activeZone(), all('x:1')), wanted);
     const end = await run('ApplyServices', world, { services: servicesText(wanted).digest });
@@ -56,18 +56,18 @@ suite('in a large zone', () => {
     assert.deepEqual(new Set(versions), new Set([1]));
   });
 
-  test('a zone of 300 parts is made and destroyed', async () => {
-    const made = await run('CreateZone', new World(), { spec: zoneSpec({ workers }), facts: zoneFacts() });
-    assert.ok(made.runs > 1);
+  test('creating and destroying a zone of 300 resources', async () => {
+    const created = await run('CreateZone', new World(), { spec: zoneSpec({ workers }), facts: zoneFacts() });
+    assert.ok(created.runs > 1);
     assert.deepEqual(
-      made.world.manifest?.made.map(({ step }) => step).toSorted(),
-      made.world.things.map(({ owner }) => owner.step).toSorted(),
+      created.world.manifest?.made.map(({ step }) => step).toSorted(),
+      created.world.things.map(({ owner }) => owner.step).toSorted(),
     );
-    const left = await run('DestroyZone', made.world, {});
+    const left = await run('DestroyZone', created.world, {});
     assert.deepEqual(left.world.manifest?.state, 'destroyed');
   });
 
-  test('etcd is restored where there are 200 services and 500 workers, all of which have come since', async () => {
+  test('restoring etcd with 200 services and 500 workers that all joined after the backup', async () => {
     const zone = activeZone({ ...withWorkers(500), router: 'every-node' });
     const world = withServices(zone, all('x:1'));
     const former = Array.from({ length: 500 }, (_, at) => `i-${String(at).padStart(17, '0')}`);
@@ -100,7 +100,7 @@ suite('in a large zone', () => {
     });
   });
 
-  test('among 500 workers a service is rolled, and one of them joins, is labelled, replaced and removed', async () => {
+  test('rolling a service and joining, labelling, replacing and removing a node among 500 workers', async () => {
     const wanted = { ...all('x:1'), ...all('x:2', 1) };
     const world = withSent(withServices(activeZone(withWorkers(500)), all('x:1')), wanted);
     const named = (machine: string) => ({ machine, instanceId: world.idOf(`machines/${machine}/instance`) });
@@ -111,7 +111,7 @@ suite('in a large zone', () => {
     await run('NodeRemove', world, named('worker-3'));
   });
 
-  test('a node leaves with as many pods as a kubelet takes, each kept by a budget', async () => {
+  test('removing a node with 110 pods, each blocked by a disruption budget', async () => {
     const world = activeZone({ workers });
     const pods = Array.from({ length: 110 }, (_, at) => `default/service-${at}-0`);
     const kept = (count: number) =>
@@ -129,7 +129,7 @@ suite('in a large zone', () => {
     } as Script);
   });
 
-  test('300 operations stand in the line of its keeper', async () => {
+  test('queueing 300 operations at the lock manager', async () => {
     const requests = Array.from({ length: 300 }, (_, at) => ({
       operation: `join-${at}.01234567`,
       workflowId: `join-${at}`,
@@ -147,9 +147,11 @@ suite('in a large zone', () => {
       ([last, ...others]) => others.length > 0 && eventsOf(last, 'activityTaskCompletedEventAttributes') > 0,
     );
     mustBeSmall(runs);
-    // Told again, so many would make each new run as long as the last one.
-    const told = runs.map((run) => eventsOf(run, 'signalExternalWorkflowExecutionInitiatedEventAttributes'));
-    assert.ok(told.pop() === 300 && told.every((count) => count <= 1), told.join());
+    // Signalling all of them again would make each new run as long as the previous one.
+    const signals = runs.map((run) =>
+      eventsOf(run, 'signalExternalWorkflowExecutionInitiatedEventAttributes'),
+    );
+    assert.ok(signals.pop() === 300 && signals.every((count) => count <= 1), signals.join());
     const { by } = await keeper.query<QueuePosition, [string]>('standing', 'join-299.01234567');
     assert.equal(by?.ahead, 299);
   });

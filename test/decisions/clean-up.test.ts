@@ -16,17 +16,17 @@ const BAKE = {
 const answers = { 'records.complete': [BAKE] };
 
 decisions({ type: 'CleanUp', world, input: {} }, [
-  { when: 'no operation was cut off', then: 'done' },
-  { when: 'a bake was cut off', answers, then: 'done' },
+  { when: 'no operation was terminated', then: 'done' },
+  { when: 'a bake was terminated', answers, then: 'done' },
   {
-    when: 'a bake was cut off, with --remove',
+    when: 'a bake was terminated, with --remove',
     answers,
     input: { remove: true },
     then: 'done',
     gone: ['vpc'],
   },
   {
-    when: 'nobody knows whether a bake has ended, with --remove',
+    when: 'the outcome of a bake is unknown, with --remove',
     answers: { 'records.complete': [{ ...BAKE, type: 'unknown', outcome: 'unknown' }] },
     input: { remove: true },
     then: 'done',

@@ -7,8 +7,8 @@ import { answers } from './answers.ts';
 import type { Answers } from './asked.ts';
 import { World } from './world.ts';
 
-/** How often what has not happened yet is looked at: every minute of skipped time. */
-const AGAIN_MS = 60_000;
+/** The polling interval of a wait, in skipped time. */
+const POLL_MS = 60_000;
 
 class Failing {
   readonly type: FailureType;
@@ -20,7 +20,7 @@ class Failing {
   }
 
   throw(): never {
-    if (this.type === 'NotYet') throw new NotYet(this.message, AGAIN_MS);
+    if (this.type === 'NotYet') throw new NotYet(this.message, POLL_MS);
     throw new ZonewrightError(this.type, this.message);
   }
 }
@@ -33,38 +33,38 @@ class InTurn<T> {
   }
 }
 
-/** Fails each time; `NotYet` is what a wait says while nothing happens. */
+/** Makes a call fail every time. `NotYet` means that the condition of a wait is not met yet. */
 export const fails = (type: FailureType, message: string = type): Failing => new Failing(type, message);
-/** One reply after the other; the last one for ever. `USUAL` is what is answered where nothing is amiss. */
+/** Returns the replies in order and then repeats the last one. `USUAL` stands for the default response. */
 export const inTurn = <const T extends readonly unknown[]>(...replies: T): InTurn<T[number]> =>
   new InTurn(replies);
 export const USUAL: Readonly<Record<string, never>> = {};
 
 type Reply<T> = Failing | typeof USUAL | (T extends readonly unknown[] ? T : Partial<T>);
-type Said<N extends keyof Answers, R = Reply<Awaited<ReturnType<Answers[N]>>>> =
+type ScriptedReply<N extends keyof Answers, R = Reply<Awaited<ReturnType<Answers[N]>>>> =
   R | InTurn<R> | ((input: Parameters<Answers[N]>[0]) => R);
-type EffectCall = `${Kind}.${'create' | 'delete' | 'ready'}${'' | ` ${string}`}`;
+type HandlerCall = `${Kind}.${'create' | 'delete' | 'ready'}${'' | ` ${string}`}`;
 
-/** What is answered otherwise than usual, by activity; of an object the fields that differ. */
+/** Overrides of the default responses, by activity. For an object, give only the fields that differ. */
 export type Script = {
-  readonly [N in keyof Answers]?: Said<N>;
-} & { readonly [call in EffectCall]?: Failing | InTurn<Failing | typeof USUAL> };
+  readonly [N in keyof Answers]?: ScriptedReply<N>;
+} & { readonly [call in HandlerCall]?: Failing | InTurn<Failing | typeof USUAL> };
 
-/** Somebody stops an operation while a call is at work. */
+/** An abort or a cancellation that arrives while a call is running. */
 export interface Interruption {
   readonly during: string;
-  /** `held` says how many calls are at work, which `workflowId` waits for. Resolves to the ids of those that are cancelled. */
+  /** `held` returns the number of blocked calls of `workflowId`. Resolves to the ids of the cancelled activities. */
   readonly by: (held: () => number, workflowId: string) => Promise<readonly string[]>;
 }
 
-/** The cloud of one operation: a small world, answers by script, and the order of all that was asked. */
+/** The fake cloud of one operation: its resources, scripted responses and a log of all calls. */
 export class Cloud {
   readonly world: World;
-  /** Zones that parts of the operation make beside its own, by name. */
+  /** Other zones that child operations create, by name. */
   readonly others = new Map<string, World>();
-  /** Every attempt: `node.look`, `instance.create machines/worker-1/instance`. */
+  /** Every attempt, in order: `node.look`, `instance.create machines/worker-1/instance`. */
   readonly calls: string[] = [];
-  /** Those of them that may change something. */
+  /** The calls that are mutations. */
   readonly changes: string[] = [];
   readonly #script: Readonly<Record<string, unknown>>;
   readonly #interruption: Interruption | undefined;
@@ -87,7 +87,7 @@ export class Cloud {
   readonly perform = asActivity('act', async (activity: string, input: unknown): Promise<unknown> => {
     const call = callOf(activity, input);
     this.calls.push(call);
-    if (isEffect(activity) || 'lease' in (input as object)) this.changes.push(call);
+    if (isHandlerCall(activity) || 'lease' in (input as object)) this.changes.push(call);
     const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
     if (this.#interruption?.during === call)
       this.#stop ??= this.#interruption.by(() => this.#held, workflowId);
@@ -95,31 +95,31 @@ export class Cloud {
     const reply = this.#reply(call, input) ?? this.#reply(activity, input);
     if (reply instanceof Failing) reply.throw();
     const usual = await this.#usual(activity, input, this.#worldOf(workflowId));
-    const isPart = typeof usual === 'object' && !Array.isArray(usual);
-    return reply === undefined || reply === USUAL ? usual : isPart ? { ...usual, ...reply } : reply;
+    const isPartial = typeof usual === 'object' && !Array.isArray(usual);
+    return reply === undefined || reply === USUAL ? usual : isPartial ? { ...usual, ...reply } : reply;
   });
 
-  /** Calls at work wait for the stop. Then effects come to their ends all the same; whatever else is cancelled, ends. */
+  /** Blocks a call until the interruption arrives. Resource handlers then complete; other cancelled calls fail. */
   async #stopped(activity: string): Promise<void> {
     if (this.#stop === undefined || this.#isStopped) return;
     this.#held += 1;
     const cancelled = await this.#stop;
     this.#isStopped = true;
     const context = Context.current();
-    if (isEffect(activity) || !cancelled.includes(context.info.activityId)) return;
+    if (isHandlerCall(activity) || !cancelled.includes(context.info.activityId)) return;
     const beats = setInterval(() => context.heartbeat(), 50);
     await context.cancelled.finally(() => clearInterval(beats));
   }
 
   #reply(call: string, input: unknown): unknown {
-    const said = this.#script[call];
-    if (typeof said === 'function') return (said as (input: unknown) => unknown)(input);
-    if (!(said instanceof InTurn)) return said;
+    const scripted = this.#script[call];
+    if (typeof scripted === 'function') return (scripted as (input: unknown) => unknown)(input);
+    if (!(scripted instanceof InTurn)) return scripted;
     const turn = this.calls.filter((one) => one === call || one.startsWith(`${call} `)).length;
-    return said.replies[Math.min(turn, said.replies.length) - 1];
+    return scripted.replies[Math.min(turn, scripted.replies.length) - 1];
   }
 
-  /** Parts of an operation are named after their zones: `create-zone04`. */
+  /** Child operations are named after their zone: `create-zone04`. */
   #worldOf(workflowId: string): World {
     const [zone] = /zone\d\d$/.exec(workflowId) ?? [];
     if (zone === undefined || zone === this.world.manifest?.zone) return this.world;
@@ -130,7 +130,7 @@ export class Cloud {
   }
 
   #usual(activity: string, input: unknown, world: World): unknown {
-    if (!isEffect(activity)) return answers[activity as keyof Answers](input as never, world);
+    if (!isHandlerCall(activity)) return answers[activity as keyof Answers](input as never, world);
     const [kind, verb] = activity.split('.') as [Kind, string];
     if (verb === 'create') return world.create(kind, input as HandlerInput);
     if (verb === 'delete') world.remove(kind, input as HandlerInput);
@@ -138,7 +138,7 @@ export class Cloud {
   }
 }
 
-const isEffect = (activity: string): boolean => !(activity in answers);
+const isHandlerCall = (activity: string): boolean => !(activity in answers);
 
 const callOf = (activity: string, input: unknown): string =>
-  isEffect(activity) ? `${activity} ${(input as HandlerInput).owner.step}` : activity;
+  isHandlerCall(activity) ? `${activity} ${(input as HandlerInput).owner.step}` : activity;

@@ -8,7 +8,7 @@ import { activeZone } from './zones.ts';
 
 const zone = activeZone();
 const PARTS = zone.stepsBelow('');
-/** The delegation set of the account stays for the next zone. */
+/** The account's delegation set is kept for the next zone. */
 const SHARED = zone.manifest?.shared ?? [];
 const input = { spec: zoneSpec(), facts: zoneFacts() };
 
@@ -24,9 +24,9 @@ const phases = [
 ];
 
 decisions({ type: 'CreateZone', world: new World(), input }, [
-  { when: 'all is well', then: 'done', left: PARTS },
+  { when: 'every step passes', then: 'done', left: PARTS },
   {
-    when: 'its watch cannot begin, the zone stays',
+    when: 'the zone watch cannot be started, and keeps the zone',
     input: { spec: zoneSpec({ selfReplace: {} }) },
     answers: { 'zone.watched': fails('CloudRefused') },
     then: 'CloudRefused',
@@ -34,20 +34,20 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
     zone: 'active',
   },
   {
-    when: 'a person adds its NS records after a while, as it shows them',
+    when: 'a user adds the NS records that it shows',
     input: { spec: zoneSpec({ dns: { delegation: 'manual' } }) },
     answers: { 'dns.delegated': inTurn(fails('NotYet'), fails('NotYet'), USUAL) },
     then: 'done',
     zone: 'active',
     left: PARTS.filter((step) => step !== 'dns/delegation'),
-    also: async (run) => {
+    check: async (run) => {
       const { calls } = run.cloud;
       assert.equal(calls.filter((call) => call === 'dns.delegated').length, 3);
       assert.ok(
         calls.lastIndexOf('dns.delegated') < calls.findIndex((call) => call.startsWith('instance.create')),
       );
       const wait = (await run.explained()).flatMap(({ waits }) => waits).find(({ toAdd }) => toAdd);
-      assert.match(wait?.what ?? '', /whoever keeps the records of prod\.example\.com/);
+      assert.match(wait?.what ?? '', /the DNS administrator of prod\.example\.com/);
       const { ref } = run.cloud.world.manifest?.made.find(({ kind }) => kind === 'hosted-zone') ?? {};
       const values = (ref as { nameServers?: string[] }).nameServers;
       assert.deepEqual(wait?.toAdd, [
@@ -55,65 +55,70 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
       ]);
     },
   },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'the credentials are of another account',
+    when: 'the credentials belong to another account',
     answers: { 'account.identity': { accountId: '210987654321' } },
     then: 'CloudRefused',
     changes: [],
   },
   {
-    when: 'the zone store cannot be written, nobody is asked to approve anything',
+    when: 'the zone store is not writable, before asking for approval',
     answers: { 'manifest.writable': fails('CloudRefused') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'CloudRefused',
     changes: [],
   },
   {
-    when: 'EC2 refuses a machine, and nobody answers',
+    when: 'EC2 refuses a machine and the question times out',
     answers: { 'instance.create': fails('CloudRefused') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'CloudRefused',
     left: SHARED,
   },
   {
-    when: 'EC2 refuses the network at first',
+    when: 'EC2 refuses the VPC once and the user retries',
     answers: { 'vpc.create': inTurn(fails('CloudRefused'), USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: PARTS,
   },
   {
-    when: 'what the zone begins with is never ready, and the zone is kept',
+    when: 'an initial resource never becomes ready and the user keeps the zone',
     input: { facts: zoneFacts({ resources: [metrics] }) },
     answers: { 'objects.ready': fails('NotYet', 'waiting for Deployment metrics') },
     asks: { 'failure-1': 'keep' },
     then: 'GaveUp',
-    says: /metrics to be ready/,
+    message: /metrics to be ready/,
     left: PARTS,
   },
   {
-    when: 'the border reads its resources from the store, and a hook fails',
+    when: 'the border reads initial resources from the store and a hook fails',
     input: { facts: zoneFacts({ resources: [{ ...metrics, stages: 3 }] }) },
     answers: { 'resources.ready': fails('GateFailed', 'Job "migrate" has failed') },
     asks: { 'failure-1': 'keep' },
     then: 'GateFailed',
-    says: /Job "migrate" has failed/,
+    message: /Job "migrate" has failed/,
     left: PARTS,
   },
   {
-    when: 'no pod answers, and the zone is kept',
+    when: 'the test pod does not respond and the user keeps the zone',
     answers: { 'pod.answers': fails('NotYet') },
     asks: { 'failure-1': 'keep' },
     then: 'GaveUp',
-    says: /what was made is kept/,
+    message: /created resources were kept/,
     left: PARTS,
   },
   ...phases.map((during): Case<'CreateZone'> => ({
-    when: `aborted during ${during}`,
+    when: `it is aborted during ${during}`,
     aborted: during,
     then: 'Aborted',
     left: SHARED,
   })),
-  { when: 'cancelled while a pod is asked', cancelled: 'pod.answers', then: 'Aborted', left: SHARED },
+  {
+    when: 'it is cancelled while waiting for the test pod',
+    cancelled: 'pod.answers',
+    then: 'Aborted',
+    left: SHARED,
+  },
 ]);

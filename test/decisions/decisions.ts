@@ -10,66 +10,67 @@ import type { Run } from './run.ts';
 import { Server } from './server.ts';
 import { isInside, type World } from './world.ts';
 
-/** One decision of an operation: what it meets, and what becomes of it. */
+/** One row of a decision table: a situation, and the expected outcome of the operation. */
 export interface Case<T extends OperationType = OperationType> {
   readonly when: string;
   readonly input?: Partial<StartInput<T>>;
-  /** What is answered otherwise than usual. */
+  /** Overrides of the default activity responses. */
   readonly answers?: Script;
-  /** What it asks, in this order, and what people choose. Plans are approved where this says nothing about it. */
+  /** The expected questions in order, each with the user's choice. By default, the plan is approved. */
   readonly asks?: Readonly<Record<string, string>>;
-  /** What its last question says. */
-  readonly asking?: RegExp;
-  /** The call during which somebody aborts it, or cancels it in the Temporal UI. */
+  /** Must match the text of the last question. */
+  readonly questionText?: RegExp;
+  /** The call during which a user aborts the operation, or cancels it in the Temporal UI. */
   readonly aborted?: string;
   readonly cancelled?: string;
   readonly then: 'done' | FailureType;
-  /** What its failure says. */
-  readonly says?: RegExp;
-  /** Steps whose things are there afterwards and were not before; none without it. */
+  /** Must match the failure message. */
+  readonly message?: RegExp;
+  /** Steps whose resources exist afterwards but not before. Default: none. */
   readonly left?: readonly string[];
-  /** Steps whose things were there before and are gone; none without it. */
+  /** Steps whose resources exist before but not afterwards. Default: none. */
   readonly gone?: readonly string[] | 'some';
-  /** What the manifest says of the zone afterwards, where that matters. */
+  /** The final state of the zone in its manifest. Default: not checked. */
   readonly zone?: ZoneState;
-  /** The same of the zone that takes its place; absent where none was begun. */
+  /** The final state of the successor zone. Default: no successor was created. */
   readonly successor?: ZoneState;
-  /** Calls that may change something, in their order, its own plan and record aside. */
+  /** The expected mutations in order, except for writes of the operation's own plan and record. */
   readonly changes?: readonly string[];
-  /** What else is so once it has ended. */
-  readonly also?: (run: Run) => void | Promise<void>;
+  /** Further assertions, run after the operation has ended. */
+  readonly check?: (run: Run) => void | Promise<void>;
 }
 
 export interface Setting<T extends OperationType> {
   readonly type: T;
-  /** What there is before each case. */
+  /** The initial state of each case. */
   readonly world: World;
   readonly input: Partial<StartInput<T>>;
-  /** Its parts have ids that others would have, too. */
+  /** Runs the cases one at a time, because their child operations have the same ids. */
   readonly isAlone?: true;
 }
 
 const ZONE = 'zone03';
 const SUCCESSOR = 'zone04';
-/** What an operation writes about itself only. */
-const OF_ITSELF = ['plan.make', 'page.write', 'record.write'];
+/** Mutations that only write the operation's own plan, state and record. */
+const BOOKKEEPING = ['plan.make', 'page.write', 'record.write'];
 
-/** One for each test file. */
+/** Shared by all cases of a test file. */
 let server: Server;
 before(async () => {
   server = await Server.open(ZONE, SUCCESSOR);
 });
 after(() => server.close());
 
-/** Runs each case on a cloud of its own, several side by side. */
+/** Declares one test per case. Cases run concurrently, each on its own copy of the world. */
 export function decisions<T extends OperationType>(setting: Setting<T>, cases: readonly Case<T>[]): void {
-  suite(`${setting.type} decides`, { concurrency: setting.isAlone ? 1 : 4 }, () => {
+  suite(setting.type, { concurrency: setting.isAlone ? 1 : 4 }, () => {
     for (const one of cases)
-      test(`${one.when}: ${one.then}`, async () => mustBe(one, setting, await begin(setting, one)));
+      test(`${one.then === 'done' ? 'succeeds' : `fails with ${one.then}`} when ${one.when}`, async () =>
+        assertOutcome(one, setting, await startCase(setting, one)));
   });
 }
 
-const begin = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {
+const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {
   const { answers, asks, aborted, cancelled } = one;
   const during = aborted ?? cancelled;
   return server.start({
@@ -77,19 +78,19 @@ const begin = <T extends OperationType>({ type, world, input }: Setting<T>, one:
     answers,
     world: world.copy(),
     choices: { approve: 'approve', ...asks },
-    input: { ...placeOf(type), ...input, ...one.input },
+    input: { ...locationOf(type), ...input, ...one.input },
     interrupted:
       during === undefined ? undefined : { during, by: aborted === undefined ? 'cancel' : 'abort' },
   });
 };
 
-/** What an operation's input says of where it works. */
-const placeOf = (type: OperationType) =>
+/** The input fields that locate the zone, if the operation takes them. */
+const locationOf = (type: OperationType) =>
   Object.fromEntries(
     Object.entries({ zone: ZONE, bucket: 'store' }).filter(([name]) => name in operations[type].input.shape),
   );
 
-async function mustBe<T extends OperationType>(
+async function assertOutcome<T extends OperationType>(
   one: Case<T>,
   { type: ofType, world: before_ }: Setting<T>,
   run: Run,
@@ -97,20 +98,20 @@ async function mustBe<T extends OperationType>(
   const { type, message } = await run.end();
   const { world, others: beside, changes } = run.cloud;
   assert.equal(type, one.then, message);
-  assert.match(message, one.says ?? /(?:)/);
+  assert.match(message, one.message ?? /(?:)/);
   const questions = await run.asked();
   const asked = questions
     .map(({ id }) => nameOf(id))
     .filter((id) => id !== 'approve' || one.asks?.[id] !== undefined);
   assert.deepEqual(asked, Object.keys(one.asks ?? {}), 'questions');
-  assert.match(questions.at(-1)?.text ?? '', one.asking ?? /(?:)/);
+  assert.match(questions.at(-1)?.text ?? '', one.questionText ?? /(?:)/);
   const [record, ...others] = world.records.filter((each) => each.type === ofType);
   assert.ok(record !== undefined && others.length === 0, `${world.records.length} records`);
   for (const question of questions) mustBeKnown(question, record.type, record.input.questionDeadlineMs);
   if (one.zone !== undefined) assert.equal(world.manifest?.state, one.zone);
   const successor = beside.get(SUCCESSOR);
   assert.equal(successor?.manifest?.state, one.successor, 'successor');
-  if (successor !== undefined) mustBeListed(successor, true);
+  if (successor !== undefined) assertManifestMatches(successor, true);
   const [was, is] = [stepsOf(before_), stepsOf(world)];
   assert.deepEqual(without(is, was), one.left ?? [], 'left');
   const gone = without(was, is);
@@ -118,11 +119,11 @@ async function mustBe<T extends OperationType>(
   else assert.deepEqual(gone, one.gone ?? [], 'gone');
   if (one.changes)
     assert.deepEqual(
-      changes.filter((call) => !OF_ITSELF.includes(call)),
+      changes.filter((call) => !BOOKKEEPING.includes(call)),
       one.changes,
     );
-  mustBeListed(world, one.then === 'done' || one.gone === undefined);
-  await one.also?.(run);
+  assertManifestMatches(world, one.then === 'done' || one.gone === undefined);
+  await one.check?.(run);
 }
 
 const stepsOf = ({ things }: Pick<World, 'things'>): string[] =>
@@ -130,17 +131,17 @@ const stepsOf = ({ things }: Pick<World, 'things'>): string[] =>
 const without = (some: readonly string[], others: readonly string[]): string[] =>
   some.filter((step) => !others.includes(step));
 
-/** What is there for a while only, belongs to services or is shared by zones: no part of a zone. */
+/** Kinds that no manifest lists: temporary resources, those of services and those shared between zones. */
 const UNLISTED =
   /^(delegation-set|environment-names|service|disruption|node-cordon|node-labels|node-withdrawal|node-out|instance-halt|snapshot|etcd-backup)/;
 
 /**
- * However an operation ends: the manifest lists what there is, or nobody will ever take it away. Where it could not end
- * what it began, the manifest may also list what is gone already.
+ * The manifest must list every existing resource, however the operation ended; an unlisted one would never be
+ * deleted. After an incomplete operation, it may also list resources that are already gone.
  */
-function mustBeListed({ manifest, things }: World, hasEnded: boolean): void {
+function assertManifestMatches({ manifest, things }: World, hasEnded: boolean): void {
   if (manifest === undefined) return;
-  // What is inside a zone that is destroyed goes with its directors.
+  // The in-cluster resources of a zone that is being destroyed disappear with its directors.
   const isListed = (kind: Kind) =>
     !UNLISTED.test(kind) && !(manifest.state === 'destroying' && isInside(kind));
   const parts = stepsOf({ things: things.filter(({ kind }) => isListed(kind)) });

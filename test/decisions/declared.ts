@@ -4,7 +4,7 @@ import { borderNeeds, type OperationOn } from '../../domain/zone/state/border-ne
 
 const SERVED_BY_ALL = borderActivities('0.1.0').filter((name) => borderActivities(RELEASE).includes(name));
 
-/** True if every border serves the activity, or the operation says that it uses it. */
+/** True if every border serves the activity, or the operation declares that it needs it. */
 export function isDeclared(operation: OperationOn, activity: string): boolean {
   const { activities = [], optional = [] } = borderNeeds(operation);
   return [...SERVED_BY_ALL, ...activities, ...optional].includes(activity);

@@ -5,14 +5,14 @@ import { activeZone } from './zones.ts';
 
 const world = activeZone();
 const PARTS = world.stepsBelow('').filter((step) => world.manifest?.shared.includes(step) !== true);
-/** The manifest says again what it said before. */
-const GIVEN_BACK = { then: 'Aborted', changes: ['manifest.hold', 'manifest.note'], zone: 'active' } as const;
+/** The manifest is restored to its previous state. */
+const RESTORED = { then: 'Aborted', changes: ['manifest.hold', 'manifest.note'], zone: 'active' } as const;
 
 decisions({ type: 'DestroyZone', world, input: {} }, [
-  { when: 'nothing is in the way', then: 'done', gone: PARTS },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'every step passes', then: 'done', gone: PARTS },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'the manifest is held by another',
+    when: 'another operation holds the manifest',
     answers: { 'manifest.hold': fails('Conflict') },
     then: 'Conflict',
     changes: ['manifest.hold'],
@@ -21,24 +21,24 @@ decisions({ type: 'DestroyZone', world, input: {} }, [
     when: 'a machine cannot be terminated',
     answers: { 'instance.delete': fails('CloudRefused') },
     then: 'Leftover',
-    says: /worker-0/,
+    message: /worker-0/,
     gone: 'some',
   },
   {
-    when: 'aborted while its machines go',
+    when: 'it is aborted while machines are being terminated',
     aborted: 'instance.delete machines/worker-0/instance',
     then: 'Aborted',
-    says: /the destruction of .* has begun, and that stays/,
+    message: /the destruction of .* has begun, and that is not undone/,
     gone: 'some',
   },
   {
-    when: 'its cluster has made load balancers',
+    when: 'the cluster has created load balancers',
     answers: { 'cluster.made': { loadBalancers: 2 } },
     then: 'done',
     gone: PARTS,
   },
   {
-    when: 'its load balancers do not go, and nobody answers',
+    when: 'the load balancers are not deleted and the question times out',
     asks: { 'released-1': NOBODY_ANSWERS },
     answers: {
       'cluster.made': { loadBalancers: 2 },
@@ -48,12 +48,12 @@ decisions({ type: 'DestroyZone', world, input: {} }, [
     gone: PARTS,
   },
   {
-    when: 'its machines are gone, and nobody can ask its cluster',
+    when: 'the machines are gone and the cluster is unreachable',
     then: 'done',
     gone: PARTS,
     answers: { 'cluster.made': fails('CloudUnavailable') },
   },
-  { when: 'aborted while the zone is taken over', aborted: 'manifest.hold', ...GIVEN_BACK },
-  { when: 'aborted before anything went', aborted: 'manifest.nextToGo', ...GIVEN_BACK },
-  { when: 'cancelled before anything went', cancelled: 'manifest.hold', ...GIVEN_BACK },
+  { when: 'it is aborted while claiming the manifest', aborted: 'manifest.hold', ...RESTORED },
+  { when: 'it is aborted before anything is deleted', aborted: 'manifest.nextToGo', ...RESTORED },
+  { when: 'it is cancelled before anything is deleted', cancelled: 'manifest.hold', ...RESTORED },
 ]);

@@ -17,7 +17,7 @@ const BACKUP = 'folder';
 const world = activeZone();
 
 decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
-  { when: 'it is proven', then: 'done', left: [BACKUP] },
+  { when: 'the backup is proven', then: 'done', left: [BACKUP] },
   {
     when: 'not everything could be compared',
     answers: { 'etcd.prove': IN_PART },
@@ -25,42 +25,42 @@ decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
     left: [BACKUP],
   },
   {
-    when: 'a border of 0.1.0 calls it proven without comparing everything',
+    when: 'a border of 0.1.0 reports the backup as proven without comparing everything',
     answers: { 'etcd.prove': { ...IN_PART, verdict: 'proven' } },
     then: 'done',
     left: [BACKUP],
-    also: async (run) =>
+    check: async (run) =>
       assert.partialDeepStrictEqual((await run.end()).result, { verdict: 'partly proven' }),
   },
   {
-    when: 'it is not proven, and nobody answers',
+    when: 'the proof fails and the question times out',
     answers: { 'etcd.prove': DAMAGED },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GateFailed',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'it is not proven, and is kept',
+    when: 'the proof fails and the user keeps the backup',
     answers: { 'etcd.prove': DAMAGED },
     asks: { 'failure-1': 'keep' },
     then: 'GateFailed',
     left: [BACKUP],
   },
   {
-    when: 'it is proven the second time',
+    when: 'the proof passes on a retry',
     answers: { 'etcd.prove': inTurn(DAMAGED, USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: [BACKUP],
   },
   {
-    when: 'it is not proven, and a schedule made it',
+    when: 'the proof of a scheduled backup fails',
     answers: { 'etcd.prove': DAMAGED },
     input: { actor: 'schedule:nightly' },
     then: 'GateFailed',
   },
   {
-    when: 'older ones cannot be removed',
+    when: 'expired backups cannot be deleted',
     answers: { 'backup.retain': fails('CloudRefused') },
     then: 'done',
     left: [BACKUP],
@@ -71,11 +71,11 @@ decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
     answers: { 'backup.retainAtLeast': ({ rules }) => ({ removed: [`beyond ${rules.weekly} weeks`] }) },
     then: 'done',
     left: [BACKUP],
-    also: ({ cloud }) => {
+    check: ({ cloud }) => {
       assert.ok(!cloud.calls.includes('backup.retain'));
       assert.match(JSON.stringify(cloud.world.records), /beyond 52 weeks/);
     },
   },
-  { when: 'aborted while etcd is streamed', aborted: 'etcd.snapshot', then: 'Aborted' },
-  { when: 'cancelled while it is proven', cancelled: 'etcd.prove', then: 'Aborted' },
+  { when: 'it is aborted while the snapshot is streamed', aborted: 'etcd.snapshot', then: 'Aborted' },
+  { when: 'it is cancelled during the proof', cancelled: 'etcd.prove', then: 'Aborted' },
 ]);

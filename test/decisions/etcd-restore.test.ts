@@ -8,11 +8,11 @@ import { activeZone } from './zones.ts';
 const world = activeZone();
 const OLD = world.stepsBelow('machines/director-0/');
 const FRESH = OLD.map((step) => step.replace('director-0', 'director-1'));
-/** The safety backup stays, whatever it is of. */
+/** The safety backup, which is kept after the restore. */
 const BACKUP = 'folder';
 
-/** Only the check that names no members asks the etcd that is replaced. */
-const SILENT: Script = {
+/** Only `etcd.answers` queries the etcd that is being replaced. */
+const UNRESPONSIVE: Script = {
   'etcd.answers': fails('NotYet', 'no answer'),
 };
 const DAMAGED: Partial<ProofRecord> = {
@@ -27,14 +27,14 @@ decisions({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' } },
     when: 'the backup is damaged',
     then: 'InvalidInput',
     changes: [],
-    says: /it is damaged, expected a proven one/,
+    message: /it is damaged, expected a proven one/,
   },
 ]);
 
 const WORKERS = [world.idOf('machines/worker-0/instance')];
 const admitted: unknown[] = [];
 
-const untilItWorks = [
+const beforeCommit = [
   'etcd.snapshot',
   'etcd.prove',
   'instance.create machines/director-1/instance',
@@ -45,9 +45,9 @@ const untilItWorks = [
 ];
 
 decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
-  { when: 'etcd answers', then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
+  { when: 'the old etcd responds', then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
   {
-    when: 'its workers have registered by themselves',
+    when: 'the workers have already registered',
     then: 'done',
     gone: OLD,
     left: [BACKUP, ...FRESH],
@@ -59,26 +59,26 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
         return USUAL;
       },
     },
-    also: () => assert.deepEqual(admitted, WORKERS),
+    check: () => assert.deepEqual(admitted, WORKERS),
   },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
 
-  // What is there cannot be backed up first.
+  // The safety backup cannot be taken.
   {
-    when: 'etcd is silent, and nobody answers',
-    answers: SILENT,
+    when: 'etcd is not responding and the question times out',
+    answers: UNRESPONSIVE,
     asks: { 'no-safety-backup': NOBODY_ANSWERS },
     then: 'Declined',
   },
   {
-    when: 'etcd is silent',
-    answers: SILENT,
+    when: 'etcd is not responding and the user aborts',
+    answers: UNRESPONSIVE,
     asks: { 'no-safety-backup': 'abort' },
     then: 'Declined',
   },
   {
-    when: 'etcd is silent, and it is restored all the same',
-    answers: SILENT,
+    when: 'etcd is not responding and the user restores anyway',
+    answers: UNRESPONSIVE,
     asks: { 'no-safety-backup': 'restore' },
     then: 'done',
     gone: OLD,
@@ -89,10 +89,10 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
     answers: { 'etcd.prove': DAMAGED },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
-    says: /is not proven: /,
+    message: /is not proven: /,
   },
   {
-    when: 'the safety backup is proven at last',
+    when: 'the safety backup is proven on a retry',
     answers: { 'etcd.prove': inTurn(DAMAGED, USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
@@ -102,33 +102,37 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
 
   // The zone does not come back.
   {
-    when: 'the restored etcd holds something else',
+    when: 'the restored etcd contains unexpected data',
     answers: { 'etcd.restored': fails('GateFailed') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'no pod answers',
+    when: 'the test pod does not respond',
     answers: { 'pod.answers': fails('NotYet') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GaveUp',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'the old director stands still already',
+    when: 'the old director is already stopped',
     answers: { 'instance.look': { state: 'stopped' } },
     then: 'done',
     gone: OLD,
     left: [BACKUP, ...FRESH],
   },
 
-  ...untilItWorks.flatMap((during): Case<'EtcdRestore'>[] => [
-    { when: `aborted during ${during}`, aborted: during, then: 'Aborted' },
+  ...beforeCommit.flatMap((during): Case<'EtcdRestore'>[] => [
+    { when: `it is aborted during ${during}`, aborted: during, then: 'Aborted' },
   ]),
-  { when: 'cancelled while it is proven', cancelled: 'etcd.restored', then: 'Aborted' },
   {
-    when: 'no abort counts once the old director goes',
+    when: 'it is cancelled while the restored etcd is verified',
+    cancelled: 'etcd.restored',
+    then: 'Aborted',
+  },
+  {
+    when: 'an abort arrives while the old director is being terminated',
     aborted: 'instance.delete machines/director-0/instance',
     then: 'done',
     gone: OLD,

@@ -1,4 +1,4 @@
-/** Nothing that operations can ask, and no operation, is left out here. */
+/** Checks that the decision tables cover every operation and every question. */
 import assert from 'node:assert/strict';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ const textOf = (pattern: string): string =>
     .map((file) => readFileSync(join(root, file), 'utf8'))
     .join('\n');
 
-test('every operation has its decisions here', () => {
+test('every operation has a decision table', () => {
   const files = Object.keys(operations).map(
     (type) => `${type.replaceAll(/(?<=[a-z])[A-Z]/g, '-$&').toLowerCase()}.test.ts`,
   );
@@ -20,8 +20,8 @@ test('every operation has its decisions here', () => {
   assert.deepEqual(lacking, [], 'write test/decisions/<name>.test.ts');
 });
 
-test('every question that workflows ask is asked here', () => {
-  // `id: 'lost-pods',` or, where it is asked again, `id: \`drain-${round}\`,`; a text follows.
+test('every question that a workflow can ask is covered by a case', () => {
+  // Matches `id: 'lost-pods',` or, for a repeated question, `id: \`drain-${round}\`,`, followed by `text:`.
   const asked = textOf('workflows/**/*.ts').matchAll(/\bid: ['`]([a-z]+(?:-[a-z]+)*)[^,]*,\s+text:/g);
   assert.deepEqual(new Set([...asked].map(([, id]) => id)), new Set(Object.keys(QUESTIONS)));
   const tests = textOf('test/decisions/*.test.ts');

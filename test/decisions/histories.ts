@@ -1,4 +1,4 @@
-/** How long the histories of an operation are. */
+/** Size limits for the histories of an operation. */
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
 
@@ -19,7 +19,7 @@ export async function runsOf(server: { readonly client: Client }, workflowId: st
   return runs;
 }
 
-/** Every payload below a part of a history, with the event that it belongs to. */
+/** The size in bytes of every payload within a part of a history. */
 function payloadsIn(part: unknown): number[] {
   if (part instanceof Uint8Array) return [part.length];
   return typeof part === 'object' && part !== null ? Object.values(part).flatMap(payloadsIn) : [];

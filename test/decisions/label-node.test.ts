@@ -8,17 +8,22 @@ const input = { machine: 'worker-0', labels: { 'example.com/team': 'shop', 'exam
 const LABELLED = ['manifest.hold', `node-labels.create ${LABELS}`];
 
 decisions({ type: 'LabelNode', world: activeZone(), input }, [
-  { when: 'all is well', then: 'done', left: [LABELS], changes: [...LABELLED, 'manifest.note'] },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
-  { when: 'the machine is no node', input: { machine: 'border-0' }, then: 'Conflict', changes: [] },
+  { when: 'every step passes', then: 'done', left: [LABELS], changes: [...LABELLED, 'manifest.note'] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'somebody else labels it meanwhile',
+    when: 'the machine is not a Kubernetes node',
+    input: { machine: 'border-0' },
+    then: 'Conflict',
+    changes: [],
+  },
+  {
+    when: 'another client changes the labels at the same time',
     answers: { 'node-labels.create': fails('ForeignResource') },
     asks: { 'failure-1': 'roll-back' },
     then: 'ForeignResource',
   },
   {
-    when: 'aborted while it is labelled',
+    when: 'it is aborted while the labels are applied',
     aborted: `node-labels.create ${LABELS}`,
     then: 'Aborted',
     changes: [...LABELLED, `node-labels.delete ${LABELS}`],

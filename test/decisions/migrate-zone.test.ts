@@ -24,11 +24,11 @@ const imageOf = (run: Run, machine: string) =>
 
 decisions({ type: 'MigrateZone', world, input }, [
   {
-    when: 'the zone is old',
+    when: 'the zone was created by an older release',
     input: { schedules: ['backup-zone03'] },
     then: 'done',
     left: NEW_CAS,
-    also: (run) => {
+    check: (run) => {
       const old = zoneFacts().imageId;
       assert.deepEqual(
         ['border-0', 'director-0', 'worker-0'].map((one) => imageOf(run, one)),
@@ -48,7 +48,7 @@ decisions({ type: 'MigrateZone', world, input }, [
     answers: { 'authority.create': fails('CloudRefused') },
     asks: { 'failure-1': 'roll-back' },
     then: 'CloudRefused',
-    also: (run) => assert.equal(run.cloud.world.manifest?.imageId, zoneFacts().imageId),
+    check: (run) => assert.equal(run.cloud.world.manifest?.imageId, zoneFacts().imageId),
   },
   {
     when: 'the new border cannot be started',
@@ -68,7 +68,7 @@ decisions({ type: 'MigrateZone', world, input }, [
     },
     then: 'done',
     left: NEW_CAS,
-    also: (run) => {
+    check: (run) => {
       const { plan, former } = entryOf(run, `${BORDER}discovery`) ?? {};
       const ids = [plan, ...(former ?? [])].map((one) => (one as { instanceId: string }).instanceId);
       assert.deepEqual(ids, [entryOf(run, `${BORDER}instance`)?.ref?.id, world.idOf(`${BORDER}instance`)]);

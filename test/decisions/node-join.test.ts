@@ -17,15 +17,18 @@ const phases = [
   `node-admission.create ${WORKER}admission`,
 ];
 
-const USELESS: Script = { 'node.ready': fails('GateFailed'), 'instance.delete': fails('CloudRefused') };
-const GOES_LATE = inTurn(fails('CloudRefused'), USUAL);
+const UNHEALTHY_AND_STUCK: Script = {
+  'node.ready': fails('GateFailed'),
+  'instance.delete': fails('CloudRefused'),
+};
+const DELETED_ON_RETRY = inTurn(fails('CloudRefused'), USUAL);
 
 decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1' } }, [
-  { when: 'all is well', then: 'done', left: PARTS },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'every step passes', then: 'done', left: PARTS },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   { when: 'its slot is taken', input: { machine: 'worker-0' }, then: 'Conflict', changes: [] },
   {
-    when: 'the API server is silent, and nobody answers',
+    when: 'the API server is not responding and the question times out',
     answers: { 'apiserver.ready': fails('NotYet') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GaveUp',
@@ -35,57 +38,57 @@ decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1
     answers: { 'instance.create': fails('CloudRefused') },
     asks: { 'failure-1': 'roll-back' },
     then: 'CloudRefused',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'EC2 refuses the machine at first',
+    when: 'EC2 refuses the machine once and the user retries',
     answers: { 'instance.create': inTurn(fails('CloudRefused'), USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: PARTS,
   },
   {
-    when: 'no pod on it answers, and nobody answers',
+    when: 'the test pod does not respond and the question times out',
     answers: { 'pod.answers': fails('NotYet') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GaveUp',
   },
   {
-    when: 'no pod on it answers, and it is kept',
+    when: 'the test pod does not respond and the user keeps the node',
     answers: { 'pod.answers': fails('NotYet') },
     asks: { 'failure-1': 'keep' },
     then: 'GaveUp',
     left: PARTS.filter((step) => step !== `${WORKER}admission`),
   },
 
-  // What was made cannot be taken away.
+  // The rollback fails.
   {
-    when: 'it is of no use and stays, and nobody answers',
-    answers: USELESS,
+    when: 'the node is unhealthy, its instance cannot be terminated and the question times out',
+    answers: UNHEALTHY_AND_STUCK,
     asks: { 'failure-1': 'roll-back', 'failure-2': NOBODY_ANSWERS },
     then: 'Leftover',
     left: [`${WORKER}instance`],
   },
   {
-    when: 'it is of no use and goes at last',
-    answers: { ...USELESS, 'instance.delete': GOES_LATE },
+    when: 'the node is unhealthy and its instance is terminated on a retry',
+    answers: { ...UNHEALTHY_AND_STUCK, 'instance.delete': DELETED_ON_RETRY },
     asks: { 'failure-1': 'roll-back', 'failure-2': 'retry' },
     then: 'GateFailed',
   },
   ...phases.map((during): Case<'NodeJoin'> => ({
-    when: `aborted during ${during}`,
+    when: `it is aborted during ${during}`,
     aborted: during,
     then: 'Aborted',
   })),
-  { when: 'cancelled while a pod is asked', cancelled: 'pod.answers', then: 'Aborted' },
+  { when: 'it is cancelled while waiting for the test pod', cancelled: 'pod.answers', then: 'Aborted' },
 ]);
 
 decisions({ type: 'NodeJoin', world, input: { role: 'director', machine: 'director-1' } }, [
   {
-    when: 'etcd takes nobody, and nobody answers',
+    when: 'etcd cannot accept a member and the question times out',
     answers: { 'etcd.admits': fails('GateFailed') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GateFailed',
   },
-  { when: 'aborted while the member catches up', aborted: 'apiserver.ready', then: 'Aborted' },
+  { when: 'it is aborted while the etcd member catches up', aborted: 'apiserver.ready', then: 'Aborted' },
 ]);

@@ -10,8 +10,8 @@ const PARTS = world.stepsBelow(WORKER);
 const input = { machine: 'worker-1', instanceId: world.idOf(`${WORKER}instance`) };
 
 const LOST: Script = { 'node.look': { lost: ['default/job'] } };
-/** A pod that stays on the node, until budgets are asked no more where one of them keeps it. */
-const staysBy = (by: BlockedPod['by']): Script => {
+/** A pod that stays on the node. If a disruption budget blocks it, it leaves once budgets are skipped. */
+const blockedBy = (by: BlockedPod['by']): Script => {
   const blocked = [{ pod: 'default/web-1', by, because: 'it is so' }];
   return {
     'node.look': { evict: ['default/web-1'], blocked },
@@ -21,8 +21,8 @@ const staysBy = (by: BlockedPod['by']): Script => {
     },
   };
 };
-const BLOCKED = staysBy('eviction');
-const HELD = staysBy('end');
+const BLOCKED = blockedBy('eviction');
+const HELD = blockedBy('end');
 /** Two of three instances serve elsewhere, and the third cannot. */
 const WEAKENED: Script = {
   'node.look': { evict: ['default/web-g1-1'], services: ['web'] },
@@ -35,97 +35,109 @@ const WEAKENED: Script = {
   'services.routed': fails('NotYet', '2 of 3 instances of web serve'),
 };
 
-const untilItsMachineGoes = ['manifest.hold', `node-cordon.create ${WORKER}cordon`, 'node.drain'];
-const onceItsMachineGoes = [`instance.delete ${WORKER}instance`, `route.delete ${WORKER}pod-route-public`];
+const beforeCommit = ['manifest.hold', `node-cordon.create ${WORKER}cordon`, 'node.drain'];
+const afterCommit = [`instance.delete ${WORKER}instance`, `route.delete ${WORKER}pod-route-public`];
 
 decisions({ type: 'NodeRemove', world, input }, [
-  { when: 'nothing is in the way', then: 'done', gone: PARTS },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
-  { when: 'it is rejected', asks: { approve: 'reject' }, then: 'Declined', changes: [] },
+  { when: 'every step passes', then: 'done', gone: PARTS },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is rejected', asks: { approve: 'reject' }, then: 'Declined', changes: [] },
   { when: 'another instance has the slot', input: { instanceId: 'i-0' }, then: 'Conflict', changes: [] },
 
-  // No worker of the zone takes anything up.
+  // The zone's Temporal worker is down.
   {
-    when: 'nobody in the zone answers, and no person',
+    when: "the zone's Temporal worker is not responding and the question times out",
     answers: { 'node.look': fails('CloudUnavailable') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'Declined',
-    says: /worker-1 stays/,
+    message: /worker-1 was not removed/,
     changes: [],
   },
   {
-    when: 'nobody in the zone answers',
+    when: "the zone's Temporal worker is not responding and the user terminates the machine",
     answers: { 'node.look': fails('CloudUnavailable') },
     asks: { 'failure-1': 'wait', 'failure-2': 'terminate' },
     then: 'done',
     gone: PARTS,
   },
 
-  // Pods that nobody makes anew.
+  // Pods without a controller.
   {
-    when: 'a pod would be lost, and nobody answers',
+    when: 'a pod would be lost and the question times out',
     answers: LOST,
     asks: { 'lost-pods': NOBODY_ANSWERS },
     then: 'Declined',
-    says: /default\/job/,
+    message: /default\/job/,
     changes: ['manifest.hold'],
   },
   {
-    when: 'a pod would be lost',
+    when: 'a pod would be lost and the user aborts',
     answers: LOST,
     asks: { 'lost-pods': 'abort' },
     then: 'Declined',
     changes: ['manifest.hold'],
   },
-  { when: 'a pod may be lost', answers: LOST, asks: { 'lost-pods': 'delete' }, then: 'done', gone: PARTS },
-  { when: 'a pod is lost by --force', answers: LOST, input: { force: true }, then: 'done', gone: PARTS },
-
-  // Budgets that keep a pod.
   {
-    when: 'a budget keeps a pod, and nobody answers',
+    when: 'a pod would be lost and the user accepts that',
+    answers: LOST,
+    asks: { 'lost-pods': 'delete' },
+    then: 'done',
+    gone: PARTS,
+  },
+  {
+    when: 'a pod would be lost, with --force',
+    answers: LOST,
+    input: { force: true },
+    then: 'done',
+    gone: PARTS,
+  },
+
+  // Pods that a disruption budget blocks.
+  {
+    when: 'a budget blocks an eviction and the question times out',
     answers: BLOCKED,
     asks: { 'drain-1': NOBODY_ANSWERS },
     then: 'Declined',
-    says: /was not drained in time/,
+    message: /was not drained in time/,
   },
   {
-    when: 'a budget keeps a pod, also after another wait',
+    when: 'a budget still blocks an eviction after a second wait',
     answers: BLOCKED,
     asks: { 'drain-1': 'wait', 'drain-2': 'abort' },
     then: 'Declined',
   },
   {
-    when: 'a budget keeps a pod, and is not to be asked',
+    when: 'a budget blocks an eviction and the user skips budgets',
     answers: BLOCKED,
     asks: { 'drain-1': 'skip-budgets' },
     then: 'done',
     gone: PARTS,
   },
   {
-    when: 'a budget keeps a pod, which may end with the machine',
+    when: 'a budget blocks an eviction and the user terminates the machine',
     answers: BLOCKED,
     asks: { 'drain-1': 'terminate' },
     then: 'done',
     gone: PARTS,
   },
 
-  // Pods that do not end.
+  // Pods that are stuck terminating.
   {
-    when: 'a pod does not end, and nobody answers',
+    when: 'a pod is stuck terminating and the question times out',
     answers: HELD,
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'Declined',
-    says: /was not drained in time/,
+    message: /was not drained in time/,
   },
   {
-    when: 'a pod does not end, nor later, and may end with the machine',
+    when: 'a pod is still stuck after a second wait and the user terminates the machine',
     answers: HELD,
     asks: { 'failure-1': 'wait', 'failure-2': 'terminate' },
     then: 'done',
     gone: PARTS,
   },
   {
-    when: 'a pod may take longer than the drain, as it was promised',
+    when: 'the grace period of a pod is longer than the drain deadline',
     input: { drainDeadlineMs: 30_000 },
     answers: {
       'node.drain': inTurn(fails('NotYet'), { state: 'left', until: '2099-01-01T00:00:00.000Z' }, USUAL),
@@ -134,43 +146,43 @@ decisions({ type: 'NodeRemove', world, input }, [
     gone: PARTS,
   },
 
-  // Services that had instances on it.
+  // Services that had instances on the node.
   {
-    when: 'a service is back at its strength',
+    when: 'a service returns to full capacity',
     then: 'done',
     gone: PARTS,
     answers: { ...WEAKENED, 'services.routed': inTurn(fails('NotYet'), USUAL) },
   },
   {
-    when: 'a service does not come back, and nobody answers',
+    when: 'a service does not recover and the question times out',
     answers: WEAKENED,
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'Declined',
-    says: /2 of 3 instances of web serve/,
+    message: /2 of 3 instances of web serve/,
   },
   {
-    when: 'a service may stay weak',
+    when: 'a service does not recover and the user terminates the machine',
     answers: WEAKENED,
     asks: { 'failure-1': 'terminate' },
     then: 'done',
     gone: PARTS,
   },
 
-  // Machines that are off.
+  // Machines that are not running.
   {
-    when: 'its machine is terminated',
+    when: 'the machine is already terminated',
     answers: { 'instance.look': { state: 'terminated' } },
     then: 'done',
     gone: PARTS,
   },
   {
-    when: 'its machine is off',
+    when: 'the machine is stopped',
     answers: { 'instance.look': { state: 'stopped' } },
     then: 'done',
     gone: PARTS,
   },
   {
-    when: 'its machine dies while it is drained',
+    when: 'the machine dies during the drain',
     answers: {
       'node.drain': { state: 'left', ready: false },
       'instance.look': inTurn({ state: 'running' }, { state: 'running' }, { state: 'terminated' }),
@@ -179,29 +191,29 @@ decisions({ type: 'NodeRemove', world, input }, [
     gone: PARTS,
   },
   {
-    when: 'its machine neither runs nor stands still, and nobody answers',
+    when: 'the machine is stuck stopping and the question times out',
     answers: { 'instance.look': { state: 'stopping' }, 'instance.state': fails('NotYet') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'Declined',
   },
   {
-    when: 'its machine neither runs nor stands still, and is terminated',
+    when: 'the machine is stuck stopping and the user terminates it',
     answers: { 'instance.look': { state: 'stopping' }, 'instance.state': fails('NotYet') },
     asks: { 'failure-1': 'terminate' },
     then: 'done',
     gone: PARTS,
   },
   {
-    when: 'its machine is off, and something holds its pods',
+    when: 'the machine is stopped, its pods are not deleted and the user terminates it',
     answers: { 'instance.look': { state: 'stopped' }, 'node.empty': fails('NotYet') },
     asks: { 'failure-1': 'terminate' },
     then: 'done',
     gone: PARTS,
   },
 
-  // The machine cannot be terminated: there is no way back any more.
+  // Failures after the commit point.
   {
-    when: 'its machine cannot be terminated at first',
+    when: 'the machine is terminated on a retry',
     answers: { 'instance.delete': inTurn(fails('CloudRefused'), USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
@@ -212,36 +224,46 @@ decisions({ type: 'NodeRemove', world, input }, [
     answers: { 'instance.delete': fails('CloudRefused') },
     asks: { 'failure-1': 'keep' },
     then: 'Leftover',
-    says: /run it again to finish it/,
+    message: /run it again to finish it/,
     gone: PARTS.filter((step) => step !== `${WORKER}instance`),
   },
 
-  ...untilItsMachineGoes.flatMap((during): Case<'NodeRemove'>[] => [
-    { when: `aborted during ${during}`, aborted: during, then: 'Aborted' },
-    { when: `cancelled during ${during}`, cancelled: during, then: 'Aborted' },
+  ...beforeCommit.flatMap((during): Case<'NodeRemove'>[] => [
+    { when: `it is aborted during ${during}`, aborted: during, then: 'Aborted' },
+    { when: `it is cancelled during ${during}`, cancelled: during, then: 'Aborted' },
   ]),
-  ...onceItsMachineGoes.flatMap((during): Case<'NodeRemove'>[] => [
-    { when: `no abort counts during ${during}`, aborted: during, then: 'done', gone: PARTS },
-    { when: `no cancel counts during ${during}`, cancelled: during, then: 'done', gone: PARTS },
+  ...afterCommit.flatMap((during): Case<'NodeRemove'>[] => [
+    {
+      when: `an abort arrives after the commit point, during ${during}`,
+      aborted: during,
+      then: 'done',
+      gone: PARTS,
+    },
+    {
+      when: `a cancellation arrives after the commit point, during ${during}`,
+      cancelled: during,
+      then: 'done',
+      gone: PARTS,
+    },
   ]),
 ]);
 
-/** Directors that joined later have the same parts as the first. */
+/** A director that joined later has the same resources as the first one. */
 const directors = withTwin(world, 'director-0', 'director-1');
 const DIRECTOR = 'machines/director-1/';
 const ofDirector = { machine: 'director-1', instanceId: directors.idOf(`${DIRECTOR}instance`) };
 
 decisions({ type: 'NodeRemove', world: directors, input: ofDirector }, [
-  { when: 'etcd can miss a director', then: 'done', gone: directors.stepsBelow(DIRECTOR) },
+  { when: 'etcd keeps its quorum without the director', then: 'done', gone: directors.stepsBelow(DIRECTOR) },
   {
-    when: 'etcd cannot miss a director',
+    when: 'etcd would lose its quorum without the director',
     answers: { 'etcd.releases': fails('GateFailed', 'no quorum') },
     then: 'GateFailed',
-    says: /no quorum/,
+    message: /no quorum/,
     changes: [],
   },
   {
-    when: 'etcd answers nobody, and it goes by force',
+    when: 'etcd is not responding, with --force',
     input: { ...ofDirector, force: true },
     answers: { 'etcd.releases': fails('CloudUnavailable', 'no leader') },
     asks: { 'failure-1': 'terminate', 'failure-2': 'terminate' },
@@ -249,8 +271,8 @@ decisions({ type: 'NodeRemove', world: directors, input: ofDirector }, [
     gone: directors.stepsBelow(DIRECTOR),
   },
   {
-    when: 'etcd can miss a director no more once it is approved',
-    // Each of its two etcds is asked before anybody approves, and once more when the zone is its own.
+    when: 'the quorum check passes before the approval but fails after it',
+    // Both etcd clusters are checked before the approval, and again once the operation holds the lock.
     answers: { 'etcd.releases': inTurn(USUAL, USUAL, USUAL, USUAL, fails('GateFailed', 'no quorum')) },
     then: 'GateFailed',
     changes: ['manifest.hold'],

@@ -10,7 +10,7 @@ const larger = activeZone({ workers: [{ instanceType: 't3.medium', count: 2 }] }
 const PARTS = [...larger.stepsBelow(NEW), `${NEW}node`].toSorted();
 const input = { machine: 'worker-0', instanceId: world.idOf(`${OLD}instance`), joining: 'worker-1' };
 
-const silent = (...witnesses: string[]) => ({
+const reportedUnresponsiveBy = (...witnesses: string[]) => ({
   input: { onlyOff: true, orSilent: true },
   answers: {
     'machines.watch': () => ({
@@ -27,41 +27,58 @@ const silent = (...witnesses: string[]) => ({
 });
 
 decisions({ type: 'NodeReplace', world, input }, [
-  { when: 'nothing is in the way', then: 'done', left: PARTS, gone: world.stepsBelow(OLD) },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
-  { when: 'the slot of the new one is taken', input: { joining: 'worker-0' }, then: 'Conflict', changes: [] },
-  { when: 'it is on again', input: { onlyOff: true }, then: 'Declined', says: /stays/, changes: [] },
-  { when: 'it is another instance', input: { instanceId: 'i-0' }, then: 'Conflict', changes: [] },
+  { when: 'every step passes', then: 'done', left: PARTS, gone: world.stepsBelow(OLD) },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'two witnesses call it silent',
-    ...silent('Kubernetes', 'border'),
+    when: 'the slot for the new machine is taken',
+    input: { joining: 'worker-0' },
+    then: 'Conflict',
+    changes: [],
+  },
+  {
+    when: 'the machine is running again',
+    input: { onlyOff: true },
+    then: 'Declined',
+    message: /is not replaced/,
+    changes: [],
+  },
+  { when: 'the slot has another instance', input: { instanceId: 'i-0' }, then: 'Conflict', changes: [] },
+  {
+    when: 'two sources report the machine as unresponsive',
+    ...reportedUnresponsiveBy('Kubernetes', 'border'),
     then: 'done',
     left: PARTS,
     gone: world.stepsBelow(OLD),
   },
-  { when: 'only one still does', ...silent('border'), then: 'Declined', says: /stays/, changes: [] },
   {
-    when: 'the new one is of no use',
+    when: 'only one source reports the machine as unresponsive',
+    ...reportedUnresponsiveBy('border'),
+    then: 'Declined',
+    message: /is not replaced/,
+    changes: [],
+  },
+  {
+    when: 'the new node is unhealthy',
     answers: { 'node.ready': fails('GateFailed') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'aborted while the new one joins',
+    when: 'it is aborted while the new node joins',
     aborted: 'node.ready',
     then: 'Aborted',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'aborted while the old one is drained',
+    when: 'it is aborted while the old node is drained',
     aborted: 'node.drain',
     then: 'Aborted',
     left: PARTS,
-    says: /worker-1 has joined, and that stays; what was begun after that was undone/,
+    message: /worker-1 has joined, and that is not undone; later steps were undone/,
   },
   {
-    when: 'the old one cannot be terminated',
+    when: 'the old machine cannot be terminated',
     answers: { 'instance.delete': fails('CloudRefused') },
     asks: { 'failure-1': 'keep' },
     then: 'Leftover',
@@ -76,36 +93,36 @@ const OLD_MACHINE = [`${FOLDER}certificates`, `${FOLDER}instance`];
 const director = { machine: 'director-1', instanceId: slots.idOf(`${FOLDER}instance`) };
 
 decisions({ type: 'NodeReplace', world: slots, input: director }, [
-  // Machine and certificates are made anew under their names; the rest of its parts is never touched.
-  { when: 'a director has a slot', then: 'done' },
+  // The instance and its certificates are recreated under the same steps. The other resources are untouched.
+  { when: 'a director is replaced in its slot', then: 'done' },
   {
-    when: 'it has a slot and is off',
+    when: 'only a stopped director may be replaced and it is running',
     input: { onlyOff: true },
     then: 'Declined',
-    says: /stays/,
+    message: /is not replaced/,
     changes: [],
   },
   {
-    when: 'etcd cannot do without a director for a while',
+    when: 'etcd does not tolerate an outage of the director',
     then: 'GateFailed',
     changes: [],
     answers: { 'etcd.spares': fails('GateFailed', 'no quorum') },
   },
   {
-    when: 'no other machine can be had for the slot',
+    when: 'the new director cannot be launched',
     then: 'MachineFailed',
     gone: OLD_MACHINE,
     answers: { 'instance.create': fails('MachineFailed') },
     asks: { 'failure-1': 'roll-back' },
-    says: /its address and its data are kept for the next one, and that stays/,
+    message: /its address and its data are kept for the next one, and that is not undone/,
   },
   {
-    // The old one is gone: taken back, the new one would leave the zone with none.
-    when: 'etcd is not whole again with the new machine',
+    // The old machine is gone, so rolling back the new one would leave the slot empty.
+    when: 'etcd is unhealthy with the new machine',
     answers: { 'etcd.health': fails('GateFailed') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
-    says: /director-1 has another machine/,
+    message: /director-1 has a new machine/,
   },
 ]);
 
@@ -113,11 +130,11 @@ const BORDER = 'machines/border-0/';
 const border = { machine: 'border-0', instanceId: world.idOf(`${BORDER}instance`) };
 
 decisions({ type: 'NodeReplace', world, input: border }, [
-  { when: 'it is a border', then: 'done' },
+  { when: 'the machine is a border', then: 'done' },
   {
-    when: 'no other machine can be had for a border',
+    when: 'the new border cannot be launched',
     then: 'MachineFailed',
-    says: /its addresses are kept/,
+    message: /its addresses are kept/,
     answers: { 'instance.create': fails('MachineFailed') },
     asks: { 'failure-1': 'roll-back' },
     gone: [`${BORDER}certificates`, `${BORDER}elastic-ip`, `${BORDER}instance`],

@@ -11,7 +11,7 @@ import { backupAnswers } from './backup-answers.ts';
 import type { World } from './world.ts';
 import { manifestOf, sentTo } from './zone-store.ts';
 
-const meansOf = (world: World): PlannerDependencies => ({
+const dependenciesOf = (world: World): PlannerDependencies => ({
   userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
   sources: {
     manifest: async () => manifestOf(world),
@@ -31,12 +31,12 @@ function inputIn({ pages }: World, { operation, again }: PlanRequest, count: num
   return JSON.parse(texts.join(''));
 }
 
-/** The real planners, on what this world has. */
+/** Runs the real planners on the state of the world. */
 export const planAnswers: Pick<Answers, 'plan.make' | 'plan.page'> = {
   'plan.make': async (request, world) => {
     const { type, input, part } = request;
     const given = 'pages' in input ? inputIn(world, request, input.pages) : input;
-    const plan = await planners[type](given as never, meansOf(world));
+    const plan = await planners[type](given as never, dependenciesOf(world));
     world.plan = splitPlan(plan, { bucket: 'store', operation: request.operation }).text;
     return pageOf(partOfPlan(world.plan, part), 0);
   },

@@ -9,9 +9,9 @@ const abandoned = world.copy();
 abandoned.backups = 'abandoned';
 
 decisions({ type: 'ProveBackup', world, input }, [
-  { when: 'it is whole', then: 'done' },
+  { when: 'the backup is intact', then: 'done' },
   {
-    when: 'it is damaged',
+    when: 'the backup is damaged',
     answers: {
       'etcd.prove': {
         verdict: 'not proven',
@@ -19,24 +19,24 @@ decisions({ type: 'ProveBackup', world, input }, [
       },
     },
     then: 'GateFailed',
-    says: /is not proven: /,
+    message: /is not proven: /,
   },
   {
-    when: 'it cannot be read, and nobody answers',
+    when: 'the backup cannot be read and the question times out',
     answers: { 'etcd.prove': fails('CloudRefused') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'CloudRefused',
   },
   {
-    when: 'it cannot be read at first',
+    when: 'the backup is read on a retry',
     answers: { 'etcd.prove': inTurn(fails('CloudRefused'), USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
   },
-  { when: 'aborted while it is compared', aborted: 'etcd.prove', then: 'Aborted' },
-  { when: 'cancelled while it is compared', cancelled: 'etcd.prove', then: 'Aborted' },
+  { when: 'it is aborted during the comparison', aborted: 'etcd.prove', then: 'Aborted' },
+  { when: 'it is cancelled during the comparison', cancelled: 'etcd.prove', then: 'Aborted' },
 ]);
 
 decisions({ type: 'ProveBackup', world: abandoned, input }, [
-  { when: 'it has no snapshot', then: 'Conflict', says: /it is abandoned/, changes: [] },
+  { when: 'the backup has no snapshot', then: 'Conflict', message: /it is abandoned/, changes: [] },
 ]);

@@ -4,11 +4,11 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 
 interface Offer {
   readonly choices: readonly string[];
-  /** What silence means. */
+  /** The choice that applies when the question times out. */
   readonly default: string;
 }
 
-/** Every question that an operation asks by itself, without the number of those that are asked again. */
+/** Every question other than those about failures, by id without the suffix of a repeated question. */
 export const QUESTIONS: Readonly<Record<string, Offer>> = {
   approve: { choices: ['approve', 'reject'], default: 'reject' },
   canary: { choices: ['continue', 'roll-back'], default: 'roll-back' },
@@ -19,23 +19,23 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   'no-safety-backup': { choices: ['restore', 'abort'], default: 'abort' },
 };
 
-/** What tests call a question: those about a plan are named after it and the run. */
+/** The name of a question in tests: its id without the hash of the plan and the run. */
 export const nameOf = (id: string): string =>
   id.replace(/^(approve|canary|destroy)-[0-9a-f]{12}(-\d+)?$/, '$1$2');
 
-/** What is asked about what cannot be undone: for an hour at most, since its zone is held meanwhile. */
+/** A question about a failed undo is open for at most an hour, because the zone stays locked meanwhile. */
 const UNDO_QUESTION_MS = 3_600_000;
 
-/** What a failed step, or a failed undo, asks: past the point of no return nothing can be rolled back. */
+/** The choices after a failed step or undo. Past the commit point, roll-back is not offered. */
 function offerOfFailure(choices: readonly string[], onFailure: 'roll-back' | 'keep'): Offer {
   if (choices.includes('leave')) return { choices: ['retry', 'wait', 'leave'], default: 'leave' };
-  // Of a machine that cannot be emptied.
+  // The machine cannot be drained.
   if (choices.includes('terminate')) return { choices: ['wait', 'terminate', 'abort'], default: 'abort' };
   if (choices.includes('roll-back')) return { choices: ['retry', 'roll-back', 'keep'], default: onFailure };
   return { choices: ['retry', 'keep'], default: 'keep' };
 }
 
-/** A question offers what is written here, for as long as the operation was told. */
+/** Asserts that a question has the expected choices, default and deadline. */
 export function mustBeKnown(
   { id, choices, askedAt, deadline, ...question }: Question,
   type: OperationType,

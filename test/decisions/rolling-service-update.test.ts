@@ -10,11 +10,11 @@ import { activeZone } from './zones.ts';
 const world = withServices(activeZone(), servicesOf({ web: 'web:1' }));
 const [spec] = Object.values(servicesOf({ web: 'web:2' }));
 const [same] = Object.values(servicesOf({ web: 'web:1' }));
-const taken = { gone: ['services/web/g1'], left: ['services/web/g2'] };
+const rolled = { gone: ['services/web/g1'], left: ['services/web/g2'] };
 
 const queued = (wanted: ServiceSpec) => {
-  const wish = { service: 'web', spec: wanted, options: rollOptionsSchema.parse({}) };
-  return { ...wish, queued: true, approvedPlan: queuedChangeHash('zone03', wish) };
+  const desired = { service: 'web', spec: wanted, options: rollOptionsSchema.parse({}) };
+  return { ...desired, queued: true, approvedPlan: queuedChangeHash('zone03', desired) };
 };
 
 const phases = [
@@ -27,60 +27,65 @@ const phases = [
 ];
 
 decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
-  { when: 'all is well', then: 'done', ...taken },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
-  { when: 'it has stood in line, approved for what it wants', input: queued(spec!), then: 'done', ...taken },
+  { when: 'every step passes', then: 'done', ...rolled },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'it has stood in line, approved for another',
+    when: 'it was queued with an approval for the same change',
+    input: queued(spec!),
+    then: 'done',
+    ...rolled,
+  },
+  {
+    when: 'it was queued with an approval for another change',
     input: { ...queued(same!), spec: spec! },
     then: 'Declined',
     changes: [],
   },
-  { when: 'it has stood in line, and finds what it wants', input: queued(same!), then: 'done', changes: [] },
-  { when: 'this version runs already', input: { spec: same! }, then: 'Conflict', changes: [] },
+  { when: 'it was queued and the service already matches', input: queued(same!), then: 'done', changes: [] },
+  { when: 'this version is already running', input: { spec: same! }, then: 'Conflict', changes: [] },
   {
-    when: 'an autoscaler counts its instances',
+    when: 'an autoscaler manages the service',
     answers: { 'service.look': { autoscalers: ['web'] } },
     then: 'GateFailed',
-    says: /"web" scales its instances/,
+    message: /"web" scales its instances/,
     changes: [],
   },
   {
-    when: 'new ones do not run, and nobody answers',
+    when: 'the new instances do not start and the question times out',
     answers: { 'service.grow': fails('NotYet') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GaveUp',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
   {
-    when: 'new ones do not run at first',
+    when: 'the new instances start on a retry',
     answers: { 'service.grow': inTurn(fails('GateFailed'), USUAL) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
-    ...taken,
+    ...rolled,
   },
   {
-    when: 'new ones do not stay well',
+    when: 'the new instances do not stay healthy',
     answers: { 'service.steady': fails('GateFailed') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
   },
   ...phases.map((during): Case<'RollingServiceUpdate'> => ({
-    when: `aborted during ${during}`,
+    when: `it is aborted during ${during}`,
     aborted: during,
     then: 'Aborted',
   })),
-  { when: 'cancelled while old ones drain', cancelled: 'service.drained', then: 'Aborted' },
-  { when: 'no abort counts once it is settled', aborted: 'service.settle', then: 'done', ...taken },
+  { when: 'it is cancelled while the old instances drain', cancelled: 'service.drained', then: 'Aborted' },
+  { when: 'an abort arrives after the commit point', aborted: 'service.settle', then: 'done', ...rolled },
 ]);
 
 const [before] = Object.values(servicesOf({ web: 'web:1' }));
 const scaled = (num_instances: number) => ({ spec: { ...before!, num_instances } });
 
 decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: before! } }, [
-  { when: 'restarted', input: { restart: true }, then: 'done', ...taken },
+  { when: 'the service is restarted', input: { restart: true }, then: 'done', ...rolled },
   {
-    when: 'two more are wanted',
+    when: 'it scales up by two',
     input: scaled(5),
     then: 'done',
     changes: [
@@ -91,7 +96,7 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
     ],
   },
   {
-    when: 'two fewer are wanted',
+    when: 'it scales down by two',
     input: scaled(1),
     then: 'done',
     changes: [
@@ -102,22 +107,22 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
     ],
   },
   {
-    when: 'more are wanted and do not run',
+    when: 'it scales up and the new instances do not start',
     input: scaled(5),
     answers: { 'service.grow': fails('GateFailed', 'no room') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GateFailed',
-    says: /no room.*everything was undone/,
+    message: /no room.*everything was undone/,
   },
   ...['service.grow', 'service.announced'].map((during): Case<'RollingServiceUpdate'> => ({
-    when: `more are wanted, aborted during ${during}`,
+    when: `scaling up is aborted during ${during}`,
     input: scaled(5),
     aborted: during,
     then: 'Aborted',
   })),
   ...['service.drained', 'service-shrink.create services/web/g1/stop'].map(
     (during): Case<'RollingServiceUpdate'> => ({
-      when: `fewer are wanted, aborted during ${during}`,
+      when: `scaling down is aborted during ${during}`,
       input: scaled(1),
       aborted: during,
       then: 'Aborted',
@@ -125,43 +130,48 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
   ),
 ]);
 
-/** One new one alone at first, and a measure that must hold. */
-const careful = {
+/** One canary instance and a metric gate. */
+const cautious = {
   canary: { instances: 1 },
   gate: { query: 'errors', below: 1, prometheus: 'http://127.0.0.1:9090' },
 };
-const strategic = (strategy: object) => ({ spec: { ...spec!, strategy: { ...careful, ...strategy } } });
+const withStrategy = (strategy: object) => ({ spec: { ...spec!, strategy: { ...cautious, ...strategy } } });
 const failing = { answers: { 'service.gate': fails('GateFailed', 'errors is 7') } };
 
-decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...strategic({}) } }, [
-  { when: 'somebody agrees after the first one', asks: { canary: 'continue' }, then: 'done', ...taken },
-  { when: 'somebody does not', asks: { canary: 'roll-back' }, then: 'Declined', says: /from web@4/ },
-  { when: 'nobody says anything about the first one', asks: { canary: NOBODY_ANSWERS }, then: 'Declined' },
+decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...withStrategy({}) } }, [
+  { when: 'the user continues after the canary', asks: { canary: 'continue' }, then: 'done', ...rolled },
   {
-    when: 'the measure does not hold at first',
+    when: 'the user rolls back after the canary',
+    asks: { canary: 'roll-back' },
+    then: 'Declined',
+    message: /after the canary web@4/,
+  },
+  { when: 'the canary question times out', asks: { canary: NOBODY_ANSWERS }, then: 'Declined' },
+  {
+    when: 'the metric gate passes on a retry',
     then: 'done',
-    ...taken,
+    ...rolled,
     answers: { 'service.gate': inTurn(fails('GateFailed', 'errors is 7'), USUAL) },
     asks: { canary: 'continue', 'failure-1': 'retry' },
   },
   {
-    when: 'the measure does not hold, which the service takes back',
+    when: 'the metric gate fails and the strategy says to roll back',
     ...failing,
-    input: strategic({ on_failure: 'roll-back' }),
+    input: withStrategy({ on_failure: 'roll-back' }),
     asks: { canary: 'continue' },
     then: 'GateFailed',
-    says: /errors is 7.*everything was undone/,
+    message: /errors is 7.*everything was undone/,
   },
   {
-    when: 'the measure does not hold, and whoever started it keeps that',
+    when: 'the metric gate fails and the user has overridden the strategy to keep',
     ...failing,
-    input: { ...strategic({ on_failure: 'roll-back' }), onFailure: 'keep' as const },
+    input: { ...withStrategy({ on_failure: 'roll-back' }), onFailure: 'keep' as const },
     asks: { canary: 'continue' },
     then: 'GateFailed',
     left: ['services/web/g2'],
   },
   {
-    when: 'a border of 0.2.0 fails on NaN, and is asked without it',
+    when: 'a border of 0.2.0 fails on NaN and gets a query that filters it out',
     answers: {
       'service.gate': ({ query }) => {
         if (query === 'errors') return fails('GateFailed', 'errors is NaN, expected below 1');
@@ -170,35 +180,35 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...str
     },
     asks: { canary: 'continue' },
     then: 'done',
-    ...taken,
+    ...rolled,
   },
   {
-    when: 'aborted while Prometheus is asked',
+    when: 'it is aborted while Prometheus is queried',
     aborted: 'service.gate',
     asks: { canary: 'continue' },
     then: 'Aborted',
   },
 ]);
 
-/** Two may be missing meanwhile, and none may run beside: old ones leave before new ones come. */
+/** No surge and two unavailable: old instances stop before new ones start. */
 const tight = { spec: { ...spec!, strategy: { surge: 0, max_unavailable: 2 } } };
 
 decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...tight } }, [
-  { when: 'there is no room for both', then: 'done', ...taken },
+  { when: 'surge is 0', then: 'done', ...rolled },
   ...['service-shrink.create services/web/g1/stop-1', 'service.grow', 'service.steady'].map(
     (during): Case<'RollingServiceUpdate'> => ({
-      when: `there is no room for both, aborted during ${during}`,
+      when: `surge is 0 and it is aborted during ${during}`,
       aborted: during,
       then: 'Aborted',
     }),
   ),
 ]);
 
-/** The same with a record that numbers the instances otherwise. */
+/** A world whose services record has the wrong instance numbers. */
 const misled = Object.assign(world.copy(), {
   services: JSON.parse(JSON.stringify(world.services).replaceAll('"first":1', '"first":9')) as object,
 });
 
 decisions({ type: 'RollingServiceUpdate', world: misled, input: { service: 'web', spec: spec! } }, [
-  { when: 'the record of what runs is wrong', then: 'done', ...taken },
+  { when: 'the services record is wrong', then: 'done', ...rolled },
 ]);

@@ -14,12 +14,12 @@ import { nameOf } from './questions.ts';
 import type { World } from './world.ts';
 
 const DAY_MS = 24 * 3_600_000;
-/** That of a roll. */
+/** The shortest question deadline, which is that of a roll. */
 const SHORTEST_QUESTION_MS = 15 * 60_000;
 
-/** No choice at all: the default is taken at the deadline. */
+/** Leaves a question unanswered, so that its default applies at the deadline. */
 export const NOBODY_ANSWERS = 'nobody answers';
-/** What people answer, by question. */
+/** The user's choice for each question. */
 export type Choices = Readonly<Record<string, string>>;
 
 export interface Operation {
@@ -28,21 +28,21 @@ export interface Operation {
   readonly world: World;
   readonly answers?: Script | undefined;
   readonly choices?: Choices;
-  /** What somebody does during which call. */
+  /** Aborts or cancels the operation during a call. */
   readonly interrupted?: { readonly during: string; readonly by: 'abort' | 'cancel' } | undefined;
 }
 
-/** One operation on its way. */
+/** One running operation under test. */
 export class Run {
   readonly cloud: Cloud;
   readonly #handleOf: (workflowId: string) => WorkflowHandle;
   readonly handle: WorkflowHandle;
   state: 'not begun' | 'open' | 'ended' = 'not begun';
-  /** What people have still to say. */
+  /** The choices that have not been sent yet. */
   readonly #choices: Map<string, string>;
   readonly #misunderstood = Promise.withResolvers<never>();
 
-  /** @param handleOf any workflow, such as a part of the operation */
+  /** @param handleOf returns the handle of any workflow, such as a child operation */
   constructor(
     handle: WorkflowHandle,
     handleOf: (workflowId: string) => WorkflowHandle,
@@ -56,13 +56,13 @@ export class Run {
   }
 
   /**
-   * Stops it by `op abort` or in the Temporal UI, once all that is at work is held: the server in skipped time takes no
-   * answer that crosses a request to cancel.
+   * Aborts or cancels the operation once all of its pending activities are blocked. The time-skipping server
+   * rejects an activity result that races with a cancellation request.
    */
   readonly #stopper = (by: 'abort' | 'cancel') => async (held: () => number, workflowId: string) => {
-    const atWork = this.#handleOf(workflowId);
+    const running = this.#handleOf(workflowId);
     await eventually(
-      () => atWork.describe(),
+      () => running.describe(),
       ({ raw }) => raw.pendingActivities?.length === held(),
     );
     const explainOf = (handle: WorkflowHandle) => () => handle.query<Explanation>('explain');
@@ -73,17 +73,17 @@ export class Run {
     else await assert.rejects(this.control('abort'), WorkflowUpdateFailedError);
     if (noReturn !== undefined) return [];
     await eventually(explain, ({ state }) => state === 'undoing');
-    await eventually(explainOf(atWork), ({ state }) => state === 'undoing');
-    const { raw } = await atWork.describe();
+    await eventually(explainOf(running), ({ state }) => state === 'undoing');
+    const { raw } = await running.describe();
     return (raw.pendingActivities ?? []).filter(isCancelled).map(({ activityId }) => activityId ?? '');
   };
 
-  /** How much time may pass before people look again: no question that they are to answer is open for less. */
+  /** How much time may be skipped without missing the deadline of a question that is to be answered. */
   get patienceMs(): number {
     return this.state !== 'ended' && this.#choices.size > 0 ? SHORTEST_QUESTION_MS / 2 : DAY_MS;
   }
 
-  /** Somebody looks whether they are asked something. What nobody was to ask ends the test. */
+  /** Answers the open question if there is a choice for it. A refused answer fails the test. */
   async answer(): Promise<void> {
     if (this.state === 'open') await this.#answer().catch(this.#misunderstood.reject);
   }
@@ -97,7 +97,7 @@ export class Run {
     await this.control('decide', { question, choice });
   }
 
-  /** All that it said of itself, as its history has it: also what nobody saw in time. */
+  /** Every explanation that the operation published, read from its history so that none is missed. */
   async explained(): Promise<Explanation[]> {
     const { events } = await this.handle.fetchHistory();
     return (events ?? []).flatMap(({ workflowPropertiesModifiedEventAttributes: change }) => {
@@ -106,7 +106,7 @@ export class Run {
     });
   }
 
-  /** All that it asked. */
+  /** Every question that the operation asked. */
   async asked(): Promise<Question[]> {
     const questions = (await this.explained()).flatMap(({ question }) => question ?? []);
     return [...new Map(questions.map((question) => [question.id, question])).values()];
@@ -118,7 +118,7 @@ export class Run {
     });
   }
 
-  /** Type and message of the failure that it ended with; `done` where it did not fail. */
+  /** Waits for the end. Returns the type and message of the failure, or the type `done` on success. */
   async end(): Promise<{ readonly type: string; readonly message: string; readonly result?: unknown }> {
     try {
       return {

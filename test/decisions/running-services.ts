@@ -5,7 +5,7 @@ import { servicesSchema, servicesText, type ServicesSpec } from '../../domain/se
 import { generationSteps } from '../../workflows/service/steps.ts';
 import type { Effected, World } from './world.ts';
 
-/** A file with services of three instances each, by image. */
+/** Builds a services file from images by service name, with three instances each. */
 export const servicesOf = (images: Readonly<Record<string, string>>): ServicesSpec => {
   const services = Object.entries(images).map(([service, image]) => [
     service,
@@ -14,13 +14,13 @@ export const servicesOf = (images: Readonly<Record<string, string>>): ServicesSp
   return parse(servicesSchema, Object.fromEntries(services), 'the test');
 };
 
-/** The same zone, to whose store these services were sent. */
+/** Returns a copy of the world with these services files uploaded to the zone store. */
 export function withSent(world: World, ...sent: readonly ServicesSpec[]): World {
   const all = sent.map((services) => [servicesText(services).digest, services]);
   return Object.assign(world.copy(), { sent: { ...world.sent, ...Object.fromEntries(all) } });
 }
 
-/** The same zone, in which these services run. */
+/** Returns a copy of the world in which these services are running. */
 export function withServices(world: World, services: ServicesSpec): World {
   const copy = world.copy();
   const { zone = '', domain = '', environment = '', createdAt: at = '' } = world.manifest ?? {};

@@ -1,4 +1,4 @@
-/** A worker more costs the same in a zone of any size: 500 of them in the gate. */
+/** The cost per worker does not depend on the size of the zone. An exhaustive run uses 500 workers. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { OperationType } from '../../domain/operations.ts';
@@ -14,7 +14,7 @@ import { withWorkers } from './zones.ts';
 
 const ZONE = 'zone03';
 const WORKERS = isExhaustive ? 500 : 80;
-/** So many have joined when the cloud refuses one. */
+/** The number of workers that have joined when the cloud refuses one. */
 const REFUSED_AT = WORKERS - 20;
 
 const specOf = (count: number) => zoneSpec(withWorkers(count));
@@ -39,7 +39,7 @@ suite(`a zone of ${WORKERS} workers`, () => {
     return { ...end, calls: one.cloud.calls };
   }
 
-  function mustHave(workers: number): void {
+  function assertWorkerCount(workers: number): void {
     const manifest = manifestOf(world);
     assert.deepEqual([manifest.state, workersOf(manifest).length], ['active', workers]);
     assert.deepEqual(
@@ -51,32 +51,35 @@ suite(`a zone of ${WORKERS} workers`, () => {
   const update = (count: number) => run('UpdateZone', { spec: specOf(count), imageId: zoneFacts().imageId });
   const launch = (slot: number) => `instance.create machines/worker-${slot}/instance` as const;
 
-  test('is created in waves that cost the same, and one that fails takes back no more than itself', async () => {
+  test('is created in waves of equal cost, and a failed wave rolls back only itself', async () => {
     const input = { spec: specOf(WORKERS), facts: zoneFacts(), onFailure: 'roll-back' };
     const { type, message, calls } = await run('CreateZone', input, {
       [launch(REFUSED_AT + 3)]: fails('CloudRefused'),
     });
     assert.equal(type, 'CloudRefused', message);
-    assert.match(message, new RegExp(`is active with ${REFUSED_AT} workers .*zone update.*, and that stays`));
-    mustHave(REFUSED_AT);
+    assert.match(
+      message,
+      new RegExp(`is active with ${REFUSED_AT} workers .*zone update.*, and that is not undone`),
+    );
+    assertWorkerCount(REFUSED_AT);
     const waves = calls.join('\n').split('manifest.hold').slice(1, -1);
-    // How many steps share a write of the manifest is a matter of chance.
+    // The number of steps that share a manifest write depends on timing.
     const costs = waves.map((wave) => wave.split('\n').filter((call) => call !== 'manifest.note').length);
     assert.ok(costs.length > 1 && Math.max(...costs) - Math.min(...costs) <= 2, costs.join());
   });
 
-  test('gets the others by an update, ten at the same time', async () => {
+  test('gets the remaining workers from an update, ten at a time', async () => {
     const { type, message, calls } = await update(WORKERS);
     assert.equal(type, 'done', message);
-    mustHave(WORKERS);
+    assertWorkerCount(WORKERS);
     const first = calls.slice(0, calls.indexOf('pod.answers'));
     assert.equal(first.filter((call) => call.startsWith('instance.create')).length, 10);
   });
 
-  test('loses some by an update', async () => {
+  test('is scaled down by an update', async () => {
     const { type, message } = await update(WORKERS - 12);
     assert.equal(type, 'done', message);
-    mustHave(WORKERS - 12);
+    assertWorkerCount(WORKERS - 12);
   });
 
   test('is destroyed', async () => {

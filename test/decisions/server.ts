@@ -19,7 +19,7 @@ import { Cloud } from './cloud.ts';
 import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
 
-/** What a keeper finds: somebody else is at work. */
+/** What the lock manager finds: another operation holds the lock. */
 const HELD: SettleLockResult = {
   fence: { zone: 'any', epoch: 1, number: 1, operation: 'other.01234567' },
   heldBy: { workflowId: 'other', type: 'NodeJoin', since: '2026-01-01T00:00:00.000Z' },
@@ -28,13 +28,13 @@ const HELD: SettleLockResult = {
   gone: [],
 };
 
-/** On a busy computer the server has been seen to stand still at the end, when everything was tested. */
-const PATIENCE_MS = 30_000;
+/** On a busy machine, worker shutdown can hang after all tests have finished. */
+const SHUTDOWN_MS = 30_000;
 
-/** A server in skipped time and workers that host the real workflows; each operation has a cloud of its own. */
+/** A time-skipping Temporal server with workers for the real workflows. Each operation gets its own fake cloud. */
 export class Server {
   readonly #env: TestWorkflowEnvironment;
-  /** Awaiting a result by the environment's own client would skip the time in which others are to answer. */
+  /** A plain client. The environment's own client would skip time while awaiting a result, past open questions. */
   readonly client: Client;
   readonly #runs = new Map<string, Run>();
   readonly #inputs = new Map<string, { readonly zone?: string; readonly machine?: string }>();
@@ -43,7 +43,7 @@ export class Server {
   #ended: Promise<unknown> = Promise.resolve();
   #passing: Promise<void> = Promise.resolve();
   #isOpen = true;
-  /** Time that is passing. */
+  /** The time skip in progress. */
   #step: Promise<void> = Promise.resolve();
 
   private constructor(env: TestWorkflowEnvironment) {
@@ -60,15 +60,15 @@ export class Server {
 
   async #work(queues: readonly string[]): Promise<void> {
     const connection = this.#env.nativeConnection;
-    const ofKeeper = ['keeper.ask', 'keeper.release', 'keeper.settle', 'keeper.watch'];
-    const names = [...Cloud.activities, ...ofKeeper];
+    const lockActivities = ['keeper.ask', 'keeper.release', 'keeper.settle', 'keeper.watch'];
+    const names = [...Cloud.activities, ...lockActivities];
     const activities = Object.fromEntries(
       names.map((name) => [name, (input: unknown) => this.#perform(name, input)]),
     );
     const common = {
       connection,
       maxHeartbeatThrottleInterval: '50 milliseconds',
-      shutdownForceTime: PATIENCE_MS,
+      shutdownForceTime: SHUTDOWN_MS,
     } as const;
     this.#workers = await Promise.all([
       Worker.create({ ...common, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
@@ -82,13 +82,13 @@ export class Server {
 
   #open = (): Run[] => [...this.#runs.values()].filter(({ state }) => state !== 'ended');
 
-  /** Time stands still while people answer. */
+  /** Alternates between answering questions and skipping time. */
   async #passTime(): Promise<void> {
     while (this.#isOpen) {
       await Promise.all(this.#open().map((run) => run.answer()));
-      // Others may have come meanwhile.
-      const patience = this.#open().map(({ patienceMs }) => patienceMs);
-      this.#step = this.#env.sleep(patience.length === 0 ? 1 : Math.min(...patience));
+      // More operations may have started meanwhile.
+      const limits = this.#open().map(({ patienceMs }) => patienceMs);
+      this.#step = this.#env.sleep(limits.length === 0 ? 1 : Math.min(...limits));
       await this.#step;
     }
   }
@@ -100,13 +100,13 @@ export class Server {
     if (activity === 'keeper.settle') return HELD;
     if (activity === 'keeper.watch')
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });
-    // Parts have ids of their own; an operation that has any runs alone.
+    // A child operation has its own id. Its parent runs alone, so that is the only open run.
     const run = this.#runs.get(workflowId) ?? this.#open()[0];
     this.#checkDeclared(activity, workflowId);
     return run?.cloud.perform(activity, input);
   }
 
-  /** Operations are refused by what they declare, so each must declare what it schedules on its zone's queue. */
+  /** Border compatibility is checked from declarations, so each activity on the zone's queue must be declared. */
   #checkDeclared(activity: string, workflowId: string): void {
     const { workflowType, taskQueue } = Context.current().info;
     const { zone, machine } = this.#inputs.get(workflowId) ?? {};
@@ -117,7 +117,7 @@ export class Server {
       this.#undeclared.add(`${workflowType}: ${activity}`);
   }
 
-  /** Nobody else works on the zones here. */
+  /** Grants every lock request at once. */
   async #admit({ operation, workflowId, zone }: AdmissionRequest): Promise<void> {
     const answer: LockReply = { kind: 'granted', operation, fence: { zone, epoch: 1, number: 1, operation } };
     await this.client.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
@@ -131,13 +131,13 @@ export class Server {
     this.#runs.set(workflowId, run);
     this.#inputs.set(workflowId, operation.input);
     const args = [{ actor: 'alice', environment: 'prod.example.com', ...operation.input }];
-    await this.#step; // which may be longer than it waits for an answer
+    await this.#step; // this skip may be longer than the new operation's question deadline
     await this.client.workflow.start(operation.type, { taskQueue: QUEUES.workflows, workflowId, args });
     run.state = 'open';
     return run;
   }
 
-  /** Operations ask the real keeper of a zone that another one holds; resolves once each is told so. */
+  /** Sends requests to the real lock manager of a locked zone, and waits until the last one is queued. */
   async ask(zone: string, requests: readonly AdmissionRequest[]): Promise<WorkflowHandle> {
     const options = { taskQueue: QUEUES.workflows, workflowId: keeperId(zone), args: [{ zone }] };
     const keeper = await this.client.workflow.start(KEEPER_TYPE, options);

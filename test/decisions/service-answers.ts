@@ -4,8 +4,8 @@ import { newerAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Answers } from './asked.ts';
 import type { World } from './world.ts';
 
-/** What runs of a service: all that was asked for, announced and well. */
-function found(world: World, service: string): ServiceDescription {
+/** Describes a service with all requested instances registered and healthy. */
+function describeService(world: World, service: string): ServiceDescription {
   const generations = world.of('service-generation', service).map((plan) => {
     const { generation, version, first, count } = plan as PlanOf<'service-generation'>;
     return { generation, version, first, count, announced: count, up: count };
@@ -22,14 +22,14 @@ function found(world: World, service: string): ServiceDescription {
 
 const nothing = (): undefined => undefined;
 
-/** Services in a zone where whatever is waited for has happened. */
+/** Responses for services in a zone in which every wait ends at once. */
 export const serviceAnswers: Pick<
   Answers,
   Extract<keyof Answers, `service.${string}` | 'services.look' | 'services.projected' | 'services.routed'>
 > = {
-  'service.look': ({ service }, world) => found(world, service),
+  'service.look': ({ service }, world) => describeService(world, service),
   'services.look': ({ services }, world) =>
-    Object.fromEntries(services.map((service) => [service, found(world, service)])),
+    Object.fromEntries(services.map((service) => [service, describeService(world, service)])),
   'services.projected': nothing,
   'services.routed': nothing,
   'service.instances': () => [],
@@ -39,15 +39,15 @@ export const serviceAnswers: Pick<
   'service.stopped': nothing,
   'service.announced': ({ service }, world) => ({
     revision: 7,
-    generations: found(world, service).generations,
+    generations: describeService(world, service).generations,
   }),
   'service.reached': () => ({ revision: 7 }),
   'service.drained': () => ({ cut: [] }),
-  'service.thawed': ({ service }, world) => found(world, service),
+  'service.thawed': ({ service }, world) => describeService(world, service),
   'service.undefine': ({ service }, world) => world.forget('service-definition', service),
   'service.stop': nothing,
   'service.settle': ({ service, stopped, stays, minAvailable }, world) => {
-    // What was changed of a generation that stays is as it shall be.
+    // Changes to the generation that stays are now permanent.
     if (stays !== undefined)
       for (const kind of ['service-growth', 'service-withdrawal', 'service-shrink'] as const)
         world.forget(kind, service, stays);

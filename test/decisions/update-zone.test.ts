@@ -11,33 +11,33 @@ const world = activeZone({ workers: workers(2) });
 const imageId = world.manifest?.imageId ?? '';
 const [first, second, third] = ['machines/worker-0/', 'machines/worker-1/', 'machines/worker-2/'];
 const larger = activeZone({ workers: workers(4) });
-const partsOf = (folder: string) => [...larger.stepsBelow(folder), `${folder}node`].toSorted();
+const resourcesOf = (folder: string) => [...larger.stepsBelow(folder), `${folder}node`].toSorted();
 const { border } = zoneSpec();
 const more = { spec: zoneSpec({ workers: workers(3) }), imageId };
 
 decisions({ type: 'UpdateZone', world, input: more }, [
-  { when: 'a worker more is wanted', then: 'done', left: partsOf(third) },
+  { when: 'the file adds a worker', then: 'done', left: resourcesOf(third) },
   {
-    when: 'one less is wanted',
+    when: 'the file removes a worker',
     input: { spec: zoneSpec({ workers: workers(1) }) },
     then: 'done',
     gone: world.stepsBelow(second),
   },
   {
-    when: 'others are wanted',
+    when: 'the file changes the instance type of the workers',
     input: { spec: zoneSpec({ workers: workers(1, 'm6i.large') }) },
     then: 'done',
-    left: partsOf(third),
+    left: resourcesOf(third),
     gone: [...world.stepsBelow(first), ...world.stepsBelow(second)],
   },
   {
-    when: 'another port is wanted',
+    when: 'the file adds a public port',
     input: { spec: zoneSpec({ workers: workers(2), border: { ...border, publicPorts: [80, 6379] } }) },
     then: 'done',
     changes: ['manifest.hold', 'manifest.specify', 'manifest.note', 'part.amend', 'manifest.note'],
   },
   {
-    when: 'a border more is wanted',
+    when: 'the file adds a border',
     input: { spec: zoneSpec({ workers: workers(2), border: { ...border, count: 2 } }) },
     then: 'done',
     left: [...world.stepsBelow('machines/border-0/'), 'network/elastic-ip-border-0'].map((step) =>
@@ -45,29 +45,29 @@ decisions({ type: 'UpdateZone', world, input: more }, [
     ),
   },
   {
-    when: 'other labels and tags are wanted',
+    when: 'the file changes labels and tags',
     input: { spec: zoneSpec({ workers: workers(2), labels: { tier: 'a' }, tags: { team: 'b' } }) },
     then: 'done',
     left: [`${first}labels`, `${second}labels`],
   },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'it is the file of another zone',
+    when: 'the file describes another zone',
     input: { spec: zoneSpec({ zone: 4 }) },
     then: 'InvalidInput',
     changes: [],
   },
   {
-    when: 'the new one is of no use',
+    when: 'the new worker is unhealthy',
     answers: { 'node.ready': fails('GateFailed') },
     asks: { 'failure-1': 'roll-back' },
     then: 'GateFailed',
-    says: /everything was undone/,
+    message: /everything was undone/,
   },
 ]);
 
 const three = { director: { instanceType: 't3.medium', count: 3 }, workers: workers(1) } as const;
-/** The first directors were members from their boot; those that follow them are made sure of. */
+/** The first directors are etcd members from boot. Their replacements get explicit membership steps. */
 const MEMBERS = [0, 1, 2].flatMap((slot) =>
   ['member-discovery', 'member-kubernetes', 'voter-discovery', 'voter-kubernetes'].map(
     (step) => `machines/director-${slot}/etcd-${step}`,
@@ -84,11 +84,11 @@ decisions(
   },
   [
     {
-      when: 'another image is wanted: a backup, then directors, borders, workers',
+      when: 'the image changes, taking a backup and then replacing directors, borders and workers',
       then: 'done',
-      left: ['folder', ...MEMBERS, ...partsOf(second)],
+      left: ['folder', ...MEMBERS, ...resourcesOf(second)],
       gone: 'some',
-      also: ({
+      check: ({
         cloud: {
           calls,
           world: { things },
@@ -117,7 +117,7 @@ decisions(
       answers: { 'etcd.snapshot': fails('CloudRefused') },
       asks: { 'failure-1': NOBODY_ANSWERS },
       then: 'CloudRefused',
-      also: ({ cloud }) => {
+      check: ({ cloud }) => {
         assert.deepEqual(
           cloud.changes.filter((call) => /^(manifest|instance)/.test(call)),
           [],

@@ -14,57 +14,58 @@ world.recordSets = [
     ResourceRecords: [{ Value: 'border.zone03.prod.example.com' }],
   },
 ];
-/** All but what the account has for its next zone. */
+/** Every resource except those that are shared with the next zone. */
 const GONE = world.stepsBelow('').filter((step) => world.manifest?.shared.includes(step) !== true);
 const NAMES = 'environment/names';
 const metrics = { name: 'metrics', digest: 'a'.repeat(64), kinds: { Deployment: 1 } };
 const input = { spec: zoneSpec({ zone: 4 }), facts: zoneFacts() };
 
-/** The new zone is as if it had never been, and the names lead where they led. */
-const GONE_BACK = { then: 'Aborted', says: /everything was undone/, successor: 'destroyed' } as const;
+/** The new zone is destroyed, and the DNS records point at the old zone again. */
+const ROLLED_BACK = { then: 'Aborted', message: /everything was undone/, successor: 'destroyed' } as const;
 
-/** Calls of its parts, in their order. */
+/** One call from each child operation, in order. */
 const PHASES = ['instance.create machines/worker-0/instance', 'service.grow', 'etcd.answers'] as const;
 
 decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
   {
-    when: 'all is well',
+    when: 'every step passes',
     asks: { destroy: 'approve' },
     then: 'done',
     gone: GONE,
     zone: 'destroyed',
     successor: 'active',
   },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'nobody says that the old zone may go',
+    when: 'the question about destroying the old zone times out',
     asks: { destroy: NOBODY_ANSWERS },
     then: 'done',
     zone: 'active',
     successor: 'active',
   },
   {
-    when: 'somebody wants the old zone back',
+    when: 'the user rolls back to the old zone',
     asks: { destroy: 'roll-back' },
     then: 'Declined',
-    says: /everything was undone/,
+    message: /everything was undone/,
     left: [NAMES],
     successor: 'destroyed',
   },
   {
-    when: 'a record that was made by hand leads to the old zone',
+    when: 'a manually created DNS record points at the old zone',
     answers: { 'names.led': { names: ['shop.prod.example.com'] } },
     asks: { destroy: 'approve', 'destroy-2': NOBODY_ANSWERS },
-    asking: /still lead to zone03: shop\.prod\.example\.com\. Lead them to border\.zone04\.prod\S+ first/,
+    questionText:
+      /still point at zone03: shop\.prod\.example\.com\. Point them at border\.zone04\.prod\S+ first/,
     then: 'done',
     zone: 'active',
     successor: 'active',
   },
   {
-    when: 'names that are kept elsewhere are moved while it asks',
+    when: 'externally hosted DNS records are switched while the question is open',
     answers: { 'names.led': inTurn({ names: ['*.prod.example.com'], elsewhere: 'answered' }, USUAL) },
     asks: { destroy: 'approve' },
-    asking: /still lead to zone03: \*\.prod.* are kept elsewhere/,
+    questionText: /still point at zone03: \*\.prod.* are hosted elsewhere/,
     then: 'done',
     gone: GONE,
     zone: 'destroyed',
@@ -74,36 +75,36 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
     when: 'volumes would be lost',
     answers: { 'cluster.made': { volumes: 1, kept: 'pv-1 of default/db' } },
     then: 'Conflict',
-    says: /pv-1 of default\/db/,
+    message: /pv-1 of default\/db/,
     changes: [],
   },
   {
-    when: 'the new zone is ill when it should serve',
+    when: 'the new zone is unhealthy before its promotion',
     answers: { 'apiserver.ready': inTurn(USUAL, fails('GateFailed', 'it has fallen ill')) },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GateFailed',
-    says: /it has fallen ill/,
+    message: /it has fallen ill/,
     successor: 'destroyed',
   },
   {
-    when: 'a controller that the new zone has begun with dies once it serves',
+    when: 'an initial controller of the new zone fails after the promotion',
     input: { facts: zoneFacts({ resources: [metrics] }) },
     answers: { 'objects.ready': inTurn(USUAL, USUAL, fails('NotYet', 'waiting for Deployment metrics')) },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GateFailed',
-    says: /not healthy: .*Deployment metrics/,
+    message: /not healthy: .*Deployment metrics/,
     left: [NAMES],
     successor: 'destroyed',
   },
   {
-    when: 'aborted while resolvers know the old zone',
+    when: 'it is aborted while resolvers still cache the old records',
     aborted: 'dns.leads',
     left: [NAMES],
-    ...GONE_BACK,
+    ...ROLLED_BACK,
   },
   ...PHASES.map((during): Case<'UpgradeZone'> => ({
-    when: `aborted during ${during}`,
+    when: `it is aborted during ${during}`,
     aborted: during,
-    ...GONE_BACK,
+    ...ROLLED_BACK,
   })),
 ]);

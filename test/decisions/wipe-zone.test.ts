@@ -8,16 +8,21 @@ const world = known.copy();
 world.manifest = undefined;
 
 decisions({ type: 'WipeZone', world, input: {} }, [
-  { when: 'nothing is in the way', then: 'done', gone: 'some', changes: ['zone.wiped'] },
-  { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'every step passes', then: 'done', gone: 'some', changes: ['zone.wiped'] },
+  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    when: 'something never goes',
+    when: 'a resource is never deleted',
     answers: { 'zone.wiped': fails('NotYet', 'vpc-1 is left') },
     asks: { 'failure-1': NOBODY_ANSWERS },
     then: 'GaveUp',
-    says: /vpc-1 is left/,
+    message: /vpc-1 is left/,
   },
 ]);
 decisions({ type: 'WipeZone', world: known, input: {} }, [
-  { when: 'the manifest is there', then: 'Conflict', says: /zonewright zone destroy zone03/, changes: [] },
+  {
+    when: 'the zone still has a manifest',
+    then: 'Conflict',
+    message: /zonewright zone destroy zone03/,
+    changes: [],
+  },
 ]);

@@ -14,7 +14,7 @@ import type { Route53RecordSet } from '../../domain/zone/dns/environment-records
 export type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
 export type Effected = Pick<HandlerInput, 'owner' | 'plan' | 'known'>;
 
-interface Thing {
+interface Resource {
   readonly kind: Kind;
   readonly owner: Owner;
   readonly plan: Readonly<Record<string, unknown>>;
@@ -26,79 +26,78 @@ interface OperationRecord {
   readonly input: { readonly questionDeadlineMs: number };
 }
 
-/** Machines or volumes that etcd lies on. */
+/** Steps of the instances and volumes that hold etcd's data. */
 const DIRECTOR = /^machines\/director-\d+\/(instance|etcd-volume)$/;
-/** What only machines of the zone can make and unmake. */
+/** True for in-cluster kinds, which only the zone's own Temporal worker can create and delete. */
 export const isInside = (kind: Kind): boolean => (ZONE_KINDS as readonly Kind[]).includes(kind);
 
-/** What is said of a node or of a machine goes with it. */
-const GOES_WITH: Partial<Record<Kind, readonly Kind[]>> = {
+/** Kinds that disappear together with their node or instance. */
+const DELETED_WITH: Partial<Record<Kind, readonly Kind[]>> = {
   node: ['node-cordon', 'node-labels', 'node-withdrawal', 'node-out-of-service', 'node-admission'],
   instance: ['instance-halt'],
 };
 
-/** What exists: things that steps made, and what the zone store says of them. */
+/** The simulated state: the resources that steps have created, and the contents of the zone store. */
 export class World {
-  things: readonly Thing[] = [];
+  things: readonly Resource[] = [];
   manifest: ZoneManifest | undefined;
   services: Readonly<Record<string, RecordedService>> = {};
-  /** Instances that were switched off. */
+  /** Ids of stopped instances. */
   off: readonly string[] = [];
-  /** Text of the plan that was made last. */
+  /** The text of the most recent plan. */
   plan = '';
-  /** Services that were sent, by their hash. */
+  /** Uploaded services files, by digest. */
   sent: Readonly<Record<string, ServicesSpec>> = {};
-  /** Texts that operations keep, by key. */
+  /** Pages of text that operations have stored, by key. */
   pages: Readonly<Record<string, string>> = {};
-  /** What became of the backups that there are. */
+  /** The state of every backup. */
   backups: BackupState = 'proven';
-  /** Zone that the names of the environment lead to, as its store says. */
+  /** The promoted zone according to the zone store. */
   promoted: string | undefined;
-  /** What stands in the hosted zone of the environment. */
+  /** The records in the environment's hosted zone. */
   recordSets: readonly Route53RecordSet[] = [];
-  /** The zone that this one takes the place of: both have the same store. */
+  /** The zone that this one replaces. Both share a zone store. */
   beside: World | undefined;
-  /** What operations wrote about themselves at their end. */
+  /** The records that operations wrote when they ended. */
   records: readonly OperationRecord[] = [];
 
-  /** The same world, for an operation of its own. */
   copy(): World {
     return Object.assign(new World(), this);
   }
 
-  /** Makes a thing once, however often it is asked for. */
+  /** Creates a resource. Idempotent. */
   create(kind: Kind, { owner, plan }: Effected): Ref {
-    const there = this.things.find((thing) => thing.kind === kind && isOf(thing.owner, owner));
-    if (there) return there.ref;
+    const existing = this.things.find((thing) => thing.kind === kind && isOf(thing.owner, owner));
+    if (existing) return existing.ref;
     const thing = {
       kind,
       owner,
-      plan: plan as Thing['plan'],
-      ref: refOf(kind, owner, plan as Thing['plan']),
+      plan: plan as Resource['plan'],
+      ref: refOf(kind, owner, plan as Resource['plan']),
     };
     this.things = [...this.things, thing];
     return thing.ref;
   }
 
-  /** Succeeds on nothing. */
+  /** Deletes a resource. Succeeds if it does not exist. */
   remove(kind: Kind, { owner, plan, known }: Effected): void {
-    const going = this.things.filter(
+    const deleted = this.things.filter(
       (thing) => thing.kind === kind && (isOf(thing.owner, owner) || thing.ref.id === known?.id),
     );
     const machines =
-      kind === 'instance' ? going.map(({ ref }) => ref.id) : [(plan as Thing['plan'])['instanceId']];
+      kind === 'instance' ? deleted.map(({ ref }) => ref.id) : [(plan as Resource['plan'])['instanceId']];
     const stay = this.things.filter(
       (thing) =>
-        !going.includes(thing) &&
-        !going.some(({ ref }) => ref.id === (thing.plan['routeTableId'] ?? thing.plan['hostedZoneId'])) &&
-        !(GOES_WITH[kind]?.includes(thing.kind) && machines.includes(thing.plan['instanceId'])),
+        !deleted.includes(thing) &&
+        !deleted.some(({ ref }) => ref.id === (thing.plan['routeTableId'] ?? thing.plan['hostedZoneId'])) &&
+        !(DELETED_WITH[kind]?.includes(thing.kind) && machines.includes(thing.plan['instanceId'])),
     );
-    // What is inside a zone lives on its directors.
+    // In-cluster resources exist only as long as a director does.
     const isAlive = stay.some(({ owner }) => DIRECTOR.test(owner.step));
     this.things = isAlive ? stay : stay.filter((thing) => !isInside(thing.kind));
   }
 
-  /** What a cloud can list of an operation or of a zone; records, and what is inside a zone, bear no tags. */
+  /** The resources tagged for an operation or a zone. DNS records and in-cluster resources have no tags. */
   left(scope: SweepScope): { kind: Kind; id: string; step: string }[] {
     const isMine = ({ operation, zone }: Owner) =>
       'operation' in scope ? operation === scope.operation : 'zone' in scope && zone === scope.zone;
@@ -107,34 +106,35 @@ export class World {
       .map(({ kind, ref, owner }) => ({ kind, id: ref.id, step: owner.step }));
   }
 
-  /** Id of what a step made. */
+  /** The id of the resource that a step created. */
   idOf(step: string): string {
     const thing = this.things.find(({ owner }) => owner.step === step);
-    if (thing === undefined) throw new Error(`Cannot name what "${step}" made: it made nothing`);
+    if (thing === undefined) throw new Error(`Step "${step}" has created no resource`);
     return thing.ref.id;
   }
 
-  /** Steps below a folder of which something exists. */
+  /** The steps under a prefix that have a resource. */
   stepsBelow(folder: string): string[] {
     const steps = this.things.map(({ owner }) => owner.step);
     return steps.filter((step) => step.startsWith(folder)).toSorted();
   }
 
-  /** As EC2 says it. */
+  /** The state that EC2 would report. */
   stateOf(instanceId: string): 'running' | 'stopped' | 'terminated' {
     if (!this.things.some(({ ref }) => ref.id === instanceId)) return 'terminated';
-    const isHalted = ({ kind, plan }: Thing) => kind === 'instance-halt' && plan['instanceId'] === instanceId;
+    const isHalted = ({ kind, plan }: Resource) =>
+      kind === 'instance-halt' && plan['instanceId'] === instanceId;
     return this.off.includes(instanceId) || this.things.some(isHalted) ? 'stopped' : 'running';
   }
 
-  /** Plans of what was made of a kind for a service, the oldest first. */
-  of(kind: Kind, service: string): Thing['plan'][] {
+  /** The plans of a service's resources of one kind, oldest first. */
+  of(kind: Kind, service: string): Resource['plan'][] {
     return this.things
       .filter((thing) => thing.kind === kind && thing.plan['service'] === service)
       .map(({ plan }) => plan);
   }
 
-  /** Takes away what was made for a service; of one generation, everything. */
+  /** Deletes a service's resources of one kind, or all resources of one generation. */
   forget(kind: Kind | undefined, service: string, generation?: number): void {
     this.things = this.things.filter(
       (thing) =>
@@ -148,8 +148,8 @@ export class World {
 const isOf = (one: Owner, other: Owner): boolean =>
   one.operation === other.operation && one.step === other.step && one.incarnation === other.incarnation;
 
-/** What identifies a thing, as its kind's schema has it; what the plan says already is so. */
-function refOf(kind: Kind, { operation, step, incarnation }: Owner, plan: Thing['plan']): Ref {
+/** Builds a ref that fits the kind's schema, taking values from the plan if it has them. */
+function refOf(kind: Kind, { operation, step, incarnation }: Owner, plan: Resource['plan']): Ref {
   const hash = sha256Hex([operation, step, incarnation].join());
   const fields = Object.entries<z.ZodType>(resources[kind].ref.shape).map(([field, type]) => {
     const text = `${field}-of-${kind}-${hash.slice(0, 8)}`;

@@ -26,7 +26,7 @@ export const manifestOf = ({ manifest }: World): ZoneManifest => {
   throw new ZonewrightError('InvalidInput', 'Cannot find zone: there is no manifest');
 };
 
-/** Services that somebody has sent; none without a hash. */
+/** The uploaded services file with this digest, or no services if there is no digest. */
 export const sentTo = (world: World | undefined, digest: string | undefined): ServicesSpec =>
   world === undefined || digest === undefined ? {} : (world.sent[digest] ?? sentTo(world.beside, digest));
 
@@ -37,7 +37,7 @@ const change = (world: World, operation: string, next: (manifest: ZoneManifest) 
   world.manifest = next(manifest);
 };
 
-type OfManifest = Extract<
+type StoreActivity = Extract<
   keyof Answers,
   | `manifest.${string}`
   | 'services.copy'
@@ -48,8 +48,8 @@ type OfManifest = Extract<
   | 'services.moved'
 >;
 
-/** What the zone store answers: by the rules of the domain, from a manifest and a record of services in memory. */
-export const zoneStore: Pick<Answers, OfManifest> = {
+/** The zone store activities, using the real domain logic on an in-memory manifest and services record. */
+export const zoneStore: Pick<Answers, StoreActivity> = {
   'manifest.writable': () => undefined,
   'manifest.open': ({ spec, facts, operation, at }, world) => {
     if (world.manifest && world.manifest.state !== 'destroyed')

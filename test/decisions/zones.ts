@@ -8,7 +8,7 @@ import { World, type Effected, type Ref } from './world.ts';
 
 const AT = '2026-01-01T00:00:00.000Z';
 
-/** An active zone of which everything that its plan names was made. */
+/** An active zone in which every planned resource exists. */
 export function activeZone(changes: Partial<ZoneSpecInput> = {}): World {
   const [spec, facts] = [zoneSpec(changes), zoneFacts()];
   const plan = planZone(spec, facts, nodeUserData);
@@ -27,7 +27,7 @@ export function activeZone(changes: Partial<ZoneSpecInput> = {}): World {
   return world;
 }
 
-/** The same zone with another machine, which has the same parts. */
+/** Returns a copy of the world with a second machine that has the same resources as `machine`. */
 export function withTwin(world: World, machine: string, twin: string): World {
   const folder = `machines/${machine}/`;
   const renamed = <T extends object>(value: T) =>
@@ -42,7 +42,7 @@ export function withTwin(world: World, machine: string, twin: string): World {
   return copy;
 }
 
-/** What a zone's file says to have room for hundreds of workers, and so many of them. */
+/** Zone file settings for `count` workers, with address ranges large enough for hundreds. */
 export function withWorkers(count: number): Partial<ZoneSpecInput> {
   const { network, kubernetes } = zoneSpec();
   return {
