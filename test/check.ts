@@ -1,4 +1,4 @@
-/** `npm run check`: everything about a checkout that can be known without running it. */
+/** `npm run check`: the static checks of a checkout. */
 import { dirname, join } from 'node:path';
 import { add, lastLine, NOTHING } from './runner/report.ts';
 import type { Totals } from './runner/report.ts';

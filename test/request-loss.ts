@@ -8,7 +8,7 @@ export interface Requests {
   readonly failures: readonly LoadFailure[];
 }
 
-/** A time in which requests may fail. Milliseconds are counted as in `Failure`, from the start of the load. */
+/** A window in which requests may fail, in milliseconds from the start of the load. */
 export interface Outage {
   /** When the test caused the outage. A request that had already failed by then is not excused. */
   readonly fromMs: number;

@@ -1,4 +1,4 @@
-/** An empty account is set up by what AWS itself carries out; played by an emulator of CloudFormation that is not ours. */
+/** Tests `zonewright aws setup` against ministack, an independent CloudFormation emulator. */
 import assert from 'node:assert/strict';
 import { spawnSync, type ChildProcess } from 'node:child_process';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
@@ -32,14 +32,14 @@ const env = { ZONEWRIGHT_HOME: folder, ZONEWRIGHT_CONTEXT: 'prod' };
 let emulator: ChildProcess;
 let endpoint: string;
 const contextOf = (bucket: string) => ({
-  // The SDK writes into credentials that it is given.
+  // The SDK mutates the credentials object, so pass a copy.
   aws: { region: REGION, endpoint, credentials: { ...ADMIN } },
   temporal: { address: '127.0.0.1:1', namespace: 'dev' },
   store: { bucket },
   environment: { name: 'prod', domain: 'prod.example.com' },
 });
 
-const inContext = (bucket: string) =>
+const writeContext = (bucket: string) =>
   writeFileSync(join(folder, 'contexts/prod.yaml'), stringify(contextOf(bucket)));
 
 const skip = await skipWithout('ministack');
@@ -51,7 +51,7 @@ before(async () => {
   emulator = await run(await obtain('ministack'), [], settings, port);
   endpoint = `http://127.0.0.1:${port}`;
   mkdirSync(join(folder, 'contexts'), { recursive: true });
-  inContext(place.bucket);
+  writeContext(place.bucket);
 });
 after(async () => {
   if (!skip) await end(emulator);
@@ -60,13 +60,13 @@ after(async () => {
 
 const setUp = async (...options: string[]) => {
   const { code, stdout, stderr, document } = await ranAs(env, 'aws', 'setup', ...options, '--json');
-  if (document?.format !== 'setup/1') return { code, said: stdout + stderr, changes: [] };
-  return { code, said: stderr, ...document };
+  if (document?.format !== 'setup/1') return { code, output: stdout + stderr, changes: [] };
+  return { code, output: stderr, ...document };
 };
 
-test('AWS knows every property of the template', async () => {
+test('the template passes cfn-lint', async () => {
   const file = join(folder, 'template.json');
-  // It comes with the emulator.
+  // cfn-lint is installed as a dependency of moto.
   const PYTHONPATH = join(dirname(realpathSync(await obtain('moto'))), '../packages');
   const lint = 'import sys; from cfnlint.runner import main; sys.exit(main())';
   for (const present of [[], ['Store', 'SealingKey', 'Domain']] as const) {
@@ -77,26 +77,30 @@ test('AWS knows every property of the template', async () => {
   }
 });
 
-test('an account is set up once, as its plan says, and the store is one', { skip }, async () => {
-  const planned = await setUp('--plan');
-  assert.equal(planned.changes.length, 18, planned.said);
-  assert.ok(planned.changes.some(({ type, name }) => type === 'S3 Bucket' && name === place.bucket));
-  const made = await setUp('--yes');
-  assert.equal(made.code, 0, made.said);
-  assert.deepEqual(made.changes, planned.changes);
-  assert.deepEqual((await setUp('--yes')).changes, []);
-  const context = contextOf(place.bucket);
-  await withAws({ name: 'prod', ...context }, async (aws) => {
-    assert.deepEqual(await storeIssues(aws, context, accountId), []);
-    const { Policy } = await aws.iam.send(new GetPolicyCommand({ PolicyArn: boundaryArn(place) }));
-    const version = { PolicyArn: boundaryArn(place), VersionId: Policy?.DefaultVersionId };
-    const { PolicyVersion } = await aws.iam.send(new GetPolicyVersionCommand(version));
-    const document = JSON.parse(decodeURIComponent(PolicyVersion?.Document ?? '')) as unknown;
-    assert.deepEqual(document, workerPolicy('zone', place));
-  });
-});
+test(
+  'setup applies its plan, changes nothing on a second run, and creates a valid zone store',
+  { skip },
+  async () => {
+    const planned = await setUp('--plan');
+    assert.equal(planned.changes.length, 18, planned.output);
+    assert.ok(planned.changes.some(({ type, name }) => type === 'S3 Bucket' && name === place.bucket));
+    const applied = await setUp('--yes');
+    assert.equal(applied.code, 0, applied.output);
+    assert.deepEqual(applied.changes, planned.changes);
+    assert.deepEqual((await setUp('--yes')).changes, []);
+    const context = contextOf(place.bucket);
+    await withAws({ name: 'prod', ...context }, async (aws) => {
+      assert.deepEqual(await storeIssues(aws, context, accountId), []);
+      const { Policy } = await aws.iam.send(new GetPolicyCommand({ PolicyArn: boundaryArn(place) }));
+      const version = { PolicyArn: boundaryArn(place), VersionId: Policy?.DefaultVersionId };
+      const { PolicyVersion } = await aws.iam.send(new GetPolicyVersionCommand(version));
+      const document = JSON.parse(decodeURIComponent(PolicyVersion?.Document ?? '')) as unknown;
+      assert.deepEqual(document, workerPolicy('zone', place));
+    });
+  },
+);
 
-test('roles are printed for the context only while others than EC2 may assume them', { skip }, async () => {
+test('setup prints aws.roles for the context only if --trust names a principal', { skip }, async () => {
   const printed = async (...options: string[]): Promise<string[]> => {
     const { stdout, stderr } = await ranAs(env, 'aws', 'setup', '--yes', ...options);
     const [settings] = /^aws:\n( .*\n)+/m.exec(stdout) ?? assert.fail(stdout + stderr);
@@ -107,58 +111,69 @@ test('roles are printed for the context only while others than EC2 may assume th
   assert.deepEqual(await printed('--trust', ''), ['permissionsBoundary']);
 });
 
-test('an account that is set up for another store is left alone', { skip }, async () => {
-  inContext('another-store');
-  const { code, said } = await setUp('--yes');
-  inContext(place.bucket);
+test('setup refuses an account that is already set up for another bucket', { skip }, async () => {
+  writeContext('another-store');
+  const { code, output } = await setUp('--yes');
+  writeContext(place.bucket);
   assert.equal(code, 2);
-  assert.match(said, /another-store.*example-prod-zones/);
+  assert.match(output, /another-store.*example-prod-zones/);
 });
 
-test('what fails half way is taken back by AWS, and says why', { skip }, async () => {
-  const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
-  const Resources = {
-    Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'half-made' } },
-    Odd: {
-      Type: 'AWS::IAM::Policy',
-      DependsOn: 'Store',
-      Properties: {
-        PolicyName: 'odd',
-        PolicyDocument: {
-          Version: '2012-10-17',
-          Statement: [{ Effect: 'Allow', Action: 's3:*', Resource: '*' }],
+test(
+  'a change set that fails partway is rolled back, and the error names the resource',
+  { skip },
+  async () => {
+    const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
+    const Resources = {
+      Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'half-made' } },
+      Odd: {
+        Type: 'AWS::IAM::Policy',
+        DependsOn: 'Store',
+        Properties: {
+          PolicyName: 'odd',
+          PolicyDocument: {
+            Version: '2012-10-17',
+            Statement: [{ Effect: 'Allow', Action: 's3:*', Resource: '*' }],
+          },
+          Roles: ['nobody'],
         },
-        Roles: ['nobody'],
       },
-    },
-  };
-  const told: (string | undefined)[] = [];
-  try {
-    const proposed = await createChangeSet(aws, 'half', { template: { Resources }, parameters: {} });
-    const tell = ({ LogicalResourceId: part }: StackEvent) => told.push(part);
-    await assert.rejects(executeChangeSet(aws, proposed, tell), /taken everything back, because of "Odd": /);
-    assert.equal(told[0], 'Store');
-    assert.equal(await waitForStableStack(aws, 'half'), undefined);
-  } finally {
-    aws.destroy();
-  }
-});
+    };
+    const events: (string | undefined)[] = [];
+    try {
+      const proposed = await createChangeSet(aws, 'half', { template: { Resources }, parameters: {} });
+      const onEvent = ({ LogicalResourceId: part }: StackEvent) => events.push(part);
+      await assert.rejects(
+        executeChangeSet(aws, proposed, onEvent),
+        /CloudFormation rolled back all changes: "Odd": /,
+      );
+      assert.equal(events[0], 'Store');
+      assert.equal(await waitForStableStack(aws, 'half'), undefined);
+    } finally {
+      aws.destroy();
+    }
+  },
+);
 
-test('who says no takes nothing back that somebody else has agreed to meanwhile', { skip }, async () => {
-  const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
-  const Resources = { Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'for-two' } } };
-  const propose = () => createChangeSet(aws, 'for-two', { template: { Resources }, parameters: {} });
-  try {
-    const [mine, theirs] = [await propose(), await propose()];
-    await executeChangeSet(aws, theirs, () => undefined);
-    await discardChangeSet(aws, mine).catch(() => undefined);
-    assert.equal((await waitForStableStack(aws, 'for-two'))?.StackStatus, 'CREATE_COMPLETE');
-    await discardChangeSet(
-      aws,
-      await createChangeSet(aws, 'for-nobody', { template: { Resources }, parameters: {} }),
-    );
-    assert.equal(await waitForStableStack(aws, 'for-nobody'), undefined);
-  } finally {
-    aws.destroy();
-  }
-});
+test(
+  'discarding a change set keeps a stack that another user has created in the meantime',
+  { skip },
+  async () => {
+    const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
+    const Resources = { Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'for-two' } } };
+    const propose = () => createChangeSet(aws, 'for-two', { template: { Resources }, parameters: {} });
+    try {
+      const [mine, theirs] = [await propose(), await propose()];
+      await executeChangeSet(aws, theirs, () => undefined);
+      await discardChangeSet(aws, mine).catch(() => undefined);
+      assert.equal((await waitForStableStack(aws, 'for-two'))?.StackStatus, 'CREATE_COMPLETE');
+      await discardChangeSet(
+        aws,
+        await createChangeSet(aws, 'for-nobody', { template: { Resources }, parameters: {} }),
+      );
+      assert.equal(await waitForStableStack(aws, 'for-nobody'), undefined);
+    } finally {
+      aws.destroy();
+    }
+  },
+);

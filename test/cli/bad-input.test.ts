@@ -1,4 +1,4 @@
-/** What is wrong in a person's files is said with its path, its value and what is expected, before anything starts. */
+/** Errors in a user's files are reported with their path, value and expectation before anything starts. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -12,8 +12,8 @@ import { ranAs } from './in-process.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
 
-/** A person whose context leads nowhere: whatever is asked of Temporal or AWS would fail, and in other words. */
-function person(t: TestContext): { folder: string; run: (...args: string[]) => Promise<CliResult> } {
+/** A user whose context has unreachable addresses, so any call to Temporal or AWS fails with a different error. */
+function offlineUser(t: TestContext): { folder: string; run: (...args: string[]) => Promise<CliResult> } {
   const { folder, env } = freshPerson(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
@@ -29,20 +29,20 @@ function person(t: TestContext): { folder: string; run: (...args: string[]) => P
   return { folder, run: (...args) => ranAs(whole, ...args) };
 }
 
-/** Exit code 2, an error that says all of this, no result, no stack. */
-function assertRefused({ code, stdout, stderr }: CliResult, ...said: readonly (string | RegExp)[]): void {
+/** Asserts exit code 2, an error that matches every pattern, empty stdout and no stack trace. */
+function assertRefused({ code, stdout, stderr }: CliResult, ...patterns: readonly (string | RegExp)[]): void {
   assert.equal(code, 2, stderr);
   assert.equal(stdout, '');
   assert.match(stderr, /^error: /m);
-  for (const words of said) {
+  for (const words of patterns) {
     if (typeof words === 'string') assert.ok(stderr.includes(words), `"${words}" in:\n${stderr}`);
     else assert.match(stderr, words);
   }
-  assert.doesNotMatch(stderr, /^\s+at /m, 'a stack');
+  assert.doesNotMatch(stderr, /^\s+at /m, 'no stack trace is printed');
 }
 
-/** Changes a copy of a document at a dotted path. */
-function changed(document: unknown, path: string, value: unknown): unknown {
+/** Returns a copy of a document with the value at a dotted path replaced. */
+function withValue(document: unknown, path: string, value: unknown): unknown {
   const copy = structuredClone(document) as Record<string, unknown>;
   const keys = path.split('.');
   const last = keys.pop() ?? '';
@@ -54,7 +54,7 @@ function changed(document: unknown, path: string, value: unknown): unknown {
 
 const AVAILABILITY_ZONES = ['us-east-1a', 'us-east-1b', 'eu-west-1c'];
 
-/** Path in the example, the wrong value, the line that names them with what is expected. */
+/** Each case has a path in the example zone file, an invalid value, and the expected error line. */
 const ZONES: readonly (readonly [path: string, value: unknown, line: string | RegExp])[] = [
   ['networks', {}, 'networks: {} — expected no such key; did you mean "network"?'],
   [
@@ -70,7 +70,7 @@ const ZONES: readonly (readonly [path: string, value: unknown, line: string | Re
   [
     'kubernetes.podCidr',
     '10.64.0.7/16',
-    /podCidr: "10\.64\.0\.7\/16" — expected "10\.64\.0\.0\/16", where a range/,
+    /podCidr: "10\.64\.0\.7\/16" — expected "10\.64\.0\.0\/16", the network address of that range/,
   ],
   [
     'kubernetes.podCidr',
@@ -106,22 +106,22 @@ const ZONES: readonly (readonly [path: string, value: unknown, line: string | Re
   ],
 ];
 
-describe('a wrong zone file', () => {
+describe('an invalid zone file', () => {
   const example = parseYaml(readFileSync(EXAMPLE, 'utf8')) as unknown;
   for (const [path, value, line] of ZONES) {
-    test(`${path} ${JSON.stringify(value)}`, async (t) => {
-      const { folder, run } = person(t);
+    test(`is refused for ${path}: ${JSON.stringify(value)}`, async (t) => {
+      const { folder, run } = offlineUser(t);
       const file = join(folder, 'zone.yaml');
-      const local = changed(example, 'image.recipe', join(EXAMPLE, '../images/zone'));
-      writeFileSync(file, stringify(changed(local, path, value)));
+      const local = withValue(example, 'image.recipe', join(EXAMPLE, '../images/zone'));
+      writeFileSync(file, stringify(withValue(local, path, value)));
       assertRefused(await run('zone', 'plan', file), file, line);
     });
   }
 
-  test('every mistake is named at once, for create as for plan', async (t) => {
-    const { folder, run } = person(t);
+  test('makes zone create report all errors at once', async (t) => {
+    const { folder, run } = offlineUser(t);
     const file = join(folder, 'zone.yaml');
-    writeFileSync(file, stringify(changed(changed(example, 'zone', 99), 'region', 'mars')));
+    writeFileSync(file, stringify(withValue(withValue(example, 'zone', 99), 'region', 'mars')));
     assertRefused(
       await run('zone', 'create', file, '--yes'),
       'zone: 99',
@@ -129,8 +129,8 @@ describe('a wrong zone file', () => {
     );
   });
 
-  test('what is no file, or no YAML', async (t) => {
-    const { folder, run } = person(t);
+  test('is refused if it is missing, a folder or not valid YAML', async (t) => {
+    const { folder, run } = offlineUser(t);
     assertRefused(
       await run('zone', 'plan', join(folder, 'none.yaml')),
       'none.yaml',
@@ -152,7 +152,7 @@ const RECIPE = {
   test: { commands: [{ run: 'true' }] },
 };
 
-/** The same for a recipe. */
+/** Each case has a path in the recipe, an invalid value, and the expected error line. */
 const RECIPES: readonly (readonly [path: string, value: unknown, line: string | RegExp])[] = [
   ['package', ['curl'], /package: .* — expected no such key; did you mean "packages"\?/],
   ['files.0.path', 'txt', /files\[0\]\.path: "txt" — expected /],
@@ -167,27 +167,27 @@ const RECIPES: readonly (readonly [path: string, value: unknown, line: string | 
   ['name', 'Small One', /name: "Small One" — expected /],
 ];
 
-describe('a wrong recipe', () => {
+describe('an invalid recipe', () => {
   const write = (folder: string, recipe: unknown): void => {
     writeFileSync(join(folder, 'text'), 'hello\n');
     writeFileSync(join(folder, 'recipe.yaml'), stringify(recipe));
   };
   for (const [path, value, line] of RECIPES) {
-    test(`${path} ${JSON.stringify(value)}`, async (t) => {
-      const { folder, run } = person(t);
-      write(folder, changed(RECIPE, path, value));
+    test(`is refused for ${path}: ${JSON.stringify(value)}`, async (t) => {
+      const { folder, run } = offlineUser(t);
+      write(folder, withValue(RECIPE, path, value));
       assertRefused(await run('image', 'bake', folder), 'recipe', line);
     });
   }
 
-  test('a folder without a recipe', async (t) => {
-    const { folder, run } = person(t);
+  test('is refused if its folder or recipe.yaml is missing', async (t) => {
+    const { folder, run } = offlineUser(t);
     assertRefused(await run('image', 'bake', folder), 'recipe.yaml');
     assertRefused(await run('image', 'bake', join(folder, 'none')), join(folder, 'none'));
   });
 
-  test('a download with another checksum, and one that is not there', async (t) => {
-    const { folder, run } = person(t);
+  test('is refused if a download has the wrong checksum or returns 404', async (t) => {
+    const { folder, run } = offlineUser(t);
     const server = createServer((request, response) => {
       response.statusCode = request.url === '/there' ? 200 : 404;
       response.end('something else');
@@ -205,17 +205,17 @@ describe('a wrong recipe', () => {
   });
 });
 
-describe('what is asked of nobody', () => {
+describe('an unreachable server', () => {
   const nowhere: readonly (readonly [name: string, args: readonly string[], says: RegExp])[] = [
-    ['Temporal', ['op', 'list'], /Cannot reach Temporal at "127\.0\.0\.1:1" \(context "nowhere"\)/],
-    ['Temporal, to decide', ['op', 'approve', 'create-zone03'], /Cannot reach Temporal at "127\.0\.0\.1:1"/],
-    ['AWS, for images', ['image', 'list'], /Cannot reach "http:\/\/127\.0\.0\.1:1"/],
-    ['AWS, for zones', ['zone', 'list'], /Cannot reach "http:\/\/127\.0\.0\.1:1"/],
-    ['AWS, for a plan', ['zone', 'plan', EXAMPLE], /Cannot reach "http:\/\/127\.0\.0\.1:1"/],
-    ['either, to create', ['zone', 'create', EXAMPLE, '--yes'], /Cannot reach /],
-    ['either, to destroy', ['zone', 'destroy', 'zone03', '--yes'], /Cannot reach /],
+    ['op list', ['op', 'list'], /Cannot reach Temporal at "127\.0\.0\.1:1" \(context "nowhere"\)/],
+    ['op approve', ['op', 'approve', 'create-zone03'], /Cannot reach Temporal at "127\.0\.0\.1:1"/],
+    ['image list', ['image', 'list'], /Cannot reach "http:\/\/127\.0\.0\.1:1"/],
+    ['zone list', ['zone', 'list'], /Cannot reach "http:\/\/127\.0\.0\.1:1"/],
+    ['zone plan', ['zone', 'plan', EXAMPLE], /Cannot reach "http:\/\/127\.0\.0\.1:1"/],
+    ['zone create', ['zone', 'create', EXAMPLE, '--yes'], /Cannot reach /],
+    ['zone destroy', ['zone', 'destroy', 'zone03', '--yes'], /Cannot reach /],
   ];
-  for (const [name, args, says] of nowhere) {
-    test(`${name} is named with its address`, async (t) => assertRefused(await person(t).run(...args), says));
+  for (const [name, args, expected] of nowhere) {
+    test(`is reported by "${name}"`, async (t) => assertRefused(await offlineUser(t).run(...args), expected));
   }
 });

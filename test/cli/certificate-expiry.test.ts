@@ -1,4 +1,4 @@
-/** The earliest expiry of a zone, read from what the releases stored and from a TLS server in the zone proxy's place. */
+/** Tests a zone's earliest certificate expiry, using stored release data and a TLS server that acts as the zone proxy. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { globSync, readFileSync } from 'node:fs';
@@ -76,20 +76,20 @@ test("the zone proxy's certificate is read even when it has expired, and appears
 
   const metrics = new CertificateMetrics(withProxy);
   await metrics.update();
-  const seen = new Scrape(await metrics.registry.metrics());
+  const scrape = new Scrape(await metrics.registry.metrics());
   const at = (name: string, kind: string): number =>
-    (seen.value(`zonewright_certificate_${name}_timestamp_seconds`, { zone: 'zone03', kind }) ?? 0) * 1_000;
+    (scrape.value(`zonewright_certificate_${name}_timestamp_seconds`, { zone: 'zone03', kind }) ?? 0) * 1_000;
   assert.equal(at('expiry', 'machine'), Date.parse('2027-12-26T09:16:52Z'));
   assert.equal(at('expiry', 'ca') - at('warning', 'ca'), 90 * DAY);
   assert.equal(at('expiry', 'zone-proxy') - at('warning', 'zone-proxy'), 15 * DAY);
-  assert.equal(seen.value('zonewright_certificates_unchecked', { zone: 'zone03' }), 1);
+  assert.equal(scrape.value('zonewright_certificates_unchecked', { zone: 'zone03' }), 1);
 
   server.close();
   const { unchecked } = await readZoneCertificates(withProxy, manifest);
   assert.match(unchecked.at(-1) ?? '', /^zone proxy at 127\.0\.0\.1:\d+: /);
 });
 
-test('among 500 workers, the one that did not renew and the one with a damaged document are found', async (t) => {
+test('a worker that did not renew and one with a damaged document are found among 500 workers', async (t) => {
   const { made } = await storeZoneOf('0.2.0');
   const entry = made.find(({ step }) => step === 'machines/worker-0/certificates') ?? assert.fail();
   const text = await store.get(entry.ref?.id ?? '');

@@ -1,4 +1,4 @@
-/** Runs the command line as a person does: a process with arguments, an exit code and two streams. */
+/** Helpers that run the CLI as a child process and capture its exit code, stdout and stderr. */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ export interface CliOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
-/** `zonewright <args>` without a terminal and without stdin. */
+/** Runs `zonewright <args>` without a terminal or stdin. */
 export function zonewright(args: readonly string[], { env = {} }: CliOptions = {}): Promise<CliResult> {
   return new Promise((resolve, reject) => {
     const main = join(root, 'clients/cli/main.ts');
@@ -35,7 +35,7 @@ export function zonewright(args: readonly string[], { env = {} }: CliOptions = {
   });
 }
 
-/** Environment of a person who has no contexts and no sandbox; its folder goes when the test ends. */
+/** Creates the environment of a user with no contexts and no sandbox. The folder is deleted after the test. */
 export function freshPerson(t: TestContext): {
   readonly folder: string;
   readonly env: Record<string, string>;
@@ -50,7 +50,7 @@ export function freshPerson(t: TestContext): {
   return { folder, env };
 }
 
-/** Lets a person use the Temporal server at an address, and nothing else. */
+/** Writes and selects a context that points at the given Temporal server. */
 export function useTemporal(env: Record<string, string>, address: string, namespace = 'default'): void {
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });

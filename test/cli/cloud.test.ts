@@ -59,19 +59,19 @@ before(async () => {
 });
 after(() => cloud.stop());
 
-interface Person {
+interface CloudUser {
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
   readonly run: (...args: string[]) => Promise<CliResult>;
 }
 
-/** A person whose context points to the emulated cloud, with these differences. */
-function person(
+/** Creates a user whose context points at the emulated AWS, with the given overrides. */
+function cloudUser(
   t: TestContext,
   aws: object = {},
   secretAccessKey = ADMIN.secretAccessKey,
   environment: object = {},
-): Person {
+): CloudUser {
   const { folder, env } = freshPerson(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
@@ -80,7 +80,7 @@ function person(
     aws: { region: REGION, endpoint: cloud.front.url, ...aws },
     store: { bucket: BUCKET },
     environment: { name: 'dev', domain: 'dev.zonewright.test', ...environment },
-    // Where nobody answers, which a plan can do without.
+    // No name server listens here; planning does not need one.
     dns: { resolvers: ['127.0.0.1'] },
   };
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
@@ -95,7 +95,7 @@ async function put(key: string, content: unknown): Promise<void> {
   );
 }
 
-/** Writes the manifest of the example's zone, with a VPC made. */
+/** Stores a manifest for the example zone in which only the VPC has been created. */
 async function writeManifest(
   zone: string,
   imageId: string,
@@ -136,13 +136,13 @@ async function registerImage(name: string, tags: Readonly<Record<string, string>
   const id = answer.ImageId ?? '';
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await ec2.send(new CreateTagsCommand({ Resources: [id], Tags }));
-  const patience = { client: ec2, maxWaitTime: 30, minDelay: 0.2, maxDelay: 1 };
-  await waitUntilImageAvailable(patience, { ImageIds: [id] });
+  const waiter = { client: ec2, maxWaitTime: 30, minDelay: 0.2, maxDelay: 1 };
+  await waitUntilImageAvailable(waiter, { ImageIds: [id] });
   return id;
 }
 
-test('zone list and show read the manifests; destroyed ones on demand', async (t) => {
-  const { env, run } = person(t);
+test('zone list and zone show read the manifests, and --all includes destroyed zones', async (t) => {
+  const { env, run } = cloudUser(t);
   await writeManifest('zone04', IMAGE, 'active');
   await writeManifest('zone05', IMAGE, 'destroyed');
   Object.assign(process.env, env);
@@ -161,8 +161,8 @@ test('zone list and show read the manifests; destroyed ones on demand', async (t
   assert.match(shown.stdout, /^network\/vpc +vpc +vpc-0a1b2c3d$/m);
 });
 
-test('an unknown zone is refused with those there are', async (t) => {
-  const { run } = person(t);
+test('an unknown zone is refused, and the error lists the existing zones', async (t) => {
+  const { run } = cloudUser(t);
   await writeManifest('zone04', IMAGE, 'active');
   const { code, stderr } = await run('zone', 'show', 'zone14');
   assert.equal(code, 2);
@@ -172,8 +172,8 @@ test('an unknown zone is refused with those there are', async (t) => {
   );
 });
 
-test('destroy shows its plan, needs --yes without a terminal, and refuses what is destroyed', async (t) => {
-  const { run } = person(t);
+test('zone destroy shows its plan, needs --yes without a terminal, and refuses a destroyed zone', async (t) => {
+  const { run } = cloudUser(t);
   await writeManifest('zone04', IMAGE, 'active');
   await writeManifest('zone05', IMAGE, 'destroyed');
   const plan = await run('zone', 'destroy', 'zone04', '--plan', '--json');
@@ -182,12 +182,12 @@ test('destroy shows its plan, needs --yes without a terminal, and refuses what i
     layers.flat().map(({ id }) => id),
     ['vpc-0a1b2c3d'],
   );
-  const unsure = await run('zone', 'destroy', 'zone04');
-  assert.equal(unsure.code, 2);
-  assert.match(unsure.stderr, /with its 1 parts\?" without a terminal\n {2}expected: --yes/);
+  const unconfirmed = await run('zone', 'destroy', 'zone04');
+  assert.equal(unconfirmed.code, 2);
+  assert.match(unconfirmed.stderr, /and its 1 resources\?" without a terminal\n {2}expected: --yes/);
   const gone = await run('zone', 'destroy', 'zone05', '--yes');
   assert.equal(gone.code, 3);
-  assert.match(gone.stderr, /is destroyed already/);
+  assert.match(gone.stderr, /is already destroyed/);
 });
 
 function zoneFile(folder: string, change: (spec: Record<string, Record<string, unknown>>) => void): string {
@@ -200,7 +200,7 @@ function zoneFile(folder: string, change: (spec: Record<string, Record<string, u
 }
 
 test('zone plan is printed and has the same hash every time', async (t) => {
-  const { folder, run } = person(t);
+  const { folder, run } = cloudUser(t);
   const file = zoneFile(folder, () => {});
   const callsSoFar = async () => ((await cloud.front.get('calls')) as unknown[]).length;
   const before = await callsSoFar();
@@ -219,8 +219,8 @@ test('zone plan is printed and has the same hash every time', async (t) => {
   assert.match(text.stdout, new RegExp(`plan ${hashes[0]?.slice(0, 12)}`));
 });
 
-test('zone plan refuses what AWS does not have, and a zone that is there', async (t) => {
-  const { folder, run } = person(t);
+test('zone plan refuses unavailable instance types, availability zones and images, and an existing zone', async (t) => {
+  const { folder, run } = cloudUser(t);
   const refused = async (change: (spec: Record<string, Record<string, unknown>>) => void) => {
     const { code, stderr } = await run('zone', 'plan', zoneFile(folder, change));
     assert.equal(code, 2, stderr);
@@ -230,8 +230,11 @@ test('zone plan refuses what AWS does not have, and a zone that is there', async
     spec['border'] = { ...spec['border'], instanceType: 't9.huge' };
     spec['director'] = { ...spec['director'], instanceType: 't4g.medium' };
   });
-  assert.match(types, /border\.instanceType: "t9\.huge" — expected an instance type that this region has/);
-  assert.match(types, /director\.instanceType: "t4g\.medium" — expected a type for x86_64.*is for arm64/);
+  assert.match(types, /border\.instanceType: "t9\.huge" — expected an instance type that this region offers/);
+  assert.match(
+    types,
+    /director\.instanceType: "t4g\.medium" — expected an instance type for x86_64.*is for arm64/,
+  );
   const zones = await refused((spec) => {
     Object.assign(spec, { availabilityZones: ['us-east-1a', 'us-east-1b', 'us-east-1z'] });
   });
@@ -244,7 +247,7 @@ test('zone plan refuses what AWS does not have, and a zone that is there', async
   });
   assert.match(
     offered,
-    /border\.instanceType: "t3\.small" — expected a type that us-east-1e has: .*us-east-1a/,
+    /border\.instanceType: "t3\.small" — expected a type that us-east-1e offers: .*us-east-1a/,
   );
   const image = await refused((spec) => {
     spec['image'] = { id: IMAGE };
@@ -256,17 +259,17 @@ test('zone plan refuses what AWS does not have, and a zone that is there', async
   });
   assert.match(
     without,
-    /image\.id: .* — expected an image with the agent "api-proxy", .*baked by another version/,
+    /image\.id: .* — expected an image with the agent "api-proxy", .*baked by another release/,
   );
   const file = zoneFile(folder, (spec) => Object.assign(spec, { zone: 7 }));
   await writeManifest('zone07', IMAGE, 'active');
-  const there = await run('zone', 'plan', file);
-  assert.equal(there.code, 3);
-  assert.match(there.stderr, /Cannot create zone "zone07\..*": it is active/);
+  const existing = await run('zone', 'plan', file);
+  assert.equal(existing.code, 3);
+  assert.match(existing.stderr, /Cannot create zone "zone07\..*": it is active/);
 });
 
-test('a file that names no zone is that of the first which is free and which this account hosts', async (t) => {
-  const { folder, run } = person(t, {}, ADMIN.secretAccessKey, { zones: 'odd' });
+test('a zone file without a zone number gets the first free number that this account hosts', async (t) => {
+  const { folder, run } = cloudUser(t, {}, ADMIN.secretAccessKey, { zones: 'odd' });
   await writeManifest('zone01', IMAGE, 'active');
   await writeManifest('zone03', IMAGE, 'destroyed');
   const { stdout, stderr } = await run(
@@ -275,22 +278,25 @@ test('a file that names no zone is that of the first which is free and which thi
     zoneFile(folder, (spec) => delete spec['zone']),
   );
   assert.match(stdout, /^Zone zone03\.dev/, stderr);
-  assert.match(stdout, /^note: zone03 is the first that is free; "zone: 3" in the file keeps to it/m);
+  assert.match(stdout, /^note: zone03 is the first free zone; add "zone: 3" to the file/m);
   const even = await run(
     'zone',
     'plan',
     zoneFile(folder, (spec) => Object.assign(spec, { zone: 4 })),
   );
   assert.equal(even.code, 2);
-  assert.match(even.stderr, /zone: 4 — expected one that this account hosts, .*: 1, 3, 5, 7, 9, 11, 13, 15/);
+  assert.match(
+    even.stderr,
+    /zone: 4 — expected a zone that this account hosts, .*: 1, 3, 5, 7, 9, 11, 13, 15/,
+  );
 });
 
-test('name servers of the account: records to add before there are zones, and conflicts', async (t) => {
-  const { folder, run } = person(t, {}, ADMIN.secretAccessKey, { zones: [2, 5] });
+test('zone delegation lists NS records before any zone exists, and zone plan detects an overlapping hosted zone', async (t) => {
+  const { folder, run } = cloudUser(t, {}, ADMIN.secretAccessKey, { zones: [2, 5] });
   const { route53 } = cloud.clients;
   const file = zoneFile(folder, (spec) => Object.assign(spec, { zone: 5 }));
   const first = await run('zone', 'plan', file);
-  assert.match(first.stdout, /delegation set {2}none yet: this plan makes it/, first.stderr);
+  assert.match(first.stdout, /delegation set {2}none yet: this plan creates one/, first.stderr);
   const none = await run('zone', 'delegation');
   assert.equal(none.code, 3);
   const reference = /--caller-reference (\S+)"/.exec(none.stderr)?.[1] ?? '';
@@ -311,11 +317,11 @@ test('name servers of the account: records to add before there are zones, and co
   assert.equal(conflict.code, 2);
   assert.match(
     conflict.stderr,
-    /hosted zones of delegation set \w+: "zonewright\.test \(Z\w+\)" — expected none/,
+    /hosted zones of delegation set \w+: "zonewright\.test \(Z\w+\)" — expected no parent or subdomain of/,
   );
 });
 
-test('a bucket that cannot be the zone store is refused with all that is wrong with it', async (t) => {
+test('a bucket that is unfit as the zone store is refused with all of its problems', async (t) => {
   const { s3 } = cloud.clients;
   const issues = async (bucket: string, account = ACCOUNT) =>
     (await storeIssues({ s3 }, { store: { bucket }, aws: { region: REGION } }, account)).map(
@@ -341,10 +347,10 @@ test('a bucket that cannot be the zone store is refused with all that is wrong w
     ['policy of the store', 'none'],
   ]);
 
-  const { folder, run } = person(t);
+  const { folder, run } = cloudUser(t);
   const denied = { kind: 'error', code: 'AccessDenied', status: 403 } as const;
   await cloud.front.fault({ match: { service: 's3', action: 'HeadBucket' }, effect: denied });
-  for (const command of plans(folder)) {
+  for (const command of planCommands(folder)) {
     const { code, stderr } = await run(...command);
     assert.equal(code, 2);
     assert.match(
@@ -355,8 +361,8 @@ test('a bucket that cannot be the zone store is refused with all that is wrong w
   await cloud.front.clearFaults();
 });
 
-/** What looks at an account before anything is made in it. */
-function plans(folder: string): string[][] {
+/** The commands that check an account before creating anything in it. */
+function planCommands(folder: string): string[][] {
   writeFileSync(join(folder, 'recipe.yaml'), stringify({ name: 'tiny', instanceType: 't3.small' }));
   return [
     ['zone', 'plan', zoneFile(folder, () => {})],
@@ -364,20 +370,20 @@ function plans(folder: string): string[][] {
   ];
 }
 
-test('credentials of another account than the environment is in are refused', async (t) => {
-  const { folder, run } = person(t, {
+test("credentials of an account other than the environment's are refused", async (t) => {
+  const { folder, run } = cloudUser(t, {
     permissionsBoundary: 'arn:aws:iam::999999999999:policy/zonewright/zone',
   });
-  for (const command of plans(folder)) {
+  for (const command of planCommands(folder)) {
     const { code, stderr } = await run(...command);
     assert.equal(code, 2);
     assert.match(stderr, /account: "123456789012" — expected credentials of account 999999999999/);
   }
 });
 
-test('a zone of another environment or region than the context is refused', async (t) => {
-  const { folder, run } = person(t);
-  // One of this name is here, which has nothing to do with it.
+test("a zone file whose environment differs from the context's is refused", async (t) => {
+  const { folder, run } = cloudUser(t);
+  // An unrelated zone with the same name exists in this environment.
   await writeManifest('zone08', IMAGE, 'active');
   const file = zoneFile(folder, (spec) => {
     Object.assign(spec, { zone: 8 });
@@ -391,8 +397,8 @@ test('a zone of another environment or region than the context is refused', asyn
   );
 });
 
-test('a wrong zone file names path, value and expectation', async (t) => {
-  const { folder, run } = person(t);
+test('an invalid zone file is refused with path, value and expectation', async (t) => {
+  const { folder, run } = cloudUser(t);
   const file = zoneFile(folder, (spec) => {
     spec['network'] = { ...spec['network'], ipv6: true };
     spec['kubernetes'] = { ...spec['kubernetes'], version: '1.2' };
@@ -405,8 +411,8 @@ test('a wrong zone file names path, value and expectation', async (t) => {
   assert.equal(missing.code, 2);
 });
 
-test('image list, show, gc and rm: what is used stays', async (t) => {
-  const { run } = person(t);
+test('image list and show describe images, and image gc and rm keep those in use', async (t) => {
+  const { run } = cloudUser(t);
   const tags = (bake: string) => ({
     'zonewright:bake': bake,
     'zonewright:recipe': 'zone',
@@ -445,8 +451,8 @@ test('image list, show, gc and rm: what is used stays', async (t) => {
   assert.equal((await run('image', 'show', used)).code, 0);
 });
 
-test('image bake --plan says what would be baked and puts nothing into the zone store', async (t) => {
-  const { folder, run } = person(t);
+test('image bake --plan prints the plan and uploads nothing to the zone store', async (t) => {
+  const { folder, run } = cloudUser(t);
   const source = await registerImage('a-source', {});
   const recipe = { name: 'tiny', architecture: 'x86_64', instanceType: 't3.small' };
   writeFileSync(join(folder, 'recipe.yaml'), stringify(recipe));
@@ -461,15 +467,15 @@ test('image bake --plan says what would be baked and puts nothing into the zone 
   const builder = ['--instance-type', 't3.medium', '--availability-zone'];
   const planned = (zone: string) =>
     run('image', 'bake', folder, '--source', source, '--plan', ...builder, zone);
-  assert.match((await planned('us-east-1c')).stdout, /t3\.medium\)\n[\s\S]*^place +us-east-1c,/m);
-  assert.match((await planned('us-east-1e')).stderr, /"t3\.medium" — expected a type that us-east-1e has/);
+  assert.match((await planned('us-east-1c')).stdout, /t3\.medium\)\n[\s\S]*^location +us-east-1c,/m);
+  assert.match((await planned('us-east-1e')).stderr, /"t3\.medium" — expected a type that us-east-1e offers/);
   const recipes = { Bucket: BUCKET, Prefix: recipeKey(content.recipe.digest) };
   const { Contents = [] } = await cloud.clients.s3.send(new ListObjectsV2Command(recipes));
   assert.deepEqual(Contents, []);
 });
 
-test('an image that is there needs no room for a builder', async (t) => {
-  const { folder, run } = person(t);
+test('an image that is already baked needs no quota for a builder', async (t) => {
+  const { folder, run } = cloudUser(t);
   const source = await registerImage('another-source', {});
   const recipe = { name: 'baked', architecture: 'x86_64', instanceType: 't3.small' };
   writeFileSync(join(folder, 'recipe.yaml'), stringify(recipe));
@@ -479,11 +485,11 @@ test('an image that is there needs no room for a builder', async (t) => {
   t.after(() => cloud.front.raiseQuotas({ vCpus: UNLIMITED_QUOTA }));
   assert.match((await plan()).stderr, /quota of vCPUs/);
   await registerImage('baked-before', { 'zonewright:bake': bake, [VERIFIED_TAG]: 'true' });
-  assert.match((await plan()).stdout, /verified: nothing would be done/);
+  assert.match((await plan()).stdout, /already verified: nothing to do/);
 });
 
-test('an image of a name is one of this account, unless its owner is named', async (t) => {
-  const { folder, run } = person(t);
+test("a source image name matches only this account's images, unless an owner is given", async (t) => {
+  const { folder, run } = cloudUser(t);
   const { ec2 } = cloud.clients;
   const own = await registerImage('a-base-1', {});
   const found = await ec2.send(new DescribeImagesCommand({ ImageIds: [cloud.front.sourceImageId] }));
@@ -492,31 +498,37 @@ test('an image of a name is one of this account, unless its owner is named', asy
   const bake = (source: string) => run('image', 'bake', folder, '--source', source, '--plan');
   assert.match(
     (await bake('a-base-*')).stdout,
-    new RegExp(`^source +${own}: a-base-1, of account 123456789012`, 'm'),
+    new RegExp(`^source +${own}: a-base-1, owned by account 123456789012`, 'm'),
   );
   const refused = await bake(name);
   assert.equal(refused.code, 2);
-  assert.ok(refused.stderr.includes(`others have such a name: "${owner}/${name}"`), refused.stderr);
+  assert.ok(
+    refused.stderr.includes(`other accounts have images with this name: "${owner}/${name}"`),
+    refused.stderr,
+  );
   const named = await bake(`${owner}/${name}`);
   assert.match(
     named.stdout,
-    new RegExp(`^source +${cloud.front.sourceImageId}: .*, of account ${owner}$`, 'm'),
+    new RegExp(`^source +${cloud.front.sourceImageId}: .*, owned by account ${owner}$`, 'm'),
   );
   const other = { name: 'tiny', architecture: 'arm64', instanceType: 't3.small' };
   writeFileSync(join(folder, 'recipe.yaml'), stringify(other));
-  assert.match((await bake('a-base-*')).stderr, /instanceType: "t3\.small" — expected a type for arm64/);
+  assert.match(
+    (await bake('a-base-*')).stderr,
+    /instanceType: "t3\.small" — expected an instance type for arm64/,
+  );
 });
 
-test('wrong credentials and an unreachable cloud are named', async (t) => {
-  const wrong = await person(t, {}, 'not-the-secret').run('image', 'list');
+test('invalid credentials and an unreachable AWS endpoint are reported', async (t) => {
+  const wrong = await cloudUser(t, {}, 'not-the-secret').run('image', 'list');
   assert.equal(wrong.code, 2);
   assert.match(wrong.stderr, /^error: Cannot use the AWS credentials of context "cloud"/);
-  const away = await person(t, { endpoint: 'http://127.0.0.1:1' }).run('zone', 'list');
-  assert.equal(away.code, 2);
-  assert.match(away.stderr, /^error: Cannot reach "http:\/\/127\.0\.0\.1:1" \(context "cloud"\)/);
+  const unreachable = await cloudUser(t, { endpoint: 'http://127.0.0.1:1' }).run('zone', 'list');
+  assert.equal(unreachable.code, 2);
+  assert.match(unreachable.stderr, /^error: Cannot reach "http:\/\/127\.0\.0\.1:1" \(context "cloud"\)/);
 });
 
-test('the latest record of each operation is found, by workflow id too', async () => {
+test('the latest record of each operation is found by operation id or workflow id', async () => {
   const record = (operation: string, outcome: string) => ({
     operation,
     workflowId: operation.slice(0, -9),
@@ -528,7 +540,7 @@ test('the latest record of each operation is found, by workflow id too', async (
     steps: [],
   });
   await put('operations/create-zone03.aaaaaaaa/1.json', record('create-zone03.aaaaaaaa', 'kept'));
-  await new Promise((resolve) => setTimeout(resolve, 1_100)); // S3 tells times in whole seconds
+  await new Promise((resolve) => setTimeout(resolve, 1_100)); // S3 timestamps have a resolution of one second.
   await put('operations/create-zone03.aaaaaaaa/2.json', record('create-zone03.aaaaaaaa', 'done'));
   await put('operations/create-zone03-b.bbbbbbbb/1.json', record('create-zone03-b.bbbbbbbb', 'aborted'));
   const all: OperationRecord[] = [];
@@ -545,7 +557,7 @@ test('the latest record of each operation is found, by workflow id too', async (
   assert.equal(await findRecord(cloud.clients, BUCKET, 'create-zone03.bbbbbbbb'), undefined);
 });
 
-test('the log of a bake is followed: each line once, the last one too', async () => {
+test('following a bake log yields each line once, including an unterminated last line', async () => {
   const key = 'bakes/b9/i-0abc/log';
   const write = (text: string) =>
     cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key: key, Body: text }));
@@ -560,8 +572,8 @@ test('the log of a bake is followed: each line once, the last one too', async ()
   assert.deepEqual(lines, ['i-0abc: one', 'i-0abc: two', 'i-0abc: three']);
 });
 
-test('an image without the agents that a zone asks for is refused, by id and by digest', async (t) => {
-  const { folder, run } = person(t);
+test('an image that lacks an agent the zone needs is refused, by id and by digest', async (t) => {
+  const { folder, run } = cloudUser(t);
   const digest = 'd'.repeat(64);
   const agents = Object.keys(AGENTS).filter((agent) => !(agent in { ...MONITORS, ...LOG_AGENTS }));
   const id = await registerImage('for-other-zones', {
@@ -578,7 +590,7 @@ test('an image without the agents that a zone asks for is refused, by id and by 
         zoneFile(folder, (spec) => Object.assign(spec, { monitoring, image: { [path]: value } })),
       );
     const expected = new RegExp(
-      `image\\.${path}: "${value}" — expected .*"node-exporter", .* do not ask for it`,
+      `image\\.${path}: "${value}" — expected .*"node-exporter", .* do not need that agent`,
     );
     assert.match((await plan(true)).stderr, expected);
     const without = await plan(false);
@@ -586,9 +598,9 @@ test('an image without the agents that a zone asks for is refused, by id and by 
   }
 });
 
-/** Zone 9 as its creation leaves it, and the plan of an update to its file with changes. */
+/** Stores zone09 as a newly created zone, and returns helpers that plan updates to it. */
 async function updatable(t: TestContext, imageId: string = cloud.front.sourceImageId) {
-  const { folder, run } = person(t);
+  const { folder, run } = cloudUser(t);
   const file = (changes: object) =>
     zoneFile(folder, (spec) => {
       const kubernetes = { ...spec['kubernetes'], version: '1.36.3' };
@@ -597,7 +609,7 @@ async function updatable(t: TestContext, imageId: string = cloud.front.sourceIma
   const world = activeZone((await readZoneSpec(file({}))).spec);
   const manifest = JSON.parse(JSON.stringify(world.manifest).replaceAll(IMAGE, imageId)) as ZoneManifest;
   await put(manifestKey('zone09'), manifest);
-  /** A recipe that nobody has baked. */
+  /** Writes a recipe that has not been baked yet. */
   const unbaked = (more: object = {}) => {
     const source = { image: cloud.front.sourceImageId };
     writeFileSync(
@@ -611,23 +623,26 @@ async function updatable(t: TestContext, imageId: string = cloud.front.sourceIma
   return { world, manifest, run, file, unbaked, plan };
 }
 
-test('an update is refused what AWS does not have, also while its image is still to be baked', async (t) => {
+test('an update is refused for unavailable instance types and quotas, even before its image is baked', async (t) => {
   const { unbaked, plan } = await updatable(t);
   const withWorkers = (instanceType: string, count = 2) =>
     plan({ ...unbaked(), workers: [{ instanceType, count }] });
   assert.match((await withWorkers('t3.medium')).stdout, /to be baked first/);
   assert.match((await withWorkers('t9.huge')).stderr, /"t9\.huge" — expected an instance type that/);
-  assert.match((await withWorkers('t4g.medium')).stderr, /"t4g\.medium" — expected a type for x86_64/);
+  assert.match(
+    (await withWorkers('t4g.medium')).stderr,
+    /"t4g\.medium" — expected an instance type for x86_64/,
+  );
   assert.match((await withWorkers('m6i.32xlarge', 129)).stderr, /quota of /);
 });
 
-const ofKubernetes = (version: string) =>
+const imageWithKubernetes = (version: string) =>
   registerImage(`kubernetes-${version}`, { 'zonewright:kubernetes': version });
 
-test('an image of another Kubernetes than the file says is refused, baked or not', async (t) => {
+test("an image or recipe whose Kubernetes version differs from the zone file's is refused", async (t) => {
   const { run, file, unbaked, plan } = await updatable(t);
-  const image = { id: await ofKubernetes('1.37') };
-  const expected = 'expected an image of Kubernetes 1.36, as "kubernetes.version" says: this one has 1.37';
+  const image = { id: await imageWithKubernetes('1.37') };
+  const expected = 'expected an image with Kubernetes 1.36, to match "kubernetes.version": this one has 1.37';
   const recipe = unbaked({
     test: { commands: [{ run: 'kubelet --version', expect: 'Kubernetes v1.37.1' }] },
   });
@@ -641,8 +656,10 @@ test('an image of another Kubernetes than the file says is refused, baked or not
     }
 });
 
-test('an update skips no minor version, and after one that was aborted no kubelet overtakes', async (t) => {
-  const [ancient = '', old = '', id = ''] = await Promise.all(['1.34', '1.35', '1.36'].map(ofKubernetes));
+test('an update cannot skip a minor version, and after an aborted update no kubelet may be newer than the API server', async (t) => {
+  const [ancient = '', old = '', id = ''] = await Promise.all(
+    ['1.34', '1.35', '1.36'].map(imageWithKubernetes),
+  );
   const far = await (await updatable(t, ancient)).plan({ image: { id } });
   assert.match(far.stderr, /expected Kubernetes 1\.34 to 1\.35, not 1\.36, since director-0 has 1\.34/);
   const { manifest, run, plan } = await updatable(t, old);
@@ -652,14 +669,17 @@ test('an update skips no minor version, and after one that was aborted no kubele
     ['node', 'replace', 'zone09', 'worker-0'],
   ]) {
     const { stderr } = await run(...command, '--plan');
-    assert.match(stderr, /1\.32 to 1\.35, not 1\.36, since director-0 has 1\.35: no kubelet is newer/);
+    assert.match(
+      stderr,
+      /1\.32 to 1\.35, not 1\.36, since director-0 has 1\.35: a kubelet must not be newer/,
+    );
   }
   const finished = await plan({ image: { id } });
   assert.equal(finished.code, 0, finished.stderr);
 });
 
-/** DNS in which one domain alone has a name server: itself, which knows no other name. */
-async function worldWith(t: TestContext, domain: string) {
+/** Starts a DNS server that answers only for `domain`, and names itself as that domain's name server. */
+async function startDnsServer(t: TestContext, domain: string) {
   const labels = domain.split('.').map((label) => String.fromCharCode(label.length) + label);
   const name = Buffer.from(`${labels.join('')}\0`);
   const socket = createSocket('udp4').bind(0, '127.0.0.1');
@@ -679,13 +699,13 @@ async function worldWith(t: TestContext, domain: string) {
   return { resolvers: [`127.0.0.1:${port}`], port };
 }
 
-test('a zone whose parent domain is missing is refused; one that others keep is waited for', async (t) => {
-  const { folder, env } = person(t);
+test('a zone is refused if its parent domain does not exist, and waits for delegation if it is hosted elsewhere', async (t) => {
+  const { folder, env } = cloudUser(t);
   Object.assign(process.env, env);
   const file = zoneFile(folder, (spec) => Object.assign(spec, { zone: 10 }));
   const unused = () => assert.fail('not needed');
   const planIn = async (served: string) => {
-    const context = { ...loadContext(), dns: await worldWith(t, served) };
+    const context = { ...loadContext(), dns: await startDnsServer(t, served) };
     return prepareCreateZone({ context, temporal: unused, tool: unused, progress: unused }, file);
   };
   for (const served of ['elsewhere.example', 'test'])
@@ -693,7 +713,7 @@ test('a zone whose parent domain is missing is refused; one that others keep is 
       planIn(served),
       /environment\.domain: "dev\.zonewright\.test" — expected a domain that has name servers/,
     );
-  assert.match((await planIn('zonewright.test')).plan, /whoever keeps the records of zonewright\.test/);
+  assert.match((await planIn('zonewright.test')).plan, /the DNS administrator of zonewright\.test/);
 });
 
 test('the plan of an update has quotas, costs and the services that are drained', async (t) => {
@@ -704,14 +724,14 @@ test('the plan of an update has quotas, costs and the services that are drained'
   const larger = { workers: [{ instanceType: 'm6i.large', count: 2 }] };
   const { stdout, stderr } = await plan(larger);
   assert.match(stdout, /^quotas: with these machines vCPUs of .* \d+ of \d+/m, stderr);
-  assert.match(stdout, /^drains machines of services: web$/m);
+  assert.match(stdout, /^services on drained machines: web$/m);
   const { costs, quotas, services: drained } = JSON.parse((await plan(larger, '--json')).stdout);
   assert.ok(costs.after.monthly > costs.before.monthly);
   assert.ok(quotas.length > 0);
   assert.deepEqual(drained, ['web']);
   const border = { ...manifest.spec.border, instanceType: 't3.medium' };
-  assert.doesNotMatch((await plan({ border })).stdout, /drains/);
-  assert.match((await plan({})).stdout, /is as the file says.*"zonewright zone drift zone09"/);
+  assert.doesNotMatch((await plan({ border })).stdout, /drained|drains/);
+  assert.match((await plan({})).stdout, /its manifest matches the file.*"zonewright zone drift zone09"/);
 });
 
 test('--svg draws the plans of a creation and of an update', async (t) => {

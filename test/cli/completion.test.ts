@@ -31,9 +31,9 @@ for (const [line, expected] of [
   ['service roll zone03 web --file ex', 'files'],
   ['no such thing', []],
 ] as const)
-  test(`after "${line}"`, async () => assert.deepEqual(await offered(line), expected));
+  test(`completes "${line}"`, async () => assert.deepEqual(await offered(line), expected));
 
-/** What bash would offer after these words. */
+/** Returns the completions that bash offers after these words. */
 function inBash(script: string, words: readonly string[], env: Record<string, string>): string[] {
   const quoted = words.map((word) => `'${word}'`).join(' ');
   const program = `${script}\nCOMP_WORDS=(${quoted}); COMP_CWORD=${words.length - 1}; _zonewright; printf '%s\\n' "\${COMPREPLY[@]}"`;
@@ -41,7 +41,7 @@ function inBash(script: string, words: readonly string[], env: Record<string, st
   return execFileSync('bash', ['-c', program], options).split('\n').filter(Boolean);
 }
 
-test('bash asks for words and values, and finds files itself', async (t) => {
+test('the bash script gets values from the CLI and completes file names itself', async (t) => {
   const { env } = freshPerson(t);
   useTemporal(env, '127.0.0.1:1');
   const { stdout: script } = await ran('completion', 'bash');
@@ -49,15 +49,21 @@ test('bash asks for words and values, and finds files itself', async (t) => {
   assert.ok(inBash(script, ['zonewright', 'zone', 'plan', 'package.js'], env).includes('package.json'));
 });
 
-test('zsh and fish are told what each word is about', async () => {
-  assert.match((await zonewright(['completion', 'zsh', '--', 'sandbox', 'u'])).stdout, /^up:start it; /);
-  assert.match((await zonewright(['completion', 'fish', '--', 'sandbox', 'u'])).stdout, /^up\tstart it; /);
+test('zsh and fish completions include descriptions', async () => {
+  assert.match(
+    (await zonewright(['completion', 'zsh', '--', 'sandbox', 'u'])).stdout,
+    /^up:start the sandbox /,
+  );
+  assert.match(
+    (await zonewright(['completion', 'fish', '--', 'sandbox', 'u'])).stdout,
+    /^up\tstart the sandbox /,
+  );
   assert.match((await ran('completion', 'zsh')).stdout, /^#compdef zonewright/);
   assert.match((await ran('completion', 'fish')).stdout, /^complete -c zonewright /m);
 });
 
-// Left alone, the client of S3 would wait for minutes.
-test('where nobody answers in time nothing is offered', { timeout: 80_000 }, async (t) => {
+// Without a timeout, the S3 client would wait for minutes.
+test('completion offers nothing if the server does not respond in time', { timeout: 80_000 }, async (t) => {
   const { env } = freshPerson(t);
   useTemporal(env, '127.0.0.1:1');
   const silent = createServer(() => undefined).listen(0, '127.0.0.1');
@@ -75,7 +81,7 @@ test('where nobody answers in time nothing is offered', { timeout: 80_000 }, asy
   }
 });
 
-test('another shell is refused with those that are known', async () => {
+test('an unknown shell is refused, and the error lists the supported shells', async () => {
   const { code, stderr } = await ran('completion', 'tcsh');
   assert.equal(code, 2);
   assert.match(stderr, /Allowed choices are bash, zsh, fish/);

@@ -53,7 +53,7 @@ const json = async (args: readonly string[], env: Record<string, string>): Promi
   return JSON.parse(stdout);
 };
 
-test('a person without contexts is told what to do', async (t) => {
+test('a user without contexts gets an error that says what to do', async (t) => {
   const { env } = freshPerson(t);
   assert.deepEqual(await json(['context', 'list'], env), { format: 'contexts/1', contexts: [] });
   const { code, stderr } = await zonewright(['context', 'show'], { env });
@@ -62,7 +62,7 @@ test('a person without contexts is told what to do', async (t) => {
   assert.match(stderr, /expected: "zonewright sandbox up"/);
 });
 
-test('a context that is used is remembered', async (t) => {
+test('context use stores the selected context', async (t) => {
   const { env } = freshPerson(t);
   writeContext(env, 'prod', GOOD);
   writeContext(env, 'staging', GOOD);
@@ -88,7 +88,7 @@ test('the sandbox is the default while it is up, and its secret is not shown', a
   assert.ok(!shown.stdout.includes(SANDBOX_STATE.secretAccessKey));
 });
 
-test('ZONEWRIGHT_CONTEXT wins over what was chosen, which wins over the sandbox', async (t) => {
+test('ZONEWRIGHT_CONTEXT overrides the selected context, which overrides the sandbox', async (t) => {
   const { env } = freshPerson(t);
   pretendSandbox(env);
   writeContext(env, 'prod', GOOD);
@@ -102,15 +102,12 @@ test('ZONEWRIGHT_CONTEXT wins over what was chosen, which wins over the sandbox'
   assert.equal(named.name, 'staging');
 });
 
-test('an unknown context is refused with those there are, and is not remembered', async (t) => {
+test('an unknown context is not selected, and the error lists the existing ones', async (t) => {
   const { env } = freshPerson(t);
   writeContext(env, 'prod', GOOD);
   const { code, stderr } = await zonewright(['context', 'use', 'prd'], { env });
   assert.equal(code, 2);
-  assert.equal(
-    stderr,
-    'error: Cannot use context "prd": there is none of this name\n  expected: one of prod\n',
-  );
+  assert.equal(stderr, 'error: Cannot use context "prd": no such context\n  expected: one of prod\n');
   const { contexts } = (await json(['context', 'list'], env)) as { contexts: { current: boolean }[] };
   assert.deepEqual(
     contexts.map(({ current }) => current),
@@ -118,7 +115,7 @@ test('an unknown context is refused with those there are, and is not remembered'
   );
 });
 
-test('a wrong context names path, value and expectation', async (t) => {
+test('an invalid context is refused with path, value and expectation', async (t) => {
   const { env } = freshPerson(t);
   const wrong = GOOD.replace('temporal.example.com:7233', 'temporal.example.com').replace('bucket', 'buckt');
   writeContext(env, 'prod', wrong);
@@ -128,7 +125,7 @@ test('a wrong context names path, value and expectation', async (t) => {
   assert.match(stderr, /store\.buckt: "prod-zones" — expected no such key; did you mean "bucket"\?/);
 });
 
-test('a context that is not YAML is refused with its line', async (t) => {
+test('a context that is not valid YAML is refused with the line number', async (t) => {
   const { env } = freshPerson(t);
   writeContext(env, 'prod', 'temporal: {\naws: [');
   const { code, stderr } = await zonewright(['context', 'show', 'prod'], { env });

@@ -1,4 +1,4 @@
-/** The dashboard as a browser has it: pages of a living zone and of an operation, for this computer, to be looked at only. */
+/** Tests the local read-only dashboard over HTTP and in a browser, with a running zone and a toy operation. */
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { request, type IncomingHttpHeaders } from 'node:http';
@@ -40,7 +40,7 @@ interface Page {
   readonly headers: IncomingHttpHeaders;
 }
 
-/** `fetch` would not send another name than that of the address. */
+/** Uses `http.request`, because `fetch` cannot override the Host header. */
 const open = (path: string, { method = 'GET', host = new URL(dashboard.url).host } = {}): Promise<Page> =>
   new Promise((resolve, reject) => {
     const asked = request(new URL(path, dashboard.url), { method, headers: { host } }, (answer) => {
@@ -52,7 +52,7 @@ const open = (path: string, { method = 'GET', host = new URL(dashboard.url).host
     asked.on('error', reject).end();
   });
 
-test('zones and operations lead to pages of their own, with a picture of each', async () => {
+test('the home page links to a page with a diagram for each zone and operation', async () => {
   const run = await toys.start({ zone: 'zone03', approval: true, reason: '<script>alert(1)</script>' });
   await explained(run, ({ question }) => question !== undefined);
   const home = (await open('/')).body;
@@ -71,15 +71,15 @@ test('zones and operations lead to pages of their own, with a picture of each', 
 });
 
 test(
-  'in a browser they lead to each other, fit any window and have nothing to complain of',
+  'in a browser, the pages link to each other, fit narrow and wide windows, and log no console messages',
   { skip },
   async (t) => {
     const browser = await openBrowser();
     t.after(() => browser.close());
     const page = await browser.newPage();
-    const complaints: string[] = [];
-    page.on('console', (message) => complaints.push(message.text()));
-    const fits = async (): Promise<void> => {
+    const consoleMessages: string[] = [];
+    page.on('console', (message) => consoleMessages.push(message.text()));
+    const assertFits = async (): Promise<void> => {
       for (const width of [390, 1440]) {
         await page.setViewportSize({ width, height: 800 });
         const over = await page.evaluate<number>('document.documentElement.scrollWidth - innerWidth');
@@ -90,20 +90,20 @@ test(
     await explained(run, ({ question }) => question !== undefined);
     t.after(() => run.handle.terminate());
     await page.goto(dashboard.url);
-    await fits();
+    await assertFits();
     await page.getByRole('link', { name: 'zone03', exact: true }).click();
     await page.getByRole('img', { name: 'Zone zone03.prod.example.com' }).waitFor();
-    await fits();
+    await assertFits();
     await keepPicture(page, 'dashboard', 600);
     await page.getByRole('link', { name: 'zonewright' }).click();
     await page.getByRole('link', { name: run.id }).click();
     await page.getByRole('img', { name: /^Timeline of/ }).waitFor();
-    await fits();
-    assert.deepEqual(complaints, []);
+    await assertFits();
+    assert.deepEqual(consoleMessages, []);
   },
 );
 
-test('what is not there, is not to be looked at or has another name is refused', async () => {
+test('the dashboard refuses unknown paths, POST requests and foreign Host headers', async () => {
   assert.match((await open('/zones/zone99')).body, /Cannot find zone &quot;zone99&quot;/);
   assert.match((await open('/zones/--help')).body, /Cannot find zone &quot;--help&quot;/);
   assert.equal((await open('/etc/passwd')).status, 404);
@@ -112,7 +112,7 @@ test('what is not there, is not to be looked at or has another name is refused',
   assert.equal((await open('/', { host: 'evil.example.com' })).status, 403);
 });
 
-test('where there is no zone yet, it says so', async (t) => {
+test('the home page shows "None" if there are no zones', async (t) => {
   const store = { bucket: 'fresh-store' };
   toys.writeContext(toys.address, 'fresh', { aws: loadContext().aws, store });
   t.after(() => Object.assign(process.env, { ZONEWRIGHT_CONTEXT: 'living' }));
@@ -121,8 +121,8 @@ test('where there is no zone yet, it says so', async (t) => {
   assert.match((await open('/')).body, /<h2>Zones<\/h2>\s*<p>None<\/p>/);
 });
 
-test('a port that is taken is refused', async () => {
+test('a port that is in use is refused', async () => {
   const { code, stderr } = await zonewright(['dashboard', '--port', new URL(dashboard.url).port]);
   assert.equal(code, 3);
-  assert.match(stderr, /^error: Cannot serve at port \d+[^]*expected: another port, by "--port"/);
+  assert.match(stderr, /^error: Cannot serve at port \d+[^]*expected: a free port; choose one with "--port"/);
 });

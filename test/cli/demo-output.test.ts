@@ -1,4 +1,4 @@
-/** What the demo prints and holds back, and how it writes commands for the user's shell. */
+/** Tests which output the demo prints or suppresses, and how it formats commands for the user's shell. */
 import assert from 'node:assert/strict';
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -54,7 +54,7 @@ test('plans and progress are printed only with --verbose', async (t) => {
   assert.deepEqual(long.lines, ['the plan', 'packing']);
 });
 
-test('a failure prints what was held back, with every cause', async (t) => {
+test('a failure prints the suppressed output and every cause', async (t) => {
   const { narrator, lines } = narrate(t, async (output) => {
     output.progress('packing');
     reportError(new Error('Cannot pack', { cause: new Error('disk full') }), output);
@@ -85,7 +85,7 @@ test('a group of steps is one line, printed once when all of them are done', asy
   ]);
 });
 
-test('a long silence ends with what is in progress; a question is printed at once and not repeated', async (t) => {
+test('a long silence prints the running steps, and a question is printed immediately and only once', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const { narrator, lines } = narrate(t, async (output) => {
     const screen = output.presenter?.follow(OPERATION);
@@ -120,7 +120,7 @@ test('a long silence ends with what is in progress; a question is printed at onc
   assert.equal(lines.length, 6);
 });
 
-test('the hints name only what works, and warn of another selected context', () => {
+test('the closing hints list only commands that work, and warn if another context is selected', () => {
   const zone = { zone: 'zone03', domain: 'zone03.example.com', border: '192.0.2.1', allowsSsh: true };
   const options = { temporalUi: 'http://ui', hasService: true, userContext: undefined };
   assert.match(
@@ -136,7 +136,7 @@ test('the hints name only what works, and warn of another selected context', () 
   );
 });
 
-test('commands are written as the user can run them', (t) => {
+test('commands are printed in a form that the user can run', (t) => {
   const folder = realpathSync(freshPerson(t).folder);
   const root = join(folder, 'app/node_modules/zonewright');
   const launcher = join(root, 'clients/cli/zonewright');

@@ -4,12 +4,12 @@ import { diagnoseZone } from '../../clients/overview/health.ts';
 import type { MachineView } from '../../clients/zones/machines.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 
-test('a silent router is a problem of its own only while its machine runs', () => {
+test('an unresponsive router is reported separately only while its machine is running', () => {
   const problems = routingProblems({ services: {}, frozen: [], problems: [], routers: { 'i-0a': null } });
-  const said = (state: string) => {
+  const problemsFor = (state: string) => {
     const border = { machine: 'border-0', role: 'border', instanceId: 'i-0a', state } as MachineView;
     return diagnoseZone([border], { problems }, []).problems;
   };
-  assert.deepEqual(said('running'), ['routing: "i-0a" is silent']);
-  assert.deepEqual(said('stopped'), ['border-0 is stopped']);
+  assert.deepEqual(problemsFor('running'), ['routing: "i-0a" is silent']);
+  assert.deepEqual(problemsFor('stopped'), ['border-0 is stopped']);
 });

@@ -1,4 +1,4 @@
-/** What an environment lacks is said at once, whatever it is; nothing is made meanwhile. */
+/** `zonewright doctor` reports everything that an environment lacks in one run, and creates nothing. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,34 +27,34 @@ const PLACE = { region: REGION, accountId: ACCOUNT, bucket: BUCKET };
 const profile = { ...QUICK };
 
 let cloud: Cloud;
-let door: ZoneProxy;
+let zoneProxy: ZoneProxy;
 
-/** An account that is ready, but for the domain's hosted zone. */
+/** Sets up an account that lacks only the domain's hosted zone. */
 before(async () => {
   cloud = await startCloud(profile);
   await cloud.bucket(BUCKET);
   createZoneProxyCertificate(cloud.front.home, '127.0.0.1');
   const { certFile, keyFile } = zoneProxyFiles(cloud.front.home);
-  // No zone is there yet: it lets nobody in, and says who it is all the same.
-  door = await openZoneProxy({
+  // No zone exists yet, so the proxy admits no client, but it still presents its certificate.
+  zoneProxy = await openZoneProxy({
     listen: '127.0.0.1:0',
     namespace: 'dev',
     identity: { certificate: readFileSync(certFile), privateKey: readFileSync(keyFile) },
     temporal: new Client('127.0.0.1:1', credentials.createInsecure()),
   });
-  door.admit(new Map());
+  zoneProxy.admit(new Map());
   const trust = { RoleName: 'worker-aws', AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
   await cloud.front.iam.send(new CreateRoleCommand(trust));
   await allow(() => true);
-  // As `aws setup` makes them without --trust.
+  // The same roles that `aws setup` creates without --trust.
   await createWorkerRoles(cloud.aws, PLACE, []);
 });
 after(async () => {
-  door.close();
+  zoneProxy.close();
   await cloud.stop();
 });
 
-/** Lets the worker `aws` do what it has to, as far as `filter` lets it. */
+/** Grants the `aws` worker role those of its required actions that pass `filter`. */
 async function allow(filter: (action: string) => boolean): Promise<void> {
   const { Version, Statement } = workerPolicy('aws', { region: REGION, accountId: ACCOUNT, bucket: BUCKET });
   const some = Statement.map((one) => ({ ...one, Action: one.Action.filter(filter) }));
@@ -66,7 +66,7 @@ async function allow(filter: (action: string) => boolean): Promise<void> {
   await cloud.front.iam.send(new PutRolePolicyCommand(policy));
 }
 
-const keepVersions = (Status: 'Enabled' | 'Suspended') =>
+const setVersioning = (Status: 'Enabled' | 'Suspended') =>
   cloud.front.s3.send(
     new PutBucketVersioningCommand({ Bucket: BUCKET, VersioningConfiguration: { Status } }),
   );
@@ -78,13 +78,13 @@ interface Changes {
   readonly as?: string;
 }
 
-/** What a command says to a person whose context differs in this. */
-async function asPerson(t: TestContext, { aws, host, as }: Changes, ...words: string[]) {
+/** Runs a command as a user whose context has the given changes. */
+async function runAsUser(t: TestContext, { aws, host, as }: Changes, ...words: string[]) {
   const { env } = freshPerson(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
   const files = zoneProxyFiles(cloud.front.home);
-  const address = `${host ?? '127.0.0.1'}:${door.port}`;
+  const address = `${host ?? '127.0.0.1'}:${zoneProxy.port}`;
   const context = {
     temporal: { address: '127.0.0.1:1', namespace: 'dev' },
     zoneProxy: { address, listen: address, ...files, caFile: files.certFile },
@@ -105,9 +105,9 @@ async function asPerson(t: TestContext, { aws, host, as }: Changes, ...words: st
   return ran(...words).finally(() => void (process.env = before));
 }
 
-/** What `zonewright doctor` finds: `[check, path, value]` of each. */
+/** Runs `zonewright doctor` and returns `[check, path, value]` for each finding. */
 async function missing(t: TestContext, changes: Changes, ...words: string[]) {
-  const { code, document, stderr } = await asPerson(
+  const { code, document, stderr } = await runAsUser(
     t,
     changes,
     'doctor',
@@ -123,15 +123,15 @@ async function missing(t: TestContext, changes: Changes, ...words: string[]) {
 
 const DELEGATION = ['delegation', 'environment.domain', 'dev.zonewright.test'];
 
-test('an account that is ready lacks only what was not made, and nothing is made', async (t) => {
+test('doctor reports only the missing hosted zone of a prepared account, and creates nothing', async (t) => {
   const before = await cloud.front.get('inventory');
   assert.deepEqual(await missing(t, {}, EXAMPLE), [DELEGATION]);
   assert.deepEqual(await cloud.front.get('inventory'), before);
 });
 
-test('everything that is missing stands in one list', async (t) => {
-  await keepVersions('Suspended');
-  t.after(() => keepVersions('Enabled'));
+test('doctor reports all problems in one list', async (t) => {
+  await setVersioning('Suspended');
+  t.after(() => setVersioning('Enabled'));
   await cloud.front.raiseQuotas({ vpcs: 0, vCpus: 5 });
   await allow((action) => !['ec2:CreateVpc', 'route53:GetChange', 'ec2:DeleteVpc'].includes(action));
   t.after(() => allow(() => true));
@@ -143,11 +143,15 @@ test('everything that is missing stands in one list', async (t) => {
     ['quotas', 'quota of VPCs', 0],
     DELEGATION,
   ]);
-  assert.deepEqual(found.at(-1)?.slice(0, 2), ['temporal', 'zoneProxy.address'], 'another name than its own');
+  assert.deepEqual(
+    found.at(-1)?.slice(0, 2),
+    ['temporal', 'zoneProxy.address'],
+    'the certificate is for another host name',
+  );
 });
 
-test('no zone is planned whose machines would not trust what they reach Temporal by', async (t) => {
-  const { code, stderr } = await asPerson(t, { host: 'localhost' }, 'zone', 'plan', EXAMPLE);
+test("zone plan refuses a zone whose machines would not trust the zone proxy's certificate", async (t) => {
+  const { code, stderr } = await runAsUser(t, { host: 'localhost' }, 'zone', 'plan', EXAMPLE);
   assert.equal(code, 2);
   assert.match(
     stderr,
@@ -155,33 +159,33 @@ test('no zone is planned whose machines would not trust what they reach Temporal
   );
 });
 
-test('a zone that the account has no room for', async (t) => {
+test('doctor reports a zone that exceeds the vCPU quota', async (t) => {
   await cloud.front.raiseQuotas({ vCpus: 5 });
   t.after(() => cloud.front.raiseQuotas({ vCpus: 1_000 }));
   const quota = [EXAMPLE, 'quota of vCPUs of standard on-demand instances', 5];
   assert.deepEqual(await missing(t, {}, EXAMPLE), [DELEGATION, quota]);
 });
 
-test('credentials of another account than the environment is in', async (t) => {
+test("doctor reports credentials of an account other than the environment's", async (t) => {
   const permissionsBoundary = 'arn:aws:iam::999999999999:policy/zonewright/zone';
   const found = await missing(t, { aws: { permissionsBoundary } });
   assert.deepEqual(found, [['credentials', 'account', ACCOUNT], DELEGATION]);
 });
 
-test('a bucket of somebody else', async (t) => {
+test('doctor reports a bucket that another account owns', async (t) => {
   const denied = { kind: 'error', code: 'AccessDenied', status: 403 } as const;
   await cloud.front.fault({ match: { service: 's3', action: 'HeadBucket' }, effect: denied });
   t.after(() => cloud.front.clearFaults());
   assert.deepEqual(await missing(t, {}), [['store', 'store.bucket', BUCKET], DELEGATION]);
 });
 
-test('a region without an availability zone', async (t) => {
+test('doctor reports a region without a usable availability zone', async (t) => {
   Object.assign(profile, { closedZones: 'abcdef' });
   t.after(() => Object.assign(profile, { closedZones: '' }));
   assert.deepEqual(await missing(t, {}), [['availability zones', 'aws.region', REGION], DELEGATION]);
 });
 
-test('credentials that have expired', async (t) => {
+test('doctor reports expired credentials', async (t) => {
   const expired = { kind: 'error', code: 'ExpiredToken', status: 403 } as const;
   await cloud.front.fault({ match: { service: 'sts', action: '*' }, effect: expired });
   t.after(() => cloud.front.clearFaults());
@@ -191,7 +195,7 @@ test('credentials that have expired', async (t) => {
 });
 
 async function diagnosis(t: TestContext, changes: Changes, ...words: string[]) {
-  const { document, stderr } = await asPerson(t, changes, 'doctor', ...words, '--json');
+  const { document, stderr } = await runAsUser(t, changes, 'doctor', ...words, '--json');
   assert.ok(document?.format === 'diagnosis/1', stderr);
   // The account of these tests has no hosted zone.
   const shortfalls = document.shortfalls.filter(({ check }) => check !== 'delegation');
@@ -213,7 +217,7 @@ test('without roles in the context, the roles of the stack are checked for every
   );
 });
 
-test('a role in the context that cannot be assumed', async (t) => {
+test('doctor reports a role in the context that cannot be assumed', async (t) => {
   const { keeper } = workerRoles(PLACE);
   const { shortfalls } = await diagnosis(t, { aws: { roles: { keeper } } });
   assert.deepEqual(
@@ -225,7 +229,7 @@ test('a role in the context that cannot be assumed', async (t) => {
   assert.deepEqual((await diagnosis(t, onWrongMachine, '--host', 'keeper')).paths, ['aws.roles.keeper']);
 });
 
-test('a role that trusts only the machines of workers is simulated for a user, and works on those machines', async (t) => {
+test("a role that trusts only the workers' machines is simulated for a user, and assumed on those machines", async (t) => {
   const { iam } = cloud.front;
   await iam.send(new CreateRoleCommand({ RoleName: 'machines', AssumeRolePolicyDocument: TRUSTS_ACCOUNT }));
   const AssumeRolePolicyDocument = TRUSTS_ACCOUNT.replace(':root', ':role/machines');
@@ -238,7 +242,7 @@ test('a role that trusts only the machines of workers is simulated for a user, a
   assert.deepEqual((await diagnosis(t, { aws, as: 'machines' }, '--host', 'keeper')).shortfalls, []);
 });
 
-test('under its own role, each worker finds nothing missing and says what it skipped', async (t) => {
+test("under each worker's own role, doctor finds nothing missing and lists the skipped checks", async (t) => {
   for (const host of WORKER_ROLES)
     for (const roles of [{}, workerRoles(PLACE)]) {
       const found = await diagnosis(t, { aws: { roles }, as: workerRole(host) }, '--host', host);
@@ -248,7 +252,7 @@ test('under its own role, each worker finds nothing missing and says what it ski
         assert.ok(skipped.includes(check), `${host}: ${check}`);
       assert.ok(found.checks.every(({ check }) => check !== 'quotas'));
     }
-  const { code, stdout } = await asPerson(
+  const { code, stdout } = await runAsUser(
     t,
     { aws: { roles: {} }, as: workerRole('pki') },
     'doctor',
@@ -258,11 +262,11 @@ test('under its own role, each worker finds nothing missing and says what it ski
   assert.equal(code, 0, stdout);
   assert.match(
     stdout,
-    /permissions of pki +not fully checked[^]*Skipped[^]*- quotas: [^]*in what was checked/,
+    /permissions of pki +not fully checked[^]*Skipped[^]*- quotas: [^]*in the checks that ran/,
   );
 });
 
-test('under its own role, a worker finds by dry runs what it lacks', async (t) => {
+test("under a worker's own role, doctor finds missing permissions with dry runs", async (t) => {
   await allow((action) => action !== 'ec2:CreateVpc');
   t.after(() => allow(() => true));
   const { shortfalls } = await diagnosis(t, { as: 'worker-aws' }, '--host', 'aws');
@@ -272,7 +276,7 @@ test('under its own role, a worker finds by dry runs what it lacks', async (t) =
   );
 });
 
-test('keys that EC2 could not encrypt volumes with', async (t) => {
+test('doctor reports KMS keys that EC2 cannot encrypt volumes with', async (t) => {
   const { kms, ec2 } = cloud.clients;
   const key = async (input: object = {}): Promise<string> =>
     (await kms.send(new CreateKeyCommand(input))).KeyMetadata?.Arn ?? assert.fail();

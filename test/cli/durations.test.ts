@@ -25,7 +25,7 @@ for (const [text, expected] of [
   ['1y', 365 * DAY],
   ['999999999y', 36_500 * DAY],
 ] as const)
-  test(`${text} is ${expected} ms everywhere`, () => {
+  test(`every parser reads ${text} as ${expected} ms`, () => {
     const fields = parseStartOptions((name) => (name === 'question-deadline' ? text : undefined));
     assert.deepEqual(
       [parseDuration(text), parseDurationOption('soak', text), fields.questionDeadlineMs],
@@ -33,7 +33,7 @@ for (const [text, expected] of [
     );
   });
 
-test('what is no duration is refused', () => {
+test('invalid durations are refused', () => {
   for (const text of ['', '30', 'h', '1h30', '-1h', '1h-5m', '1mo', '1y6M', '1e3s', '1:30', '1h,30m', '0s'])
     assert.throws(() => parseDuration(text), /Expected a duration/, text);
 });
@@ -42,7 +42,7 @@ test('a soak may be zero', () => {
   assert.deepEqual([parseDurationOption('soak', '0'), parseDurationOption('soak', '0s')], [0, 0]);
 });
 
-test('1M stays a minute, with a note', (t) => {
+test('1M still means one minute, and prints a deprecation notice', (t) => {
   const write = t.mock.method(process.stderr, 'write', () => true);
   assert.deepEqual([parseDuration('1m'), parseDuration('1M')], [MINUTE, MINUTE]);
   assert.deepEqual(

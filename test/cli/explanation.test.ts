@@ -19,11 +19,11 @@ const explanation: Explanation = {
 };
 const line = 'zone03.prod.example.com. 3600 IN NS ns-2.example.org.';
 
-test('records that somebody has to add are shown as a table and as lines of a zone file', () => {
+test('DNS records that the user must add are shown as a table and in zone file syntax', () => {
   const text = explainText({ explanation, from: 'operation', unpolled: [] });
   assert.ok(text.includes(line), text);
   assert.match(text, /^NAME +TYPE +TTL +VALUE$/m);
   assert.match(text, /^zone03\.prod\.example\.com +NS +3600 +ns-1\.example\.net$/m);
-  // In the Temporal UI as well, where they can be copied.
+  // The Temporal UI shows them too, so that they can be copied from there.
   assert.ok(explanationText(explanation).includes(`\n${line}\n`));
 });

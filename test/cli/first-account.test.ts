@@ -1,4 +1,4 @@
-/** What a new or shared AWS account does to `aws setup` and to the quota check. */
+/** Tests `aws setup` and the quota check in a new or shared AWS account. */
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -67,7 +67,7 @@ for (const [bucket, expected] of [
     assert.equal(await waitForStableStack(cloudFormation, STACK_NAME), undefined);
   });
 
-test("a stack that an earlier release set up for a stranger's bucket can be given another one", async (t) => {
+test("a stack that an earlier release set up with another account's bucket can switch to a new bucket", async (t) => {
   const template = { Resources: {}, Outputs: { Bucket: { Value: FOREIGN_BUCKETS.private } } };
   const Resources = { Key: { Type: 'AWS::KMS::Key', Properties: { Description: 'any' } } };
   const proposed = await createChangeSet(cloudFormation, STACK_NAME, {

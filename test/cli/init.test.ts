@@ -1,4 +1,4 @@
-/** `zonewright init`: what it writes, what it refuses, and that the result can be planned. */
+/** Tests the files that `zonewright init` writes, the input that it refuses, and that its project can be planned. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
@@ -36,7 +36,7 @@ function newUser(t: TestContext) {
   };
 }
 
-test('it writes a context, a zone file and a services file that load and agree', async (t) => {
+test('init writes a valid and consistent context, zone file and services file', async (t) => {
   const { init, zoneFile, servicesFile, contextFile } = newUser(t);
   const { code, stdout, stderr } = await init(...AWS);
   assert.equal(code, 0, stderr);
@@ -100,7 +100,7 @@ test('every flag reaches its file, and --json lists the files', async (t) => {
   assert.deepEqual(spec.border.sshFrom, ['192.0.2.0/24', '198.51.100.7/32']);
 });
 
-test('the defaults are valid where the usual ones would not be', async (t) => {
+test('the defaults are valid for a region without availability zone b and a domain that starts with a digit', async (t) => {
   const { init, zoneFile } = newUser(t);
   assert.equal((await init('--region', 'ap-northeast-1', '--domain', '1st.example.com')).code, 0);
   const { spec } = await readZoneSpec(zoneFile);
@@ -144,7 +144,7 @@ for (const [args, message] of [
   ],
   [['--sandbox', '--region', 'eu-central-1'], /'--sandbox' cannot be used with option '--region/],
 ] as const) {
-  test(`refused, with nothing written: init ${args.join(' ')}`, async (t) => {
+  test(`init refuses these arguments and writes nothing: ${args.join(' ')}`, async (t) => {
     const { init, files } = newUser(t);
     const { code, stderr } = await init(...args);
     assert.equal(code, 2, stderr);
@@ -153,7 +153,7 @@ for (const [args, message] of [
   });
 }
 
-test('an existing file is never overwritten, and no other is written', async (t) => {
+test('init writes no file if one of them already exists', async (t) => {
   const { init, project, servicesFile, files } = newUser(t);
   mkdirSync(project);
   writeFileSync(servicesFile, 'mine');
@@ -166,7 +166,7 @@ test('an existing file is never overwritten, and no other is written', async (t)
   assert.deepEqual(files(), ['my project/services.yml']);
 });
 
-test('it does not write through a dangling symbolic link', async (t) => {
+test('init does not write through a dangling symbolic link', async (t) => {
   const { init, folder, project, zoneFile } = newUser(t);
   mkdirSync(project);
   symlinkSync(join(folder, 'elsewhere'), zoneFile);
@@ -174,7 +174,7 @@ test('it does not write through a dangling symbolic link', async (t) => {
   assert.ok(!existsSync(join(folder, 'elsewhere')));
 });
 
-test('a second project reuses a context with the same settings, and only such a one', async (t) => {
+test('a second project reuses an existing context only if its settings match', async (t) => {
   const { init, env, folder, contextFile } = newUser(t);
   await init(...AWS, '--bucket', 'my-zones');
   const before = readFileSync(contextFile, 'utf8');
@@ -189,7 +189,7 @@ test('a second project reuses a context with the same settings, and only such a 
   assert.equal(readFileSync(contextFile, 'utf8'), before);
 });
 
-test('when a file cannot be written, those before it are removed', async (t) => {
+test('if a file cannot be written, init removes the files that it already wrote', async (t) => {
   const { init, project, files } = newUser(t);
   writeFileSync(project, 'a file, not a directory');
   const { code, stderr } = await init(...AWS);
@@ -218,7 +218,7 @@ async function onTerminal({ project, env }: ReturnType<typeof newUser>, answers:
 }
 
 test(
-  'on a terminal it asks, and asks again after a wrong answer',
+  'on a terminal, init prompts for values and repeats the prompt after an invalid answer',
   { skip: noTerminal, timeout: 60_000 },
   async (t) => {
     const user = newUser(t);
@@ -239,7 +239,7 @@ test('Ctrl-C and Ctrl-D at a question write nothing', { skip: noTerminal, timeou
   }
 });
 
-/** A name server that refuses every query, so that planning asks no real one. */
+/** Starts a name server that refuses every query, so that planning never queries a real one. */
 async function refusingNameServer(t: TestContext): Promise<string> {
   const socket = createSocket('udp4').bind(0, '127.0.0.1');
   t.after(() => socket.close());
@@ -251,7 +251,7 @@ async function refusingNameServer(t: TestContext): Promise<string> {
   return `127.0.0.1:${socket.address().port}`;
 }
 
-/** Stands where the zone proxy would listen; planning goes on when it gets no certificate there. */
+/** Starts a server that resets every connection. Planning continues if it gets no certificate from the zone proxy. */
 async function hangingUpServer(t: TestContext): Promise<string> {
   const server = createServer((socket) => socket.resetAndDestroy()).listen(0, '127.0.0.1');
   t.after(() => server.close());

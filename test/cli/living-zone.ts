@@ -1,4 +1,4 @@
-/** A zone as its operations leave it: a manifest, instances, an API server with nodes and pods, and a worker on its border. */
+/** A fixture of a running zone: its manifest, EC2 instances, an API server with nodes and pods, and Temporal workers. */
 import { CreateSubnetCommand, CreateVpcCommand, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { NativeConnection, Worker } from '@temporalio/worker';
@@ -40,7 +40,7 @@ export class LivingZone {
     this.manifest = manifest;
   }
 
-  /** @param temporal address of the server that its workers poll */
+  /** @param temporal address of the Temporal server that the zone's workers poll */
   static async open(temporal: string): Promise<LivingZone> {
     const [cloud, plane] = await Promise.all([startCloud(), startControlPlane()]);
     const planned = activeZone({ workers: [{ instanceType: 't3.medium', count: 2 }] });
@@ -59,7 +59,7 @@ export class LivingZone {
       await zone.startWorkers(temporal);
       return zone;
     } catch (error) {
-      // Its servers would keep the test from ending.
+      // Otherwise the servers would keep the test process alive.
       await zone.close();
       throw error;
     }
@@ -69,7 +69,7 @@ export class LivingZone {
     return connectKubernetes(this.#plane.access.kubernetes, signal);
   }
 
-  /** Lets the person of some operations use this zone, too. @returns what else the environment needs */
+  /** Writes a context for this zone in the home of `toys`, and returns the environment variables that select it. */
   useBy(toys: ToyOperations, temporal = toys.address): Record<string, string> {
     toys.writeContext(temporal, 'living', {
       aws: { region: REGION, endpoint: this.#cloud.front.url },
@@ -88,7 +88,7 @@ export class LivingZone {
     await this.#cloud.clients.s3.send(new PutObjectCommand(object));
   };
 
-  /** Services `web` of two instances, and a proven backup with a later one that nobody has looked at. */
+  /** Stores a service `web` with two instances, a proven backup, and a later unproven backup. */
   async #fillStore(): Promise<void> {
     const { zone, createdAt } = this.manifest;
     await this.put(manifestKey(zone), this.manifest);
@@ -125,13 +125,13 @@ export class LivingZone {
     }
   }
 
-  /** Name of a worker's node. */
+  /** Returns the Kubernetes node name of a worker machine. */
   nodeOf(machine: string): string {
     const id = this.manifest.made.find(({ step }) => step === `machines/${machine}/instance`)?.ref?.id ?? '';
     return nodeName({ instanceId: id, role: 'worker' });
   }
 
-  /** What a kubelet would say. */
+  /** Sets the node's Ready condition, as a kubelet would. */
   async report(node: string, status: 'True' | 'False'): Promise<void> {
     const because = { reason: 'KubeletNotReady', message: 'it has no network' };
     const conditions = [{ type: 'Ready', status, ...because }];
@@ -162,7 +162,7 @@ export class LivingZone {
     });
   }
 
-  /** One for the workflows, and the one on the border. */
+  /** Starts the workflow worker and the zone's Temporal worker. */
   async startWorkers(address: string): Promise<void> {
     const connection = await NativeConnection.connect({ address });
     const workers = await Promise.all([
@@ -192,7 +192,7 @@ export class LivingZone {
   }
 }
 
-/** Instances by the names of their machines. */
+/** Launches one instance per machine, and returns the instance ids by machine name. */
 async function launch(cloud: Cloud, machines: readonly string[]): Promise<Map<string, string>> {
   const { ec2 } = cloud.clients;
   const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.6.0/23' }));

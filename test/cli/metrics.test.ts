@@ -1,4 +1,4 @@
-/** `zonewright metrics serve`: what Prometheus reads of real operations, and of backups in a real store. */
+/** Tests `zonewright metrics serve` with real operations, a real zone store and Prometheus. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
@@ -33,7 +33,7 @@ interface Alert {
 
 const seconds = (at: string): number => Date.parse(at) / 1_000;
 
-suite('metrics of an environment', () => {
+suite('the metrics exporter', () => {
   let toys: ToyOperations;
   let cloud: Cloud;
   before(async () => {
@@ -47,7 +47,7 @@ suite('metrics of an environment', () => {
   const put = (Key: string, content: object) =>
     cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body: JSON.stringify(content) }));
 
-  /** Writes a backup of zone03, with a proof that took so many seconds. */
+  /** Stores a backup of zone03. With `proofSeconds`, also stores a proof that took that long. */
   async function putBackup(name: string, at: string, proofSeconds?: number, zoneCreatedAt = CREATED) {
     const keys = backupKeys(backupFolder('zone03', name));
     const { claim, snapshot } = backup({}, { backup: name, startedAt: at, zoneCreatedAt });
@@ -70,7 +70,7 @@ suite('metrics of an environment', () => {
     await put(keys.proof('first'), proof);
   }
 
-  /** The exporter as a person runs it; returns where it answers. */
+  /** Starts the exporter through the CLI, and returns its address. */
   async function serve(t: TestContext): Promise<string> {
     const address = `127.0.0.1:${await freePort()}`;
     const exporter = spawn(process.execPath, [MAIN, 'metrics', 'serve', '--listen', address], {
@@ -82,12 +82,12 @@ suite('metrics of an environment', () => {
       exporter.kill();
       assert.deepEqual(await ended, [0, null]);
     });
-    const [said] = (await once(exporter.stderr, 'data')) as [Buffer];
-    assert.equal(said.toString(), `metrics of "toy" at http://${address}/metrics\n`);
+    const [output] = (await once(exporter.stderr, 'data')) as [Buffer];
+    assert.equal(output.toString(), `metrics of "toy" at http://${address}/metrics\n`);
     return address;
   }
 
-  test('open and ended operations, questions, queues and backups', async (t) => {
+  test('reports open and finished operations, questions, task queues and backups', async (t) => {
     await putBackup('older', '2026-02-01T12:00:00.000Z', 7);
     await putBackup('newer', '2026-02-01T13:00:00.000Z');
     await putBackup('of-an-earlier-zone', '2026-02-01T14:00:00.000Z', 3, '2025-01-01T00:00:00.000Z');
@@ -100,33 +100,37 @@ suite('metrics of an environment', () => {
     await done.handle.result();
 
     const ended = { type: 'ToyZone', outcome: 'done' };
-    const seen = await eventually(
+    const scraped = await eventually(
       () => Scrape.of(address),
       (scrape) => scrape.value('zonewright_operations_ended_total', ended) !== undefined,
     );
-    assert.equal(seen.value('zonewright_operations_ended_total', ended), 1);
+    assert.equal(scraped.value('zonewright_operations_ended_total', ended), 1);
     const again = await Scrape.of(address);
-    assert.equal(again.value('zonewright_operations_ended_total', ended), 1, 'each is counted once');
+    assert.equal(
+      again.value('zonewright_operations_ended_total', ended),
+      1,
+      'each operation is counted once',
+    );
     const none = { type: 'CreateZone', outcome: 'failed' };
-    assert.equal(seen.value('zonewright_operations_ended_total', none), 0);
+    assert.equal(scraped.value('zonewright_operations_ended_total', none), 0);
 
     const open = { type: 'ToyZone', zone: 'zone03' };
-    assert.equal(seen.value('zonewright_operations', open), 1);
-    assert.equal(seen.value('zonewright_operations', { ...open, state: 'blocked' }), 1);
-    assert.equal(seen.value('zonewright_operation_question_timestamp_seconds', open), seconds(askedAt));
+    assert.equal(scraped.value('zonewright_operations', open), 1);
+    assert.equal(scraped.value('zonewright_operations', { ...open, state: 'blocked' }), 1);
+    assert.equal(scraped.value('zonewright_operation_question_timestamp_seconds', open), seconds(askedAt));
 
     const zone = { zone: 'zone03' };
-    const newest = seen.value('zonewright_backup_timestamp_seconds', zone);
+    const newest = scraped.value('zonewright_backup_timestamp_seconds', zone);
     assert.equal(newest, seconds('2026-02-01T13:00:00.000Z'));
-    const proven = seen.value('zonewright_backup_proven_timestamp_seconds', zone);
+    const proven = scraped.value('zonewright_backup_proven_timestamp_seconds', zone);
     assert.equal(proven, seconds('2026-02-01T12:00:00.000Z'));
-    assert.equal(seen.value('zonewright_backup_restore_seconds', zone), 7);
+    assert.equal(scraped.value('zonewright_backup_restore_seconds', zone), 7);
 
-    const polled = (queue: string) => seen.value('zonewright_task_queue_polled', { queue });
-    // The toys' worker hosts the queue of AWS activities only.
+    const polled = (queue: string) => scraped.value('zonewright_task_queue_polled', { queue });
+    // The toy worker polls only the AWS task queue.
     assert.deepEqual([QUEUES.aws, QUEUES.pki, zoneQueue('zone03')].map(polled), [1, 0, 0]);
     for (const collector of ['operations', 'queues', 'backups'])
-      assert.equal(seen.value('zonewright_collector_success', { collector }), 1, collector);
+      assert.equal(scraped.value('zonewright_collector_success', { collector }), 1, collector);
 
     await asking.handle.terminate();
     const terminated = await eventually(
@@ -136,10 +140,10 @@ suite('metrics of an environment', () => {
     assert.equal(terminated.value('zonewright_operation_question_timestamp_seconds', open), undefined);
   });
 
-  test('Prometheus reads them by our example, and alerts fire for a backup that is old, and for as long as a question is open', async (t) => {
+  test('triggers the example alerts for an old backup, and for a question until it closes', async (t) => {
     const ask = await startPrometheus(t, {
       exporter: await serve(t),
-      // Nobody waits for an hour here.
+      // Lower the alert threshold from one hour to zero.
       alerts: (text) => text.replace(/(question\w+ >) 3600/, '$1 0'),
     });
     const summaryOf = async (name: string): Promise<string | undefined> => {
@@ -150,7 +154,7 @@ suite('metrics of an environment', () => {
     assert.match((await eventually(() => summaryOf('ZoneBackupTooOld'), Boolean, 60_000)) ?? '', /zone03/);
     const asking = await toys.start({ approval: true, zone: 'zone03' });
     const summary = await eventually(() => summaryOf('QuestionOpen'), Boolean, 60_000);
-    assert.match(summary ?? '', /^ToyZone zone03 has been asking a person for /);
+    assert.match(summary ?? '', /^ToyZone zone03 has been waiting for a decision for /);
     await asking.handle.terminate();
     await eventually(
       () => summaryOf('QuestionOpen'),
@@ -159,18 +163,18 @@ suite('metrics of an environment', () => {
     );
   });
 
-  test('of a zone without a backup the time since its creation is at risk', async () => {
+  test("reports the zone's creation time if it has no backup", async () => {
     await put(manifestKey('zone04'), { ...activeZone({}, CREATED), zone: 'zone04' });
     await put(manifestKey('zone05'), { ...activeZone({}, CREATED), zone: 'zone05', state: 'destroyed' });
     Object.assign(process.env, toys.env);
     const exporter = new MetricsExporter({ client: toys.client, context: loadContext() }, assert.fail);
     const text = await exporter.metrics();
-    const seen = new Scrape(text);
-    const proven = (zone: string) => seen.value('zonewright_backup_proven_timestamp_seconds', { zone });
+    const scraped = new Scrape(text);
+    const proven = (zone: string) => scraped.value('zonewright_backup_proven_timestamp_seconds', { zone });
     assert.deepEqual(['zone04', 'zone05'].map(proven), [seconds(CREATED), undefined]);
   });
 
-  test('promtool accepts the metrics', async (t) => {
+  test('prints metrics that promtool accepts', async (t) => {
     const skip = await skipWithout('promtool');
     if (skip) return t.skip(skip);
     Object.assign(process.env, toys.env);
@@ -182,19 +186,19 @@ suite('metrics of an environment', () => {
     assert.equal(execFileSync(await obtain('promtool'), ['check', 'metrics'], { input: text }).length, 0);
   });
 
-  test('what cannot be read is absent, said, and keeps nothing else away', async () => {
+  test('logs a failed collector, omits its metrics and still serves the others', async () => {
     toys.writeContext(toys.address, 'away', { aws: { ...cloud.aws, endpoint: 'http://127.0.0.1:1' } });
     Object.assign(process.env, toys.env);
     const lines: string[] = [];
     const session = { client: toys.client, context: loadContext('away') };
-    const seen = new Scrape(await new MetricsExporter(session, (line) => lines.push(line)).metrics());
-    const success = (collector: string) => seen.value('zonewright_collector_success', { collector });
+    const scraped = new Scrape(await new MetricsExporter(session, (line) => lines.push(line)).metrics());
+    const success = (collector: string) => scraped.value('zonewright_collector_success', { collector });
     assert.deepEqual(['backups', 'operations', 'queues'].map(success), [0, 1, 1]);
-    assert.ok(!seen.names.has('zonewright_backup_proven_timestamp_seconds'));
+    assert.ok(!scraped.names.has('zonewright_backup_proven_timestamp_seconds'));
     assert.match(lines.join(), /^cannot read backups: Cannot reach "http:\/\/127\.0\.0\.1:1"/);
   });
 
-  test('an address where nobody can listen is refused', async () => {
+  test('refuses an address that is invalid or in use', async () => {
     const { port } = new URL(cloud.front.url);
     for (const address of [`127.0.0.1:${port}`, 'nonsense']) {
       const { code, stderr } = await zonewright(['metrics', 'serve', '--listen', address], { env: toys.env });

@@ -1,4 +1,4 @@
-/** What a person asks of nodes that cannot be is refused before anything is started: Temporal is never reached here. */
+/** Invalid node commands are refused before an operation starts. Temporal is unreachable in these tests. */
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ before(async () => {
 });
 after(() => cloud.stop());
 
-/** A zone whose parts are all there, as its manifest says it. */
+/** Stores a manifest in which all of the zone's resources have been created. */
 async function write(zone: string, state: ZoneManifest['state'], workers: number): Promise<void> {
   const spec = zoneSpec({
     zone: Number(zone.slice(4)),
@@ -54,8 +54,8 @@ async function write(zone: string, state: ZoneManifest['state'], workers: number
   );
 }
 
-/** Temporal is nowhere: whatever starts something fails in other words. */
-function person(t: TestContext): (...args: string[]) => Promise<CliResult> {
+/** Returns a CLI runner whose Temporal is unreachable, so starting an operation fails with a different error. */
+function cliRunner(t: TestContext): (...args: string[]) => Promise<CliResult> {
   const { env } = freshPerson(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
@@ -92,7 +92,11 @@ const REFUSED: readonly (readonly [args: readonly string[], code: number, says: 
     2,
     /machine: "worker-999" — expected worker-<slot>/,
   ],
-  [['join', 'zone03', '--machine', 'worker-5', '--count', '2'], 2, /--count: 2 — expected 1 with --machine/],
+  [
+    ['join', 'zone03', '--machine', 'worker-5', '--count', '2'],
+    2,
+    /--count: 2 — expected 1 when --machine is given/,
+  ],
   [['join', 'zone03'], 2, /Cannot ask "Join worker-2 to zone03.prod.example.com\?" without a terminal/],
   [['list', 'zone09'], 2, /Cannot find zone "zone09"/],
   [['remove', 'zone09', 'worker-0', '--yes'], 2, /Cannot find zone "zone09"/],
@@ -107,18 +111,18 @@ const REFUSED: readonly (readonly [args: readonly string[], code: number, says: 
   [['remove', 'zone03', 'border-0', '--yes'], 3, /it is the last border of "zone03"\n {2}expected: --last/],
   [['remove', 'zone03', 'worker-0', '--drain-deadline', 'soon'], 2, /Expected a duration/],
 ];
-for (const [args, code, says] of REFUSED) {
-  test(`node ${args.join(' ')} is refused with ${code}`, async (t) => {
-    const result = await person(t)('node', ...args);
+for (const [args, code, expected] of REFUSED) {
+  test(`node ${args.join(' ')} is refused with exit code ${code}`, async (t) => {
+    const result = await cliRunner(t)('node', ...args);
     assert.equal(result.code, code, result.stderr);
-    assert.match(result.stderr, says);
-    assert.doesNotMatch(result.stderr, /127\.0\.0\.1:1/, 'Temporal was not asked');
+    assert.match(result.stderr, expected);
+    assert.doesNotMatch(result.stderr, /127\.0\.0\.1:1/, 'Temporal is not contacted');
     assert.equal(result.stdout, '');
   });
 }
 
-test('a plan of a join is made without Temporal, the same every time; several machines have a plan each', async (t) => {
-  const run = person(t);
+test('node join --plan needs no Temporal, is deterministic, and has one plan per machine', async (t) => {
+  const run = cliRunner(t);
   const plan = async (...args: string[]) => {
     const { code, stdout, stderr } = await run('node', 'join', 'zone03', '--plan', '--json', ...args);
     assert.equal(code, 0, stderr);
@@ -142,8 +146,8 @@ test('a plan of a join is made without Temporal, the same every time; several ma
   );
 });
 
-test('a node is found by its name, its instance and its node; without Temporal its removal cannot be planned', async (t) => {
-  const run = person(t);
+test('node remove accepts a machine name, instance id or node name, and needs Temporal to plan', async (t) => {
+  const run = cliRunner(t);
   for (const name of ['worker-1', `${INSTANCE}3`, `${INSTANCE}3.worker.zone.local`]) {
     const { code, stderr } = await run('node', 'remove', 'zone03', name, '--plan');
     assert.equal(code, 2, stderr);
@@ -151,8 +155,8 @@ test('a node is found by its name, its instance and its node; without Temporal i
   }
 });
 
-test('node list names every machine; what EC2 does not know is gone', async (t) => {
-  const { code, stdout, stderr } = await person(t)('node', 'list', 'zone03', '--json');
+test('node list shows every machine, and marks instances that EC2 does not know as gone', async (t) => {
+  const { code, stdout, stderr } = await cliRunner(t)('node', 'list', 'zone03', '--json');
   assert.equal(code, 0, stderr);
   const { machines } = JSON.parse(stdout) as {
     machines: { machine: string; instanceId: string; state: string }[];

@@ -1,4 +1,4 @@
-/** What Slack is sent by `zonewright notify`: a message for people, at a URL that nobody else reads. */
+/** Tests the messages that `zonewright notify` sends to a Slack incoming webhook, whose URL is a secret. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,15 +31,15 @@ const QUESTION: Notification = {
   link: 'https://temporal.example.com/namespaces/prod/workflows/join-zone03/01a2',
 };
 
-test('Slack has the sentence, the operation and its link, and nobody is called by what others wrote', async (t) => {
+test('a Slack notification has the text, the operation and its link, and escapes mentions', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-slack-'));
   t.after(() => rmSync(folder, { recursive: true }));
-  const heard: unknown[] = [];
-  const answers = [200, 200, 404];
+  const received: unknown[] = [];
+  const statuses = [200, 200, 404];
   const server = createServer((request, response) => {
-    void json(request).then((said) => {
-      heard.push([request.method, request.url, request.headers['content-type'], said]);
-      response.writeHead(answers.shift() ?? 500).end('ok');
+    void json(request).then((body) => {
+      received.push([request.method, request.url, request.headers['content-type'], body]);
+      response.writeHead(statuses.shift() ?? 500).end('ok');
     });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -57,14 +57,14 @@ test('Slack has the sentence, the operation and its link, and nobody is called b
   const texts = [
     '*prod*: NodeJoin of zone03 asks: go on without &lt;!channel&gt; &amp; co?\n' +
       `\`join-zone03\` · <${QUESTION.link}|Temporal UI>`,
-    '*prod*: A test of "team": nothing has happened',
+    '*prod*: Test notification for "team": no action is needed',
   ];
   const request = ['POST', '/services/T/B/hidden', 'application/json'];
   assert.deepEqual(
-    heard,
+    received,
     texts.map((text) => [...request, { text, parse: 'none', link_names: false }]),
   );
   assert.deepEqual(await sendTestNotifications(receivers, 'prod'), [
-    { name: 'team', error: 'it answered 404' },
+    { name: 'team', error: 'the server responded with HTTP 404' },
   ]);
 });

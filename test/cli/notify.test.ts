@@ -1,4 +1,4 @@
-/** `zonewright notify`: what receivers hear of real operations, though they refuse, sleep or the process dies. */
+/** Tests `zonewright notify` with real operations, including failing receivers, quiet hours and a killed process. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
@@ -45,8 +45,8 @@ suite('notifications', () => {
   });
   after(() => Promise.all([toys.close(), cloud.stop()]));
 
-  /** A store of its own, which remembers nothing, and the person who uses it. */
-  async function place(name: string): Promise<Record<string, string>> {
+  /** Creates an empty zone store, and returns the environment variables of a context that uses it. */
+  async function createStore(name: string): Promise<Record<string, string>> {
     const bucket = await cloud.bucket(`notify-${name}`);
     toys.writeContext(toys.address, name, { aws: cloud.aws, store: { bucket } });
     return { ...toys.env, ZONEWRIGHT_CONTEXT: name, HOOK_SECRET: SECRET };
@@ -60,15 +60,15 @@ suite('notifications', () => {
     return { lines, one: new Notifier({ ...options, log: (line) => lines.push(line) }) };
   }
 
-  /** An operation that asks, once Temporal lists its question as one of so many. */
-  async function asking(zone: string, questions = 1): Promise<ToyRun> {
+  /** Starts an operation that asks for approval, and waits until Temporal lists `questions` open questions in the zone. */
+  async function startAsking(zone: string, questions = 1): Promise<ToyRun> {
     const run = await toys.start({ approval: true, zone });
     await asked(run);
-    await listed(zone, questions);
+    await waitForQuestions(zone, questions);
     return run;
   }
 
-  const listed = (zone: string, questions: number) =>
+  const waitForQuestions = (zone: string, questions: number) =>
     eventually(
       () => listOperations(toys.client, { zone, limit: 10 }),
       (found) => found.filter(({ said }) => said?.question).length === questions,
@@ -80,10 +80,10 @@ suite('notifications', () => {
     await run.handle.result();
   };
 
-  test('a webhook that refuses twice has the question after the third time, and never again', async (t) => {
+  test('a webhook that fails twice gets the question on the third attempt, and not again', async (t) => {
     const hook = await WebhookReceiver.open(t, [503, 500]);
-    const run = await asking('zone11');
-    const { one, lines } = await notifier(await place('refused'), {
+    const run = await startAsking('zone11');
+    const { one, lines } = await notifier(await createStore('refused'), {
       pager: { webhook: hook.settings, zones: ['zone11'] },
     });
     const began = Date.now();
@@ -104,20 +104,20 @@ suite('notifications', () => {
     assert.match(body.link ?? '', /^https:\/\/temporal\.example\.com\/.*\/workflows\//);
     assert.match(
       lines.join('\n'),
-      /^cannot tell "pager": it answered 503; will be tried again: ToyZone of zone11 asks: /,
+      /^cannot notify "pager": the server responded with HTTP 503; will retry: ToyZone of zone11 asks: /,
     );
     await run.handle.terminate('enough');
-    await listed('zone11', 0);
+    await waitForQuestions('zone11', 0);
     await one.poll(began + 900 * SECOND);
     const last = hook.heard.at(-1)?.body;
     assert.deepEqual([hook.heard.length, last?.event, last?.operation?.state], [4, 'failed', 'terminated']);
     assert.match(last?.text ?? '', /^ToyZone of zone11 has ended: terminated: .*enough/);
   });
 
-  test('of two processes one tells', async (t) => {
+  test('two notifiers send each notification only once', async (t) => {
     const hook = await WebhookReceiver.open(t);
-    const run = await asking('zone12');
-    const env = await place('two');
+    const run = await startAsking('zone12');
+    const env = await createStore('two');
     const receivers = { pager: { webhook: hook.settings, zones: ['zone12'] } };
     const both = await Promise.all([notifier(env, receivers), notifier(env, receivers)]);
     for (const seconds of [0, 20]) {
@@ -128,12 +128,12 @@ suite('notifications', () => {
     await run.handle.terminate();
   });
 
-  test('quiet hours: told in the morning, unless it is over by then', async (t) => {
+  test('a notification is held during quiet hours, and dropped if its condition clears', async (t) => {
     const [team, pager] = [await WebhookReceiver.open(t), await WebhookReceiver.open(t)];
-    const answered = await asking('zone13');
-    const open = await asking('zone13', 2);
+    const answered = await startAsking('zone13');
+    const open = await startAsking('zone13', 2);
     const zones = ['zone13'];
-    const { one } = await notifier(await place('quiet'), {
+    const { one } = await notifier(await createStore('quiet'), {
       team: {
         webhook: team.settings,
         zones,
@@ -141,11 +141,11 @@ suite('notifications', () => {
       },
       pager: { webhook: pager.settings, zones },
     });
-    // Berlin is an hour ahead of UTC then.
+    // Berlin is at UTC+1 in January.
     await one.poll(Date.parse('2035-01-10T21:30:00Z'));
     assert.deepEqual([team.heard.length, pager.heard.length], [0, 2]);
     await answer(answered);
-    await listed('zone13', 1);
+    await waitForQuestions('zone13', 1);
     await one.poll(Date.parse('2035-01-11T05:59:00Z'));
     assert.equal(team.heard.length, 0);
     await one.poll(Date.parse('2035-01-11T06:00:00Z'));
@@ -157,7 +157,7 @@ suite('notifications', () => {
     await open.handle.terminate();
   });
 
-  test('an operation that waits for longer than it should is stuck, and asks nothing', async (t) => {
+  test('an operation that misses its progress deadline is reported as stuck', async (t) => {
     const hook = await WebhookReceiver.open(t);
     const wait = { giveUpMs: 600 * SECOND, progressMs: SECOND };
     const run = await toys.start({ zone: 'zone10', wait }, (cloud) =>
@@ -167,7 +167,7 @@ suite('notifications', () => {
       () => listOperations(toys.client, { zone: 'zone10', limit: 10 }),
       ([found]) => found?.said?.state === 'blocked',
     );
-    const { one } = await notifier(await place('stuck'), {
+    const { one } = await notifier(await createStore('stuck'), {
       a: { webhook: hook.settings, zones: ['zone10'] },
     });
     for (const minutes of [0, 1, 20]) await one.poll(Date.now() + minutes * 60 * SECOND);
@@ -178,9 +178,9 @@ suite('notifications', () => {
     await run.handle.terminate();
   });
 
-  test('a queue without a worker is told once, by the zone that it is of', async (t) => {
+  test("a task queue without a worker is reported once, to the receivers of the queue's zone", async (t) => {
     const hook = await WebhookReceiver.open(t);
-    const env = await place('queue');
+    const env = await createStore('queue');
     const Body = JSON.stringify({ ...activeZone({}), zone: 'zone14' });
     const Bucket = 'notify-queue';
     await cloud.clients.s3.send(new PutObjectCommand({ Bucket, Key: manifestKey('zone14'), Body }));
@@ -192,19 +192,19 @@ suite('notifications', () => {
     );
   });
 
-  test('a process that is killed loses nothing and repeats nothing that was heard', async (t) => {
+  test('a killed notifier loses no event and does not repeat acknowledged ones', async (t) => {
     const hook = await WebhookReceiver.open(t, ['silence']);
     const path = file({ pager: { webhook: hook.settings, zones: ['zone15'], events: ['question', 'done'] } });
-    const env = await place('killed');
-    const run = await asking('zone15');
+    const env = await createStore('killed');
+    const run = await startAsking('zone15');
     const first = serve(t, env, path);
     await heard(hook, 1);
-    await killed(first);
-    await answer(run); // while nobody looks
+    await kill(first);
+    await answer(run); // No notifier is running now.
     const second = serve(t, env, path);
     await heard(hook, 3);
-    await nothingIsOwed('notify-killed');
-    await killed(second);
+    await waitForEmptyOutbox('notify-killed');
+    await kill(second);
     const third = serve(t, env, path);
     await (await toys.start({ zone: 'zone15' })).handle.result();
     await heard(hook, 4);
@@ -212,14 +212,10 @@ suite('notifications', () => {
     assert.deepEqual(await once(third, 'exit'), [0, null]);
     const events = hook.heard.map(({ body }) => body.event);
     assert.deepEqual(events.toSorted(), ['done', 'done', 'question', 'question']);
-    assert.equal(
-      new Set(hook.heard.map(({ id }) => id)).size,
-      3,
-      'the question was sent again as what it was',
-    );
+    assert.equal(new Set(hook.heard.map(({ id }) => id)).size, 3, 'the question is resent with the same id');
   });
 
-  const nothingIsOwed = (bucket: string) =>
+  const waitForEmptyOutbox = (bucket: string) =>
     eventually(
       async () => (await readText(cloud.clients, bucket, OUTBOX_KEY)) ?? '',
       (text) =>
@@ -232,8 +228,8 @@ suite('notifications', () => {
       (length) => length === count,
     );
 
-  test('each receiver can be tried: a command reads the document, and who does not answer is named', async () => {
-    const env = await place('tried');
+  test('notify test sends a document to every receiver and reports those that fail', async () => {
+    const env = await createStore('tried');
     const port = await freePort();
     const out = join(folder, 'heard.json');
     const path = file({
@@ -253,7 +249,7 @@ suite('notifications', () => {
   });
 });
 
-/** The command as a person runs it. */
+/** Starts `zonewright notify serve` as a child process. */
 function serve(t: TestContext, env: Record<string, string>, path: string): ChildProcess {
   const child = spawn(process.execPath, [MAIN, 'notify', 'serve', '--file', path], {
     env: { ...process.env, ...env },
@@ -263,19 +259,19 @@ function serve(t: TestContext, env: Record<string, string>, path: string): Child
   return child;
 }
 
-async function killed(child: ChildProcess): Promise<void> {
+async function kill(child: ChildProcess): Promise<void> {
   const ended = once(child, 'exit');
   child.kill('SIGKILL');
   await ended;
 }
 
-test('signatures are those of Standard Webhooks: its own example', () => {
+test('webhook signatures match the example of the Standard Webhooks specification', () => {
   const key = Buffer.from('MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw', 'base64');
   const signed = webhookSignature(key, 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330, '{"test": 2432232314}');
   assert.equal(signed, 'v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=');
 });
 
-test('the example is a file that can be served', async () => {
+test('examples/notify.yaml is valid', async () => {
   const path = join(import.meta.dirname, '../../examples/notify.yaml');
   const receivers = await readReceivers(path, {
     ON_CALL_SECRET: SECRET,
@@ -287,38 +283,58 @@ test('the example is a file that can be served', async () => {
   );
 });
 
-suite('a file that is wrong is refused with path, value and what was expected', () => {
+suite('an invalid notification file is refused with path, value and expectation', () => {
   const webhook = { url: 'https://example.com', secret: 'HOOK_SECRET' };
   const wrong: Readonly<Record<string, [receivers: object, path: string, value: unknown, expected: RegExp]>> =
     {
-      nobody: [{}, 'receivers', {}, /at least one receiver/],
-      'no way': [{ a: {} }, 'receivers.a', {}, /one of "webhook", "slack" and "command"/],
-      'no event': [
+      'no receivers': [{}, 'receivers', {}, /at least one receiver/],
+      'a receiver without a destination': [
+        { a: {} },
+        'receivers.a',
+        {},
+        /one of "webhook", "slack" and "command"/,
+      ],
+      'an unknown event': [
         { a: { webhook, events: ['on fire'] } },
         'receivers.a.events[0]',
         'on fire',
         /"question" or/,
       ],
-      'no type': [{ a: { webhook, types: ['Bake'] } }, 'receivers.a.types[0]', 'Bake', /"BakeAmi" or/],
-      'no time': [
+      'an unknown operation type': [
+        { a: { webhook, types: ['Bake'] } },
+        'receivers.a.types[0]',
+        'Bake',
+        /"BakeAmi" or/,
+      ],
+      'an invalid time of day': [
         { a: { webhook, quietHours: { from: '25:00', to: '07:00' } } },
-        ...(['receivers.a.quietHours.from', '25:00', /a time of day/] as const),
+        'receivers.a.quietHours.from',
+        '25:00',
+        /a time of day/,
       ],
-      'no time zone': [
+      'an unknown time zone': [
         { a: { webhook, quietHours: { from: '22:00', to: '07:00', timeZone: 'Mars' } } },
-        ...(['receivers.a.quietHours.timeZone', 'Mars', /a time zone/] as const),
+        'receivers.a.quietHours.timeZone',
+        'Mars',
+        /a time zone/,
       ],
-      'no secret': [
+      'an unset secret variable': [
         { a: { webhook: { ...webhook, secret: 'NOT_SET' } } },
-        ...(['receivers.a.webhook.secret', 'NOT_SET', /whsec_/] as const),
+        'receivers.a.webhook.secret',
+        'NOT_SET',
+        /whsec_/,
       ],
-      'no URL': [
+      'a Slack secret that is not a URL': [
         { a: { slack: { secret: 'WEAK' } } },
-        ...(['receivers.a.slack.secret', 'WEAK', /the URL of an incoming webhook of Slack/] as const),
+        'receivers.a.slack.secret',
+        'WEAK',
+        /the URL of a Slack incoming webhook/,
       ],
       'a weak secret': [
         { a: { webhook: { ...webhook, secret: 'WEAK' } } },
-        ...(['receivers.a.webhook.secret', 'WEAK', /24 to 64 bytes/] as const),
+        'receivers.a.webhook.secret',
+        'WEAK',
+        /24 to 64 bytes/,
       ],
     };
   for (const [name, [receivers, path, value, expected]] of Object.entries(wrong)) {

@@ -1,4 +1,4 @@
-/** A zone whose border runs 0.1.0: what commands and directly started workflows refuse, and what they show. */
+/** Tests what commands and directly started workflows refuse or show for a zone whose border runs 0.1.0. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -109,7 +109,7 @@ for (const command of [
   'service restart zone03 web',
   'service rm zone03 web',
 ]) {
-  test(`"${command}" is refused, and names the migration`, async (t) => {
+  test(`"${command}" is refused with a hint to migrate`, async (t) => {
     const { code, stderr } = await run(t, ...command.split(' '), '--yes');
     assert.match(stderr, MIGRATE);
     assert.equal(code, 3);
@@ -130,7 +130,7 @@ test('zone show and zone health name the release and the fix', async (t) => {
   assert.equal(health.code, 1);
 });
 
-test('zone health lists the releases beside the layers where a border answers', async (t) => {
+test('zone health lists the releases along with the layers if the border responds', async (t) => {
   const stored = join(ROOT, 'test/fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json');
   const Body = readFileSync(stored, 'utf8').replaceAll('zone03', 'zone05');
   await cloud.clients.s3.send(
@@ -173,7 +173,7 @@ test('an expired certificate of an old machine makes zone show and zone health u
   const expired = /machine certificate operator of border-0 expired on /;
   assert.match(
     (await run(t, 'zone', 'show', 'zone03')).stdout,
-    new RegExp(`^wrong:\n  ${expired.source}`, 'm'),
+    new RegExp(`^problems:\n  ${expired.source}`, 'm'),
   );
   assert.match((await run(t, 'zone', 'health', 'zone03')).stderr, expired);
   const border = await Worker.create({
@@ -199,13 +199,14 @@ test('an activity that the border lacks fails without a retry, and names the fix
 
 test('a workflow that is started directly is refused by its first activities', async () => {
   const { clients } = cloud;
-  const acts = planMutations(
+  const mutations = planMutations(
     planStore(clients.s3, BUCKET),
     createPlannerDependencies(clients, BUCKET),
     createPlanChecks(clients, BUCKET),
   );
   const input = { zone: 'zone03', backup: 'any' } as never;
-  const restore = () => acts['plan.make']({ operation: 'restore.1', type: 'EtcdRestore', input, part: [] });
+  const restore = () =>
+    mutations['plan.make']({ operation: 'restore.1', type: 'EtcdRestore', input, part: [] });
   await assert.rejects(inActivity(restore), { type: 'Conflict', message: MIGRATE });
   const roll = new MockActivityEnvironment({ workflowType: 'RollingServiceUpdate' });
   const first = () =>
@@ -219,13 +220,13 @@ test('an image of 0.1.0 is refused for a new zone, by the client and by the plan
   const { spec } = await readZoneSpec(join(ROOT, 'examples/zone.yaml'));
   const found = await findZoneImage(clients, imageId, spec);
   assert.match('expected' in found ? found.expected : found.id, expected);
-  const acts = planMutations(
+  const mutations = planMutations(
     planStore(clients.s3, BUCKET),
     createPlannerDependencies(clients, BUCKET),
     createPlanChecks(clients, BUCKET),
   );
   const { facts } = JSON.parse(sample('stored/store/zones/zone03/manifest.json')) as { facts: object };
   const input = { zone: 'zone04', spec: { ...spec, zone: 4 }, facts: { ...facts, imageId } } as never;
-  const create = () => acts['plan.make']({ operation: 'create.1', type: 'CreateZone', input, part: [] });
+  const create = () => mutations['plan.make']({ operation: 'create.1', type: 'CreateZone', input, part: [] });
   await assert.rejects(inActivity(create), { type: 'InvalidInput', message: expected });
 });

@@ -1,4 +1,4 @@
-/** What a person sees of an operation that fails and tries again, and what looking costs. */
+/** Tests how the CLI shows retries, waits and timelines, and how many Temporal calls it makes to follow an operation. */
 import { Client, Connection } from '@temporalio/client';
 import type { ConnectionOptions } from '@temporalio/client';
 import assert from 'node:assert/strict';
@@ -21,15 +21,15 @@ before(async () => {
 after(() => toys.close());
 
 const op = (...args: string[]): Promise<CliResult> => zonewright(['op', ...args], { env: toys.env });
-const FAILS =
-  /^(?:[\d:]{8} +)?vpc\.create fails since [\d:]{8}, tried until [\d:]{8} UTC: vpc\.create vpc: CloudUnavailable/m;
+const RETRY_LINE =
+  /^(?:[\d:]{8} +)?vpc\.create failing since [\d:]{8}, retrying until [\d:]{8} UTC: vpc\.create vpc: CloudUnavailable/m;
 
 async function retriesOf(...args: string[]): Promise<Explanation['retries']> {
   const { stdout } = await op(...args, '--json');
   return (JSON.parse(stdout) as { explanation: Explanation }).explanation.retries;
 }
 
-test('a step that fails and is tried again is named with its reason, also when no worker answers', async () => {
+test('a step that is being retried is shown with its error, even if no worker responds', async () => {
   const run = await toys.start({}, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudUnavailable', retryable: true, nextDelayMs: 500 }),
   );
@@ -39,13 +39,13 @@ test('a step that fails and is tried again is named with its reason, also when n
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   const { stdout } = await op('explain', run.id);
-  assert.match(stdout, /^ToyZone-\d+ \(ToyZone\): running, vpc\.create fails and is tried again$/m);
-  assert.match(stdout, FAILS);
+  assert.match(stdout, /^ToyZone-\d+ \(ToyZone\): running, vpc\.create is failing and being retried$/m);
+  assert.match(stdout, RETRY_LINE);
   assert.match(stdout, /\(attempt \d+( now|: [\d:]{8} UTC \((in .*|now)\))\)$/m);
-  assert.match((await op('show', run.id)).stdout, FAILS);
+  assert.match((await op('show', run.id)).stdout, RETRY_LINE);
   const followed = (await op('show', run.id, '--wait', '4s')).stderr;
-  assert.match(followed, FAILS);
-  assert.equal(followed.split('vpc.create fails').length, 2, followed);
+  assert.match(followed, RETRY_LINE);
+  assert.equal(followed.split('vpc.create failing').length, 2, followed);
   await toys.stopWorker();
   try {
     for (const verb of ['explain', 'show']) {
@@ -61,19 +61,19 @@ test('a step that fails and is tried again is named with its reason, also when n
   assert.equal(await retriesOf('explain', run.id), undefined);
 });
 
-test('what is waited for says how the last look found it', async () => {
+test('a wait shows the result of its last check', async () => {
   const run = await toys.start({ wait: { giveUpMs: 600_000 } }, (cloud) =>
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 500 }),
   );
   await explained(run, ({ retries, waits }) => retries === undefined && waits.length > 0);
-  const looked = async (): Promise<string> => (await op('explain', run.id)).stdout;
-  const said = await eventually(looked, (text) => text.includes('so far: '));
-  assert.match(said, /^so far: toy\.settled: NotYet \(attempt \d+/m);
-  assert.doesNotMatch(said, /fails/);
+  const runExplain = async (): Promise<string> => (await op('explain', run.id)).stdout;
+  const output = await eventually(runExplain, (text) => text.includes('last check: '));
+  assert.match(output, /^last check: toy\.settled: NotYet \(attempt \d+/m);
+  assert.doesNotMatch(output, /fails|failing/);
   await run.handle.terminate();
 });
 
-test('what is being undone is named as such', async () => {
+test('op explain shows the step that is being undone', async () => {
   let undoing: Held | undefined;
   const run = await toys.start({ wait: { giveUpMs: 600_000 } }, (cloud) => {
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 500 });
@@ -87,7 +87,7 @@ test('what is being undone is named as such', async () => {
   await run.handle.result().catch(() => undefined);
 });
 
-test('a timeline shows an operation that is open, and one that has ended, as a picture or a page', async () => {
+test('--timeline draws open and finished operations as SVG or HTML', async () => {
   const run = await toys.start({ approval: true });
   await explained(run, ({ question }) => question !== undefined);
   assert.match(
@@ -104,7 +104,7 @@ test('a timeline shows an operation that is open, and one that has ended, as a p
   assert.equal((await op('show', run.id, '--timeline', '--follow')).code, 2);
 });
 
-test('who follows an operation that rests asks its worker once', async () => {
+test('following an idle operation queries its worker only once', async () => {
   const run = await toys.start({ approval: true });
   await explained(run, ({ question }) => question !== undefined);
   const calls: string[] = [];
@@ -137,17 +137,17 @@ test('who follows an operation that rests asks its worker once', async () => {
   await run.handle.terminate();
 });
 
-test('who follows an operation goes on when Temporal is away for a while', async () => {
+test('following an operation survives a temporary Temporal outage', async () => {
   const run = await toys.start({ approval: true });
   await explained(run, ({ question }) => question !== undefined);
-  let away = false;
+  let isDown = false;
   let refused = 0;
   const connection = await Connection.connect({
     address: toys.address,
     interceptors: [
       (options, next) => {
-        if (away) refused++;
-        return next(away ? { ...options, deadline: Date.now() - 1 } : options) as ReturnType<Interceptor>;
+        if (isDown) refused++;
+        return next(isDown ? { ...options, deadline: Date.now() - 1 } : options) as ReturnType<Interceptor>;
       },
     ],
   });
@@ -155,12 +155,12 @@ test('who follows an operation goes on when Temporal is away for a while', async
   Object.assign(process.env, toys.env);
   const following = followOperation({ client, context: loadContext() }, client.workflow.getHandle(run.id));
   await new Promise((resolve) => setTimeout(resolve, 1_000));
-  away = true;
+  isDown = true;
   await eventually(
     () => Promise.resolve(refused),
     (count) => count >= 3,
   );
-  away = false;
+  isDown = false;
   assert.equal((await op('approve', run.id)).code, 0);
   assert.equal((await following).state, 'done');
   await connection.close();

@@ -30,8 +30,8 @@ const op = (...args: string[]): Promise<CliResult> => {
   return zonewright(['op', ...args], { env: { ...toys.env, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } });
 };
 
-/** Leaves a record as an operation does. */
-async function leaveRecord(workflowId: string, run: string, outcome: string): Promise<void> {
+/** Stores an operation record, as a finished operation would. */
+async function storeRecord(workflowId: string, run: string, outcome: string): Promise<void> {
   const operation = `${workflowId}.${run}`;
   const at = (second: number): string => `2030-01-01T00:00:0${second}.000Z`;
   const content = {
@@ -58,15 +58,18 @@ async function leaveRecord(workflowId: string, run: string, outcome: string): Pr
   await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body: JSON.stringify(content) }));
 }
 
-test('an operation that Temporal has forgotten is shown and listed from its record', async () => {
-  await leaveRecord('make-zone03', 'aaaaaaaa', 'rolled back');
+test('an operation that Temporal no longer has is shown and listed from its record', async () => {
+  await storeRecord('make-zone03', 'aaaaaaaa', 'rolled back');
   const { code, stdout, stderr } = await op('show', 'make-zone03');
   assert.equal(code, 0, stderr);
   assert.match(
     stdout,
     /^make-zone03\.aaaaaaaa {2}ToyZone {2}failed {2}9\.0 s\nstarted by alice\n− vpc {2}creating VPC {2}2\.0 s {2}vpc-1$/m,
   );
-  assert.match(stdout, /^from its record: Temporal does not know it any more\nerror: no capacity$/m);
+  assert.match(
+    stdout,
+    /^read from the zone store: Temporal no longer has this operation\nerror: no capacity$/m,
+  );
   assert.match(
     (await op('list', '--all')).stdout,
     /^make-zone03\.aaaaaaaa +ToyZone +zone03\.toy +failed +alice/m,
@@ -75,20 +78,20 @@ test('an operation that Temporal has forgotten is shown and listed from its reco
     (await op('explain', 'make-zone03.aaaaaaaa')).stdout,
     /^make-zone03\.aaaaaaaa \(ToyZone, zone zone03\.toy\): failed, rolled back: no capacity$/m,
   );
-  assert.equal((await op('list', '--actor', 'bob', '--all')).stdout, 'No operation\n');
+  assert.equal((await op('list', '--actor', 'bob', '--all')).stdout, 'No operations\n');
 });
 
-test('one that was terminated is shown from its record while no worker answers', async () => {
+test('a terminated operation is shown from its record if no worker responds', async () => {
   const run = await toys.start({ approval: true });
   await asked(run);
   const { runId } = await run.handle.describe();
-  await leaveRecord(run.id, runId.slice(-8), 'terminated');
+  await storeRecord(run.id, runId.slice(-8), 'terminated');
   await run.handle.terminate('enough');
   await toys.stopWorker();
   try {
     const { code, stdout, stderr } = await op('show', run.id);
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^from its record: no worker answers$/m);
+    assert.match(stdout, /^read from the zone store: no Temporal worker is responding$/m);
     const [listed, ...twice] = (await op('list', '--all')).stdout
       .split('\n')
       .filter((line) => line.includes(run.id));
@@ -99,10 +102,10 @@ test('one that was terminated is shown from its record while no worker answers',
   }
 });
 
-test('op show --json of an ended operation keeps its fields when no worker answers', async () => {
+test('op show --json of a finished operation has the same fields if no worker responds', async () => {
   const run = await toys.start();
   const result: unknown = await run.handle.result();
-  await leaveRecord(run.id, (await run.handle.describe()).runId.slice(-8), 'done');
+  await storeRecord(run.id, (await run.handle.describe()).runId.slice(-8), 'done');
   const show = async (): Promise<Record<string, unknown>> =>
     JSON.parse((await op('show', run.id, '--json')).stdout);
   const { steps: _steps, ...served } = await show();
@@ -119,8 +122,8 @@ test('op show --json of an ended operation keeps its fields when no worker answe
   }
 });
 
-test('all that is kept is exported, an operation a line', async () => {
-  await leaveRecord('make-zone07', 'bbbbbbbb', 'aborted');
+test('op export prints every operation as one line of JSON', async () => {
+  await storeRecord('make-zone07', 'bbbbbbbb', 'aborted');
   const open = await toys.start({ approval: true });
   await asked(open);
   const { code, stdout, stderr } = await op('export');

@@ -22,7 +22,7 @@ const actorsFound = async (actor?: string): Promise<unknown[]> =>
     (one) => one.actor,
   );
 
-test('an actor finds its own operations and no others, whatever characters it has', async () => {
+test("filtering by an actor with special characters returns only that actor's operations", async () => {
   const actors = [
     'CORP\\',
     'CORP\\nina',
@@ -50,7 +50,7 @@ test('a run whose id has a backslash and a quote is found', async () => {
   await eventually(find, (found) => found === runId);
 });
 
-test('a reason is printed as text, and the password that it quotes is not stored', async () => {
+test('control characters in a reason are escaped, and a password in it is not stored', async () => {
   const run = await toys.start({ reason: 'a\u009b2J https://ada:earlier@example.com' }, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudUnavailable', retryable: true, nextDelayMs: 200 }),
   );

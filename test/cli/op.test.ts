@@ -18,7 +18,7 @@ before(async () => {
 after(() => toys.close());
 
 const op = (...args: string[]): Promise<CliResult> => ranAs(toys.env, 'op', ...args);
-/** The same as a process of its own, for what is said on the way. */
+/** Runs `op` as a child process, to capture its live progress output. */
 const opProcess = (...args: string[]): Promise<CliResult> => zonewright(['op', ...args], { env: toys.env });
 
 async function json<T>(...args: string[]): Promise<T> {
@@ -42,12 +42,12 @@ interface Question {
   readonly explanation: { readonly state: string; readonly question?: { readonly id: string } };
 }
 
-/** Before its first task an operation has nothing to explain; a query waits for that task. */
-const untilBegun = (run: ToyRun) => run.handle.query('explain');
+/** Waits for the operation's first workflow task. Until then there is nothing to explain, and a query blocks. */
+const waitUntilStarted = (run: ToyRun) => run.handle.query('explain');
 
-/** Waits until the operation is in this state, as `op explain` says it. */
-async function inState(run: ToyRun, state: string): Promise<Question['explanation']> {
-  await untilBegun(run);
+/** Waits until `op explain` reports this state. */
+async function waitForState(run: ToyRun, state: string): Promise<Question['explanation']> {
+  await waitUntilStarted(run);
   const deadline = Date.now() + 20_000;
   for (;;) {
     const { explanation } = await json<Question>('explain', run.id);
@@ -56,9 +56,9 @@ async function inState(run: ToyRun, state: string): Promise<Question['explanatio
   }
 }
 
-test('op list shows what is open, by zone and state, and what has ended on demand', async () => {
+test('op list filters open operations by zone and state, and --all includes finished ones', async () => {
   const asking = await toys.start({ zone: 'zone11', approval: true });
-  await inState(asking, 'blocked');
+  await waitForState(asking, 'blocked');
   const ended = await toys.start({ zone: 'zone12' });
   await ended.handle.result();
   const open = (await json<List>('list', '--zone', 'zone11')).operations;
@@ -79,21 +79,21 @@ test('op list shows what is open, by zone and state, and what has ended on deman
   await op('reject', asking.id);
 });
 
-test('a question is explained, answered once, and refused afterwards', async () => {
+test('op explain shows a question, which can be answered only once', async () => {
   const run = await toys.start({ approval: true });
-  await inState(run, 'blocked');
+  await waitForState(run, 'blocked');
   const explained = await op('explain', run.id);
   assert.match(explained.stdout, /^ToyZone-\d+ \(ToyZone\): blocked, asks: Make the toy zone\?/);
   assert.match(explained.stdout, /answer with: zonewright op decide ToyZone-\d+ <approve\|reject>/);
   assert.match(
     explained.stdout,
-    /^without an answer until \d{4}-\d\d-\d\d [\d:]{8} UTC \(in (23 h 59|24 h 0) min\): reject$/m,
+    /^if unanswered by \d{4}-\d\d-\d\d [\d:]{8} UTC \(in (23 h 59|24 h 0) min\): reject$/m,
   );
   const wrong = await op('decide', run.id, 'maybe');
   assert.equal(wrong.code, 2);
   assert.match(
     wrong.stderr,
-    /^error: Cannot decide "maybe" of "ToyZone-\d+": it asks ".*"\n {2}expected: one of approve, reject$/m,
+    /^error: Cannot decide "maybe" for "ToyZone-\d+": it asks ".*"\n {2}expected: one of approve, reject$/m,
   );
   const approved = await op('approve', run.id, '--reason', 'looks right');
   assert.equal(approved.code, 0, approved.stderr);
@@ -102,7 +102,7 @@ test('a question is explained, answered once, and refused afterwards', async () 
   assert.equal(late.code, 3);
   assert.match(
     late.stderr,
-    /^error: Cannot decide "approve" of "ToyZone-\d+": it has ended \(done\); carol@example\.com decided "approve" at \d\d:/,
+    /^error: Cannot decide "approve" for "ToyZone-\d+": it has ended \(done\); carol@example\.com decided "approve" at \d\d:/,
   );
   const { explanation } = await json<{ explanation: { decisions: { actor: string; reason: string }[] } }>(
     'explain',
@@ -114,7 +114,7 @@ test('a question is explained, answered once, and refused afterwards', async () 
   );
 });
 
-test('pause holds, resume lets go on; what makes no sense is refused', async () => {
+test('an operation can be paused and resumed, but not paused twice or resumed while running', async () => {
   let release = (): void => {};
   const run = await toys.start({}, (cloud) => {
     const held = cloud.hold('vpc.create vpc');
@@ -131,12 +131,12 @@ test('pause holds, resume lets go on; what makes no sense is refused', async () 
   await run.handle.result();
 });
 
-test('abort asks for --yes without a terminal and then undoes', async () => {
+test('op abort needs --yes without a terminal, and ends the operation as aborted', async () => {
   const run = await toys.start({ approval: true });
-  await inState(run, 'blocked');
-  const unsure = await op('abort', run.id);
-  assert.equal(unsure.code, 2);
-  assert.match(unsure.stderr, /expected: --yes/);
+  await waitForState(run, 'blocked');
+  const unconfirmed = await op('abort', run.id);
+  assert.equal(unconfirmed.code, 2);
+  assert.match(unconfirmed.stderr, /expected: --yes/);
   const aborted = await op('abort', run.id, '--yes');
   assert.equal(aborted.code, 0, aborted.stderr);
   await assert.rejects(run.handle.result());
@@ -170,14 +170,14 @@ test('each run of an operation is found by its own name', async () => {
   assert.match((await op('show', workflowId)).stdout, /^started by bob: as bob wants$/m);
   const followed = await opProcess('show', first, '--follow');
   assert.match(followed.stdout, /^machine: /m);
-  // Each step at its time, not at that of this look.
+  // Each step shows its own time, not the time of this command.
   const [, stamp = '~'] = /^([\d:]{8}) ✓ vpc/m.exec(followed.stderr) ?? [];
   assert.ok(stamp <= ended, `${stamp} > ${ended}`);
   assert.equal((await op('show', `${workflowId}.00000000`)).code, 2);
   assert.notEqual(first, second);
 });
 
-test('the past is asked for by time; what is no type, time or outcome is refused', async () => {
+test('op list filters by time, and refuses an invalid type, time or outcome', async () => {
   const run = await toys.start({ zone: 'zone14' });
   await run.handle.result();
   const ids = async (...args: string[]) =>
@@ -195,15 +195,15 @@ test('the past is asked for by time; what is no type, time or outcome is refused
   assert.match((await op('list', '--type', 'NodeJoi')).stderr, /did you mean "NodeJoin"/);
 });
 
-test('a question to a zone that no worker takes up names their queue', async () => {
+test('a zone query that no worker picks up fails with the name of the task queue', async () => {
   await assert.rejects(queryDiscovery(toys.client, 'zone03'), {
-    message: 'No worker takes up what waits in "zonewright"',
+    message: 'No Temporal worker is polling task queue "zonewright"',
   });
   const left = () => toys.client.workflow.count("WorkflowType = 'LookAtDiscovery'");
   await eventually(left, ({ count }) => count === 0);
 });
 
-test('op show draws the steps with their times and what they made', async () => {
+test('op show lists the steps with their durations and the resources that they created', async () => {
   const run = await toys.start();
   await run.handle.result();
   const { code, stdout } = await op('show', run.id);
@@ -215,7 +215,7 @@ test('op show draws the steps with their times and what they made', async () => 
   assert.equal(steps.length, 6);
 });
 
-test('following ends with the result: progress on stderr, one document on stdout', async () => {
+test('--follow --json prints progress on stderr and one result document on stdout', async () => {
   const run = await toys.start();
   const { code, stdout, stderr } = await opProcess('show', run.id, '--follow', '--json');
   assert.equal(code, 0, stderr);
@@ -229,12 +229,15 @@ test('following ends with the result: progress on stderr, one document on stdout
   assert.ok(stderr.startsWith(`${run.id}  ${link}\n`), stderr);
 });
 
-test('following stops with exit code 4 when --wait runs out; the operation goes on', async () => {
+test('following stops with exit code 4 when --wait expires, and the operation keeps running', async () => {
   const run = await toys.start({ approval: true });
   const { code, stderr } = await opProcess('show', run.id, '--follow', '--wait', '4s');
   assert.equal(code, 4);
   assert.match(stderr, /asks: Make the toy zone\?/);
-  assert.match(stderr, /ToyZone-\d+ goes on; look again with: zonewright op show ToyZone-\d+ --follow/);
+  assert.match(
+    stderr,
+    /ToyZone-\d+ is still running; follow it with: zonewright op show ToyZone-\d+ --follow/,
+  );
   assert.equal((await run.handle.describe()).status.name, 'RUNNING');
   await op('reject', run.id);
 });
@@ -264,7 +267,7 @@ test('on a terminal the steps are drawn in place, in colour unless NO_COLOR is s
 
 test('Ctrl-C detaches and never aborts', async () => {
   const run = await toys.start({ approval: true });
-  await inState(run, 'blocked');
+  await waitForState(run, 'blocked');
   const main = join(import.meta.dirname, '../../clients/cli/main.ts');
   const child = spawn(process.execPath, [main, 'op', 'show', run.id, '--follow'], {
     env: { ...process.env, ...toys.env },
@@ -276,41 +279,42 @@ test('Ctrl-C detaches and never aborts', async () => {
   child.kill('SIGINT');
   const [code] = (await once(child, 'close')) as [number];
   assert.equal(code, 4);
-  assert.match(stderr, /goes on; look again with/);
-  assert.equal((await inState(run, 'blocked')).state, 'blocked');
+  assert.match(stderr, /is still running; follow it with/);
+  assert.equal((await waitForState(run, 'blocked')).state, 'blocked');
   await op('reject', run.id);
 });
 
-test('a failed operation ends with 1 and says why; a declined one with 3', async () => {
-  const trouble = { type: 'CloudRefused', retryable: false };
-  const run = await toys.start({ onFailure: 'roll-back' }, (cloud) =>
-    cloud.fail('role.create role', trouble),
-  );
+test('following exits with 1 and the error for a failed operation, and with 3 for a rejected one', async () => {
+  const fault = { type: 'CloudRefused', retryable: false };
+  const run = await toys.start({ onFailure: 'roll-back' }, (cloud) => cloud.fail('role.create role', fault));
   const failed = await opProcess('show', run.id, '--follow', '--json');
   assert.equal(failed.code, 1);
   const outcome = JSON.parse(failed.stdout) as { state: string; error: { type: string } };
   assert.deepEqual([outcome.state, outcome.error.type], ['failed', 'CloudRefused']);
   assert.match(failed.stderr, /everything was undone/);
   const declined = await toys.start({ approval: true });
-  await inState(declined, 'blocked');
+  await waitForState(declined, 'blocked');
   await op('reject', declined.id);
   assert.equal((await opProcess('show', declined.id, '--follow')).code, 3);
 });
 
-test('without a worker, explain says what was said last and that nobody polls', async () => {
+test('without a worker, op explain shows the last reported status and a decision is queued', async () => {
   const run = await toys.start({ approval: true });
-  await inState(run, 'blocked');
+  await waitForState(run, 'blocked');
   await toys.stopWorker();
   try {
     const { code, stdout } = await op('explain', run.id);
     assert.equal(code, 0);
     assert.match(stdout, /blocked, asks: Make the toy zone\?/);
-    assert.match(stdout, /^No worker of "[\w-]+" answered; this is what the operation said last\.$/m);
+    assert.match(
+      stdout,
+      /^No Temporal worker on task queue "[\w-]+" responded; this is the last reported status\.$/m,
+    );
     const late = await op('approve', run.id);
     assert.equal(late.code, 4);
     assert.match(
       late.stderr,
-      /^error: "decide" of "ToyZone-\d+" is queued: no worker of "[\w-]+" has taken it up yet\n {2}expected: a worker/,
+      /^error: "decide" for "ToyZone-\d+" is queued: no worker on task queue "[\w-]+" has picked it up yet\n {2}expected: a running Temporal worker/,
     );
   } finally {
     await toys.startWorker();
@@ -318,9 +322,9 @@ test('without a worker, explain says what was said last and that nobody polls', 
   await run.handle.result();
 });
 
-test('one that was terminated is found as such, and explained by who did it', async () => {
+test('a terminated operation is listed as terminated and shows the termination reason', async () => {
   const run = await toys.start({ zone: 'zone15', approval: true });
-  await inState(run, 'blocked');
+  await waitForState(run, 'blocked');
   await run.handle.terminate('the zone is gone');
   await assert.rejects(run.handle.result());
   const listed = async (...args: string[]) =>
@@ -339,9 +343,9 @@ test('one that was terminated is found as such, and explained by who did it', as
   assert.match(refused.stderr, /it has ended \(failed\)$/m);
 });
 
-test('a step whose queue nobody polls is named, also while the operation itself answers', async () => {
+test("op explain reports a step's task queue that has no worker, even while the workflow worker responds", async () => {
   const run = await toys.startToy('ToyAdmission', { zone: 'zone08.toy' });
-  await untilBegun(run);
+  await waitUntilStarted(run);
   const deadline = Date.now() + 20_000;
   for (;;) {
     const { unpolled } = await json<{ unpolled: string[] }>('explain', run.id);
@@ -349,7 +353,10 @@ test('a step whose queue nobody polls is named, also while the operation itself 
     assert.ok(Date.now() < deadline);
   }
   const { stdout } = await op('explain', run.id);
-  assert.match(stdout, /^No worker polls "zonewright-zone-zone08\.toy": what waits there does not move/m);
+  assert.match(
+    stdout,
+    /^No Temporal worker is polling task queue "zonewright-zone-zone08\.toy": its tasks will wait/m,
+  );
   await run.handle.terminate();
 });
 
@@ -361,7 +368,7 @@ test('an unknown operation is refused', async () => {
   }
 });
 
-test('unreachable Temporal is named with its address and the reason', async () => {
+test('an unreachable Temporal server is reported with its address and the cause', async () => {
   toys.writeContext('127.0.0.1:1', 'nobody');
   const { code, stderr } = await zonewright(['op', 'list'], {
     env: { ...toys.env, ZONEWRIGHT_CONTEXT: 'nobody' },

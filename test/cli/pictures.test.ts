@@ -1,4 +1,4 @@
-/** Pictures of zones and operations, however large: every text is within the sheet, and none lies on another. */
+/** Tests diagrams of zones and operations. At any size, all text stays inside the image and none overlaps. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -36,13 +36,13 @@ function textsOf(picture: string): Box[] {
   });
 }
 
-function isReadable(picture: string): void {
+function assertReadable(picture: string): void {
   const [, width = '', height = ''] = /width="(\d+)" height="(\d+)"/.exec(picture) ?? [];
   const texts = textsOf(picture);
   assert.equal(texts.length, picture.split('<text').length - 1);
   for (const [at, one] of texts.entries()) {
     const isInside = one.left >= 0 && one.right <= Number(width) && one.bottom <= Number(height);
-    assert.ok(isInside, `"${one.words}" leaves the sheet`);
+    assert.ok(isInside, `"${one.words}" is outside the image`);
     const over = texts
       .slice(at + 1)
       .find(
@@ -53,7 +53,7 @@ function isReadable(picture: string): void {
   }
 }
 
-/** A zone with so many workers, each of which carries as many instances as it has a number. */
+/** Draws a zone with `count` worker nodes, where worker-N runs N instances. */
 function picture(count: number, nat: 'single' | 'per-availability-zone', publicPorts: number[]): string {
   const manifest = activeZone({
     workers: [{ instanceType: 'm6i.12xlarge', count }],
@@ -100,9 +100,9 @@ function picture(count: number, nat: 'single' | 'per-availability-zone', publicP
   return drawZone(manifest, overview);
 }
 
-test('a zone is drawn with its machines, what runs on them, and the ways in and out', () => {
+test('a zone diagram shows machines, their instances, ingress and egress', () => {
   const small = picture(2, 'single', [80, 443]);
-  isReadable(small);
+  assertReadable(small);
   for (const words of [
     'us-east-1a',
     'worker-1',
@@ -115,11 +115,11 @@ test('a zone is drawn with its machines, what runs on them, and the ways in and 
       textsOf(small).some((one) => one.words === words),
       words,
     );
-  // In by the border, out by the gateway, and to that from each private subnet.
+  // One arrow into the border, one out of the NAT gateway, and one from each private subnet to that gateway.
   assert.equal(small.split('marker-end').length - 1, 5);
 });
 
-test('a plan is drawn with what becomes of each machine', () => {
+test('a plan diagram shows the change to each machine', () => {
   const manifest = madeZone().manifest!;
   const spec = zoneSpec({
     border: { instanceType: 't3.large' },
@@ -127,20 +127,20 @@ test('a plan is drawn with what becomes of each machine', () => {
   });
   const update = planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData);
   const drawn = drawPlan(spec, machineChanges(update, manifest));
-  isReadable(drawn);
+  assertReadable(drawn);
   const words = textsOf(drawn).map((text) => text.words);
-  const fateOf = (machine: string) =>
-    words.slice(words.indexOf(machine)).find((one) => /^([+±−] |stays)/.test(one));
-  assert.deepEqual(['director-0', 'border-0', 'worker-0', 'worker-1'].map(fateOf), [
-    'stays',
+  const changeOf = (machine: string) =>
+    words.slice(words.indexOf(machine)).find((one) => /^([+±−] |unchanged)/.test(one));
+  assert.deepEqual(['director-0', 'border-0', 'worker-0', 'worker-1'].map(changeOf), [
+    'unchanged',
     '± replaced',
     '− deleted',
     '+ created',
   ]);
 });
 
-test('a large zone is as readable', () => {
-  isReadable(
+test('the diagram of a large zone is readable', () => {
+  assertReadable(
     picture(
       60,
       'per-availability-zone',
@@ -210,12 +210,12 @@ for (const [span, seconds] of Object.entries({
   hours: 20_000,
   weeks: 3_000_000,
 }))
-  test(`an operation of ${span} is drawn with its steps, waits, retries and who decided`, () => {
+  test(`the timeline of an operation that takes ${span} shows steps, waits, retries and decisions`, () => {
     const drawn = drawTimeline(shown(seconds), START + seconds * 1_000);
-    isReadable(drawn);
+    assertReadable(drawn);
     const all = textsOf(drawn).map(({ words }) => words);
     for (const words of [
-      /^waits for the machine/,
+      /^waiting for the machine/,
       /^instance\.create, attempt 4/,
       /^no capacity/,
       /^alice decided: retry/,
@@ -227,10 +227,10 @@ for (const [span, seconds] of Object.entries({
       );
   });
 
-test('those of the documentation are current (else: node docs/pictures/examples.ts)', () => {
+test('the diagrams in the docs are current (to update them: node docs/pictures/examples.ts)', () => {
   for (const [file, drawn] of examples()) {
-    isReadable(drawn);
-    // Not `equal`: it would print both pictures.
+    assertReadable(drawn);
+    // `assert.equal` would print both SVG files on failure.
     assert.ok(drawn === readFileSync(file, 'utf8'), file);
   }
 });

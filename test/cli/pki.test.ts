@@ -8,7 +8,7 @@ import { zonewright } from './cli.ts';
 const convert = (file: string) =>
   zonewright(['pki', 'convert', join(import.meta.dirname, '../../examples', file)]);
 
-test('a PKICatalog becomes credentials that a service may have, and nothing of it is dropped unsaid', async () => {
+test('pki convert turns a PKICatalog into valid service_credentials, and lists everything that it omits', async () => {
   const { stdout } = await convert('pki-catalog.yaml');
   const { web } = servicesSchema.parse({
     web: { ...parse(stdout), containers: [{ name: 'web', image: 'web:1', port: 80 }] },
@@ -26,7 +26,7 @@ test('a PKICatalog becomes credentials that a service may have, and nothing of i
   assert.match(stdout, /^# receipts → a secret/m);
 });
 
-test('another document is refused', async () => {
+test('pki convert refuses a file without a PKICatalog', async () => {
   const { code, stderr } = await convert('zone.yaml');
   assert.equal(code, 2);
   assert.match(stderr, /expected "promenade\/PKICatalog\/v1"/);

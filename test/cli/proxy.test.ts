@@ -1,6 +1,6 @@
 /**
- * Outbound clients behind a forward proxy. The proxy answers for names below `.test` itself and connects to nothing but this
- * file's own server, so a request for such a name succeeds only through it.
+ * Tests outbound clients behind a forward proxy. The proxy routes `.test` names to this file's own server and connects
+ * to nothing else, so a request for such a name succeeds only if it uses the proxy.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -38,7 +38,7 @@ import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 const HOST = 'outside.test';
 const root = makeRoot(machineConfig('border'));
 const servers: Server[] = [];
-/** What the proxy was asked, and what reached a server. */
+/** The requests that the proxy received, and those that reached a server. */
 let proxied: string[];
 let served: string[];
 let proxyUrl: string;
@@ -49,7 +49,7 @@ const STS_ANSWER = (action: string, result: string): string =>
   `<${action}Response><${action}Result>${result}</${action}Result></${action}Response>`;
 const KEYS = { accessKeyId: 'AKIAEXAMPLE', secretAccessKey: 'secret' };
 
-const answer: RequestListener = (request, response) => {
+const respond: RequestListener = (request, response) => {
   const { pathname } = new URL(request.url ?? '', 'http://any');
   let body = '';
   request.on('data', (part: Buffer) => (body += part.toString()));
@@ -85,13 +85,13 @@ before(async () => {
   ca = authority.certificatePem;
   setDefaultCACertificates([ca]);
   const tlsPort = await listen(
-    createTlsServer(await serverPair(root.files, authority, [HOST, `*.${HOST}`]), answer),
+    createTlsServer(await serverPair(root.files, authority, [HOST, `*.${HOST}`]), respond),
   );
-  const plainPort = await listen(createServer(answer));
+  const plainPort = await listen(createServer(respond));
   directUrl = `http://127.0.0.1:${plainPort}`;
   const proxy = createServer((request, response) => {
     proxied.push(`${request.method} ${request.url}`);
-    answer(request, response);
+    respond(request, response);
   }).on('connect', (request, socket) => {
     const [, credentials = ''] = request.headers['proxy-authorization']?.split(' ') ?? [];
     proxied.push(`CONNECT ${request.url} ${atob(credentials)}`.trim());
@@ -139,7 +139,7 @@ test('notifications go through the proxy, with its credentials, and to loopback 
   assert.deepEqual(served, ['POST /a', 'POST /b', 'POST /c']);
 });
 
-test('a download of a recipe decides again after a redirect', async () => {
+test('a recipe download re-evaluates the proxy rules after a redirect', async () => {
   const cache = root.files.at('/cache');
   const sha256 = createHash('sha256').update('file').digest('hex');
   const means = { cache, hashes: await FileHashes.open(cache) };
@@ -155,7 +155,7 @@ test('a download of a tool follows the same rules, and falls back to http_proxy'
   const tool = releasePackage('tool', '1', () => [
     { url: `https://tools.${HOST}/redirect`, sha256, to: 'tool' },
   ]);
-  await tool.make(root.files.at('/tool'), { say: () => undefined } as unknown as BuildContext);
+  await tool.make(root.files.at('/tool'), { report: () => undefined } as unknown as BuildContext);
   assert.equal(root.files.read('/tool/tool'), 'file');
   assert.deepEqual(proxied, [`CONNECT tools.${HOST}:443`]);
 });

@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { scheduleTimeouts } from '../../domain/schedules.ts';
 
 const MINUTE = 60_000;
-/** Two looks with 90 s between them for late requests, and undoing what one operation made. */
+/** Time for two leftover checks 90 s apart, which catch in-flight requests, and for undoing one operation. */
 const CLEANING_MS = 4 * MINUTE;
 
-test('an operation of a schedule has time to clean up before it is ended, and is ended before the next begins', () => {
+test('a scheduled operation has time to clean up before its run timeout, which expires before the next run', () => {
   for (const everyMs of [10 * MINUTE, 60 * MINUTE, 24 * 60 * MINUTE]) {
     const { limitMs, runMs } = scheduleTimeouts(everyMs);
     assert.ok(limitMs >= MINUTE, `${everyMs}: ${limitMs}`);

@@ -1,4 +1,4 @@
-/** How `zonewright worker`, `zonewright zone-proxy` and their scripts fail to start. */
+/** Tests the startup errors of `zonewright worker`, `zonewright zone-proxy` and their scripts. */
 import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ function runScript(
   return spawnSync(process.execPath, [file, ...args], { env: { ...process.env, ...env }, encoding: 'utf8' });
 }
 
-test('a worker that cannot reach Temporal says exactly what the command line says', async (t) => {
+test('a worker that cannot reach Temporal prints the same error as other commands', async (t) => {
   const { env } = freshPerson(t);
   useTemporal(env, '127.0.0.1:1');
   const expected = await zonewright(['workers', 'versions'], { env });

@@ -18,12 +18,12 @@ const written = (name: string, text: string): string => {
 };
 const GOOD = 'web: {containers: [{name: web, image: "web:1", port: 80}]}\n';
 
-suite('zonewright service, before anybody is asked', () => {
+suite('input checks of zonewright service', () => {
   after(() => rmSync(folder, { recursive: true, force: true }));
 
   for (const [name, args, message] of [
     [
-      'a file that is not there',
+      'a missing file',
       ['plan', 'nowhere.yml'],
       /Cannot use the services\n.*nowhere\.yml" — expected a file that exists/,
     ],
@@ -33,32 +33,32 @@ suite('zonewright service, before anybody is asked', () => {
       /web\.num_instance: 2 — expected no such key; did you mean "num_instances"\?/,
     ],
     [
-      'no instances',
+      'an instance count of zero',
       ['apply', written('b.yml', GOOD.replace('{c', '{num_instances: 0, c')), '--yes'],
       /num_instances: 0 — expected "all" or a whole number/,
     ],
-    ['a key twice', ['plan', written('c.yml', `${GOOD}${GOOD}`)], /line 2: .* — expected each key once/],
+    ['a duplicate key', ['plan', written('c.yml', `${GOOD}${GOOD}`)], /line 2: .* — expected each key once/],
     [
-      'a roll to nothing',
+      'a roll without --image or --file',
       ['roll', 'zone03', 'web', '--yes'],
-      /Cannot roll "web": nothing says to what\n {2}expected: --image or --file/,
+      /Cannot roll "web": no image or file is specified\n {2}expected: --image or --file/,
     ],
     [
-      'a service that the file does not have',
+      'a service that is not in the file',
       ['roll', 'zone03', 'wbe', '--file', written('d.yml', GOOD)],
       /Cannot find service "wbe"[^]*did you mean "web"\?/,
     ],
     [
-      'half a batch',
+      'a fractional batch size',
       ['apply', written('e.yml', GOOD), '--batch', '1.5'],
       /Expected a whole number of at least 1/,
     ],
     [
-      'an unknown answer to failures',
+      'an unknown --on-failure value',
       ['apply', written('f.yml', GOOD), '--on-failure', 'pray'],
       /--on-failure: "pray" — expected one of ask, roll-back, keep/,
     ],
-    ['no sandbox', ['list'], /Cannot tell which context to use/],
+    ['a command without a context', ['list'], /Cannot tell which context to use/],
   ] as const) {
     test(`${name} is refused with exit code 2`, async (t) => {
       const { code, stderr } = await ranAs(freshPerson(t).env, 'service', ...args);
@@ -67,7 +67,7 @@ suite('zonewright service, before anybody is asked', () => {
     });
   }
 
-  test('--image names a container where there are several', () => {
+  test('--image must name a container if the service has several', () => {
     const file = {
       web: {
         containers: [
@@ -82,7 +82,7 @@ suite('zonewright service, before anybody is asked', () => {
     );
     assert.deepEqual(images, ['app:1', 'registry.example.com:5000/cache:2']);
     for (const [given, message] of [
-      ['cache:2', /<container>=<image>, of the containers app, cache/],
+      ['cache:2', /<container>=<image>, where <container> is one of app, cache/],
       ['cahce=cache:2', /did you mean "cache"\?/],
       ['app=App', /the name of a container image/],
     ] as const)

@@ -1,4 +1,4 @@
-/** `monitoring_endpoints` as a real Prometheus follows them: it is told whom to ask, and asks as a service of the zone. */
+/** Tests `monitoring_endpoints` with a real Prometheus, which discovers targets and scrapes them with mutual TLS. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -33,7 +33,7 @@ import { ToyOperations } from './toy-operations.ts';
 const CREATED = '2026-02-01T11:00:00.000Z';
 const BUCKET = 'targets-store';
 
-test('Prometheus asks each instance by its name and is known to it; one that is not there is missed', async (t) => {
+test('Prometheus scrapes each instance by name with a client certificate, and marks a missing one as down', async (t) => {
   const [toys, cloud, authorities] = await Promise.all([
     ToyOperations.open(),
     startCloud(),
@@ -45,7 +45,7 @@ test('Prometheus asks each instance by its name and is known to it; one that is 
   const web = recordedService('web', { num_instances: 2, monitoring_endpoints: [{ port: 9100 }] });
   const written = { ...emptyRecord('zone03', CREATED, CREATED), services: { web } };
   const zone = activeZone({}, CREATED);
-  // Who its workers are makes no difference here.
+  // Worker nodes are irrelevant to this test.
   const manifest = { ...zone, made: zone.made.filter(({ kind }) => kind !== 'node-admission') };
   for (const [Key, document] of [
     [manifestKey('zone03'), manifest],
@@ -89,7 +89,7 @@ interface Pair {
   readonly key: string;
 }
 
-/** What a service finds in its credentials: made as machines and their signer do. */
+/** Issues a service's certificate and key in the same way as a machine and its signer. */
 function pairOf(authorities: Authorities, service: string, side: 'client' | 'server'): Pair {
   const { service_credentials: wanted } = serviceSchema.parse({ service_credentials: [{ name: service }] });
   const { instanceId, privateIp } = nodeFacts();
@@ -113,7 +113,7 @@ function pairFiles(t: TestContext, authorities: Authorities, service: string, si
   return { ca: join(folder, 'ca'), cert: join(folder, 'cert'), key: join(folder, 'key') };
 }
 
-/** Instance 1 of `web`; and in place of the zone's names a proxy, which knows nobody else. */
+/** Starts instance 1 of `web`, and a proxy that replaces the zone's DNS and resolves only that instance. */
 async function instances(t: TestContext, authorities: Authorities) {
   const callers = new Set<string>();
   const names = new Set<string>();
@@ -132,14 +132,14 @@ async function instances(t: TestContext, authorities: Authorities) {
   proxy.on('connect', ({ url = '' }, socket) => {
     names.add(url);
     if (!url.startsWith('1.web.')) return void socket.end('HTTP/1.1 502 Unknown\r\n\r\n');
-    const there = connect(port, '127.0.0.1', () => socket.write('HTTP/1.1 200 OK\r\n\r\n'));
-    socket.pipe(there).pipe(socket);
+    const upstream = connect(port, '127.0.0.1', () => socket.write('HTTP/1.1 200 OK\r\n\r\n'));
+    socket.pipe(upstream).pipe(socket);
     for (const [one, other] of [
-      [socket, there],
-      [there, socket],
+      [socket, upstream],
+      [upstream, socket],
     ] as const)
       one.on('error', () => other.destroy());
-    t.after(() => there.destroy());
+    t.after(() => upstream.destroy());
   });
   return { callers, names, proxy: `http://127.0.0.1:${await listen(t, proxy)}` };
 }
@@ -151,7 +151,7 @@ async function listen(t: TestContext, server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Runs it, and returns how it is asked: values by the instances that they are of. */
+/** Starts Prometheus, and returns a query function whose results are keyed by instance. */
 async function startPrometheus(t: TestContext, scrape: object) {
   const folder = temporary(t);
   writeFileSync(join(folder, 'prometheus.yml'), stringify({ scrape_configs: [scrape] }));

@@ -1,4 +1,4 @@
-/** An operation that asks, as it is found and understood in the Temporal UI: by its state, and by what it says of itself. */
+/** The Temporal UI can find a blocked operation by its state, and shows its question. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { freePort } from '../../clients/access/free-port.ts';
@@ -7,23 +7,23 @@ import { explained } from '../workflows/frame.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { ToyOperations } from './toy-operations.ts';
 
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 const skip = await skipWithout('chromium');
 
 test(
-  'an operation that asks is found and understood in the Temporal UI',
+  'the Temporal UI finds an operation by state and shows its open question',
   { skip, timeout: 400_000 },
   async (t) => {
     const uiPort = await freePort();
     const toys = await ToyOperations.open(uiPort);
     t.after(() => toys.close());
     const run = await toys.start({ zone: 'zone03', approval: true });
-    const { question, state } = await explained(run, (said) => said.question !== undefined);
+    const { question, state } = await explained(run, (status) => status.question !== undefined);
     const browser = await openBrowser();
     t.after(() => browser.close());
     const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(TIMEOUT_MS);
     const workflows = `http://127.0.0.1:${uiPort}/namespaces/default/workflows`;
     await page.goto(`${workflows}?query=${encodeURIComponent(`ZonewrightState = '${state}'`)}`);
     await page.getByRole('link', { name: run.id }).first().waitFor();
@@ -32,7 +32,7 @@ test(
     const details = page.frameLocator('iframe').first();
     await details.getByText(`answers: ${question!.choices.join(', ')}`).waitFor();
     await page.goto(`${workflows}/${run.id}/${runId}/history?sort=ascending`);
-    // Activities and timers say in words what they are for.
+    // Activities and timers have human-readable summaries.
     await page
       .getByText(/deadline of/)
       .first()

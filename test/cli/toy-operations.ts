@@ -1,4 +1,4 @@
-/** Toy operations on a real Temporal server, and a person whose context points to it. */
+/** Runs toy operations on a real Temporal server, and provides a CLI context that points at it. */
 import type { Client } from '@temporalio/client';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,12 +22,12 @@ export class ToyOperations {
     this.writeContext(frame.env.address);
   }
 
-  /** @param uiPort where the Temporal UI is to be; there is none without it */
+  /** @param uiPort port of the Temporal UI (default: no UI) */
   static async open(uiPort?: number): Promise<ToyOperations> {
     return new ToyOperations(await Frame.openReal([], undefined, undefined, uiPort));
   }
 
-  /** Environment of a person who uses these operations. */
+  /** Environment variables that select this server's context. */
   get env(): Record<string, string> {
     return {
       ZONEWRIGHT_HOME: this.#folder,

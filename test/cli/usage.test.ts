@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import project from '../../package.json' with { type: 'json' };
 import { freshPerson, zonewright } from './cli.ts';
 
-test('help lists the nouns and ends with 0', async () => {
+test('--help lists the top-level commands and exits with 0', async () => {
   const { code, stdout } = await zonewright(['--help']);
   assert.equal(code, 0);
   for (const noun of [
@@ -24,13 +24,13 @@ test('help lists the nouns and ends with 0', async () => {
   }
 });
 
-test('the version is that of the package', async () => {
+test('--version prints the package version', async () => {
   const { code, stdout } = await zonewright(['--version']);
   assert.equal(code, 0);
   assert.equal(stdout, `${project.version}\n`);
 });
 
-test('help loads no client of a cloud, a cluster or Temporal, and no schema: it is there at once', () => {
+test('--help loads no AWS, Kubernetes or Temporal client and no schema library', () => {
   const main = join(import.meta.dirname, '../../clients/cli/main.ts');
   const printed = execFileSync(
     process.execPath,
@@ -47,7 +47,7 @@ test('help loads no client of a cloud, a cluster or Temporal, and no schema: it 
   assert.deepEqual(heavy, []);
 });
 
-test('an unknown noun is refused with the one that was meant', async () => {
+test('an unknown command is refused with a suggestion', async () => {
   const { code, stdout, stderr } = await zonewright(['sandox']);
   assert.equal(code, 2);
   assert.equal(stdout, '');
@@ -55,7 +55,7 @@ test('an unknown noun is refused with the one that was meant', async () => {
   assert.match(stderr, /Did you mean sandbox\?/);
 });
 
-test('an unknown verb is refused with the one that was meant', async () => {
+test('an unknown subcommand is refused with a suggestion', async () => {
   const { code, stderr } = await zonewright(['sandbox', 'stauts']);
   assert.equal(code, 2);
   assert.match(stderr, /^error: unknown command 'stauts'/);
@@ -71,7 +71,7 @@ test('a missing argument and an unknown option are usage errors', async () => {
   assert.match(unknown.stderr, /^error: unknown option '--jsn'/);
 });
 
-test('what would need an answer is refused without a terminal', async (t) => {
+test('a command that needs confirmation is refused without a terminal', async (t) => {
   const { env } = freshPerson(t);
   const { code, stdout, stderr } = await zonewright(['sandbox', 'reset'], { env });
   assert.equal(code, 2);
@@ -91,7 +91,7 @@ test('with --json an error is a document on stdout, too', async (t) => {
   assert.match(String(error['message']), /^Cannot tell which context to use/);
 });
 
-test('a stack is shown only when it is asked for', async (t) => {
+test('a stack trace is shown only with ZONEWRIGHT_DEBUG', async (t) => {
   const { env } = freshPerson(t);
   const args = ['context', 'show', 'nowhere'];
   const plain = await zonewright(args, { env });
@@ -101,7 +101,7 @@ test('a stack is shown only when it is asked for', async (t) => {
   assert.equal(debugged.code, plain.code);
 });
 
-test('the command works through a link, as npm installs it', (t) => {
+test('the command works through a symbolic link, as npm installs it', (t) => {
   const { folder, env } = freshPerson(t);
   const link = join(folder, 'zonewright');
   symlinkSync(join(import.meta.dirname, '../../clients/cli/zonewright'), link);
@@ -112,7 +112,7 @@ test('the command works through a link, as npm installs it', (t) => {
   assert.equal((JSON.parse(output) as { state: string }).state, 'down');
 });
 
-test('start with a wrong file starts nothing', async (t) => {
+test('start with a missing zone file does not create a sandbox', async (t) => {
   const { folder, env } = freshPerson(t);
   const { code, stderr } = await zonewright(['start', '--file', join(folder, 'none.yaml')], { env });
   assert.equal(code, 2);

@@ -1,4 +1,4 @@
-/** What users and their programs write stays text in the terminal, the Temporal UI, Slack and pictures. */
+/** User-supplied text is escaped in the terminal, the Temporal UI, Slack and diagrams. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import stringWidth from 'string-width';
@@ -22,7 +22,7 @@ const FORGED = 'x\u001b[2J\u009b2J\r\u202e\ndecided: plan: approve (boss)';
 const SHOWN = String.raw`x\u001b[2J\u009b2J\u000d\u202e\ndecided: plan: approve (boss)`;
 const CONTROLS = /(?![\n\t])[\p{Cc}\u202e]/u;
 
-/** An operation that has this text wherever a user can put one. */
+/** Returns an explanation with this text in every field that a user controls. */
 const explanationWith = (text: string): Explanation => ({
   operation: 'create-zone03',
   type: 'CreateZone',
@@ -45,11 +45,11 @@ suite('the terminal', () => {
     assert.ok(text.includes(`\nstarted by ${SHOWN}: ${SHOWN}\n`), text);
   });
 
-  test('a cell stays in its row', () => {
+  test('a table cell with a newline stays on one row', () => {
     assert.equal(formatTable(['actor'], [[FORGED]]), `ACTOR\n${SHOWN}`);
   });
 
-  test('an unknown key stays in its line of the error', () => {
+  test('an unknown key with a newline stays on one line of the error', () => {
     assert.throws(
       () => parse(proxy, { url: 'http://proxy', [FORGED]: 1 }, 'a.yaml'),
       ({ message }: Error) => message.startsWith(`Cannot use a.yaml\n  ${SHOWN}: 1 — expected no such key`),
@@ -59,8 +59,8 @@ suite('the terminal', () => {
   test('a log entry keeps its tabs, and its further lines are indented', async () => {
     const printed: string[] = [];
     const output = { json: false, line: (line: string) => void printed.push(line) } as Output;
-    await showLines(output, 'zone03', { follow: true }, async (heard) =>
-      heard({ at: AT, from: 'web@1', text: '\u001b[31m\ta\nb\r' }),
+    await showLines(output, 'zone03', { follow: true }, async (onLine) =>
+      onLine({ at: AT, from: 'web@1', text: '\u001b[31m\ta\nb\r' }),
     );
     assert.deepEqual(printed, ['2030-01-01T00:00:00 web@1  \\u001b[31m\ta\n  b']);
   });
@@ -118,7 +118,7 @@ suite('Markdown for the Temporal UI', () => {
     ['a\n\n- you can: approve', 'a  - you can: approve'],
     ['max_unavailable of web-1 (zone03)', 'max_unavailable of web-1 (zone03)'],
   ] as const)
-    test(`${JSON.stringify(reason)} is text`, () => {
+    test(`${JSON.stringify(reason)} is rendered literally`, () => {
       const paused = { by: 'ada', since: AT, reason };
       const text = explanationText({ ...explanationWith('a'), headline: reason, waits: [], paused });
       assert.equal(text, `**waiting** — ${shown}\n\n- paused by ada at ${AT}: ${shown}`);
@@ -151,7 +151,7 @@ suite('pictures', () => {
     );
   });
 
-  test('a wide character takes the room of two', () => {
+  test('a wide character is two columns wide', () => {
     assert.equal(textWidth('日本', 12), textWidth('abcd', 12));
   });
 });
@@ -170,7 +170,7 @@ suite('--grep', () => {
     }
   });
 
-  test('(?i) ignores case where the client matches lines itself', () => {
+  test('(?i) ignores case when the client filters lines itself', () => {
     assert.deepEqual(
       ['(?i)error', 'error'].map((one) => grepExpression(one).test('An ERROR')),
       [true, false],

@@ -1,4 +1,4 @@
-/** What holds for every command there is, and what each exit code means. */
+/** Tests the behaviour that all commands share, and the exit codes. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,13 +18,13 @@ const wordsTo = (command: Command): string[] =>
 const all = flattenCommands(buildProgram());
 const verbs = all.filter(({ commands }) => commands.length === 0);
 
-/** Enough words for the arguments that a command must have. */
+/** Returns placeholder values for a command's required arguments. */
 const argumentsOf = (command: Command): string[] =>
   command.registeredArguments
     .filter(({ required }) => required)
     .map(({ argChoices }) => argChoices?.[0] ?? 'none');
 
-suite('every command', () => {
+suite('every command prints its help and refuses an unknown option', () => {
   for (const command of all) {
     const words = wordsTo(command);
     test(`${['zonewright', ...words].join(' ')}`, async () => {
@@ -41,7 +41,7 @@ suite('every command', () => {
   }
 });
 
-suite('a command without what it must have', () => {
+suite('a missing required argument is a usage error', () => {
   for (const command of verbs.filter((one) => argumentsOf(one).length > 0)) {
     const words = wordsTo(command);
     test(words.join(' '), async () => {
@@ -52,17 +52,17 @@ suite('a command without what it must have', () => {
   }
 });
 
-/** Commands that need no context, or begin with a file. */
-const AT_HOME = /^(help|completion|init|start|slack|sandbox|toolchain|context (list|use))/;
+/** Commands that need no context, or that read a file first. */
+const WITHOUT_CONTEXT = /^(help|completion|init|start|slack|sandbox|toolchain|context (list|use))/;
 
-test('a command without a context says so, before it does anything', async (t) => {
+test('every command reports a missing context before it does anything', async (t) => {
   const { env } = freshPerson(t);
   const before = { ...process.env };
   t.after(() => (process.env = before));
   Object.assign(process.env, env);
   for (const command of verbs) {
     const words = wordsTo(command);
-    if (AT_HOME.test(words.join(' '))) continue;
+    if (WITHOUT_CONTEXT.test(words.join(' '))) continue;
     const yes = command.options.some(({ long }) => long === '--yes') ? ['--yes'] : [];
     const { code, stderr, document } = await ran(...words, ...argumentsOf(command), ...yes, '--json');
     assert.equal(code, 2, `${words.join(' ')}: ${stderr}`);
@@ -72,7 +72,7 @@ test('a command without a context says so, before it does anything', async (t) =
 });
 
 suite('exit codes', () => {
-  const stopped: Record<FailureType, number> = {
+  const exitCodes: Record<FailureType, number> = {
     InvalidInput: 2,
     Conflict: 3,
     GateFailed: 3,
@@ -88,11 +88,11 @@ suite('exit codes', () => {
     Leftover: 1,
     Broken: 1,
   };
-  for (const [type, code] of Object.entries(stopped))
-    test(`a command that stops by ${type}: ${code}`, () =>
+  for (const [type, code] of Object.entries(exitCodes))
+    test(`a command that fails with ${type} exits with ${code}`, () =>
       assert.equal(describeError(new ZonewrightError(type as FailureType, 'x')).exitCode, code));
 
-  test('a command that says its own', () => {
+  test('a client error keeps its own exit code, and an unexpected error exits with 1', () => {
     assert.equal(describeError(new InvalidInput('x', [])).exitCode, 2);
     for (const code of Object.values(EXIT))
       assert.equal(describeError(new ClientError(code, 'x')).exitCode, code);
@@ -109,14 +109,14 @@ suite('exit codes', () => {
   for (const [what, outcome, options, code] of [
     ['is done', { operation: 'x', state: 'done', result: 1 }, {}, 0],
     ['is detached', { operation: 'x', state: 'running' }, { detach: true }, 0],
-    ['still runs when --wait is over', { operation: 'x', state: 'running' }, { wait: 1 }, 4],
+    ['is still running when --wait expires', { operation: 'x', state: 'running' }, { wait: 1 }, 4],
     ['failed', failed('MachineFailed'), {}, 1],
     ['was aborted', failed('Aborted'), {}, 1],
     ['refused its input', failed('InvalidInput'), {}, 2],
     ['was declined', failed('Declined'), {}, 3],
-    ['was in the way of another', failed('Conflict'), {}, 3],
+    ['conflicted with another', failed('Conflict'), {}, 3],
   ] as const)
-    test(`an operation that ${what}: ${code}`, () =>
+    test(`the command exits with ${code} if the operation ${what}`, () =>
       assert.equal(reportOutcome(silent, outcome, options, String), code));
 });
 
@@ -129,6 +129,6 @@ test('every format of --json is documented', () => {
   assert.deepEqual(
     formats.filter((format) => !page.includes(`\`${format}\``)),
     [],
-    'else: node schema/generate.ts',
+    'to update it: node schema/generate.ts',
   );
 });

@@ -1,4 +1,4 @@
-/** A server that hears notifications as somebody else's program would: it takes none that is not signed. */
+/** A webhook server that records notifications and rejects any without a valid signature. */
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -25,18 +25,18 @@ export class WebhookReceiver {
     this.settings = { url: `http://127.0.0.1:${port}/hook`, secret: 'HOOK_SECRET' };
   }
 
-  /** @param answers to the first requests: a status, or none at all; then 204 */
+  /** @param answers HTTP statuses for the first requests, or `silence` for no response; later requests get 204 */
   static async open(t: TestContext, answers: readonly (number | 'silence')[] = []): Promise<WebhookReceiver> {
     const left = [...answers];
     const server = createServer((request, response) => {
-      void text(request).then((said) => {
+      void text(request).then((payload) => {
         const [id, seconds, signed] = ['id', 'timestamp', 'signature'].map((name) =>
           String(request.headers[`webhook-${name}`]),
         );
-        const expected = createHmac('sha256', KEY).update(`${id}.${seconds}.${said}`).digest('base64');
+        const expected = createHmac('sha256', KEY).update(`${id}.${seconds}.${payload}`).digest('base64');
         if (signed !== `v1,${expected}` || Math.abs(Date.now() / 1_000 - Number(seconds)) > 60)
           return response.writeHead(401).end();
-        receiver.heard.push({ id: String(id), text: said, body: JSON.parse(said) as Heard['body'] });
+        receiver.heard.push({ id: String(id), text: payload, body: JSON.parse(payload) as Heard['body'] });
         const answer = left.shift() ?? 204;
         return answer === 'silence' ? response : response.writeHead(answer).end();
       });
@@ -46,7 +46,7 @@ export class WebhookReceiver {
     t.after(() => {
       server.close();
       server.closeAllConnections();
-      assert.deepEqual(left, [], 'every answer was given');
+      assert.deepEqual(left, [], 'every planned response was used');
     });
     return receiver;
   }

@@ -1,4 +1,4 @@
-/** What is shown on terminals of 60, 80 and 120 columns: no line is longer, no id is cut, and a mark says what is. */
+/** On terminals of 60, 80 and 120 columns, lines fit, ids stay whole, and truncated text is marked. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { formatTable } from '../../clients/terminal/output.ts';
@@ -7,15 +7,25 @@ import { renderFrame } from '../../clients/terminal/screen.ts';
 import type { StepView } from '../../domain/explain.ts';
 
 const AT = '2026-11-22T17:37:25';
-const SAYS = 'asks: worker-1 is not drained in time: default/web-g1-1: The disruption budget web needs 3';
+const HEADLINE =
+  'asks: worker-1 was not drained in time: default/web-g1-1: The disruption budget web needs 3';
 const TABLES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   'op list': [
-    ['id', 'type', 'zone', 'state', 'actor', 'started (UTC)', 'took', 'says'],
-    ['remove-zone05-worker-1', 'NodeRemove', 'zone05', 'blocked', 'alice@example.com', AT, '5 min 3 s', SAYS],
+    ['id', 'type', 'zone', 'state', 'actor', 'started (UTC)', 'took', 'status'],
+    [
+      'remove-zone05-worker-1',
+      'NodeRemove',
+      'zone05',
+      'blocked',
+      'alice@example.com',
+      AT,
+      '5 min 3 s',
+      HEADLINE,
+    ],
     ['etcd-backup-zone05.c2ca84dc', 'EtcdBackupRestore', 'zone05', 'done', 'schedule', AT, '6 s', ''],
   ],
   'zone list': [
-    ['zone', 'domain', 'state', 'image', 'parts', 'changed (UTC)'],
+    ['zone', 'domain', 'state', 'image', 'resources', 'changed (UTC)'],
     ['zone03', 'zone03.dev.zonewright.test', 'active', 'ami-0123456789abcdef0', '61', AT],
   ],
   'zone show --parts': [
@@ -60,7 +70,7 @@ const TABLES: Readonly<Record<string, readonly (readonly string[])[]>> = {
       '4.1 MB',
       '2 h',
       AT,
-      'nothing: the next proven one removes it',
+      'no rule: deleted after the next proven backup',
     ],
   ],
   'schedule list': [
@@ -68,7 +78,7 @@ const TABLES: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ['etcd-backup-zone05', 'EtcdBackupRestore', 'zone05', '1 h', AT, AT],
   ],
   'workers versions': [
-    ['version', 'state', 'first seen', 'which means'],
+    ['version', 'state', 'first seen', 'meaning'],
     ['0.1.0-8f1c2ab0', 'draining', '2026-11-22 17:37', 'has open operations: keep its workers'],
   ],
   'sandbox status': [
@@ -77,25 +87,25 @@ const TABLES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
 };
 
-/** Words that are whole wherever they stand: one that is broken names nothing. */
+/** Returns the cells without spaces. These are ids, which are useless if truncated. */
 const idsIn = (cells: readonly string[]): string[] => cells.filter((cell) => !cell.includes(' '));
 
-function fits(lines: readonly string[], width: number): void {
+function assertFits(lines: readonly string[], width: number): void {
   for (const line of lines) assert.ok(line.length <= width, `${line.length} characters: ${line}`);
 }
 
 for (const width of [60, 80, 120])
   suite(`${width} columns`, () => {
     for (const [command, [head = [], ...rows]] of Object.entries(TABLES))
-      test(command, () => {
+      test(`the table of "${command}" fits`, () => {
         const text = formatTable(head, rows, width);
-        fits(text.split('\n'), width);
+        assertFits(text.split('\n'), width);
         for (const id of idsIn(rows.flat())) assert.ok(text.includes(id), `"${id}" in\n${text}`);
         for (const cell of rows.flat())
           assert.ok(text.includes(cell) || text.includes('…'), `"${cell}" in\n${text}`);
       });
 
-    test('an operation that is followed', () => {
+    test('the live view of an operation fits', () => {
       const begun = { startedAt: `${AT}Z` };
       const ended = { ...begun, endedAt: '2026-11-22T17:37:36Z' };
       const steps: StepView[] = [
@@ -123,7 +133,7 @@ for (const width of [60, 80, 120])
       ];
       const question = {
         id: 'q1',
-        text: SAYS,
+        text: HEADLINE,
         choices: ['wait', 'skip-budgets', 'terminate', 'abort'],
         default: 'abort',
         deadline: '2026-11-23T17:37:25Z',
@@ -132,7 +142,7 @@ for (const width of [60, 80, 120])
         operation: 'remove-zone05-worker-1',
         type: 'NodeRemove',
         state: 'blocked',
-        headline: SAYS,
+        headline: HEADLINE,
         actor: 'alice',
         reason: '',
         startedAt: `${AT}Z`,
@@ -148,16 +158,16 @@ for (const width of [60, 80, 120])
         width,
         height: 40,
       });
-      fits(lines, width);
+      assertFits(lines, width);
       const text = lines.join('\n');
       assert.match(text, /i-092707562825a03fd$/m);
       assert.match(text, /rtb-0123456789abcdef0$/m);
-      const said = text.replaceAll(/\n +/g, ' ');
+      const unwrapped = text.replaceAll(/\n +/g, ' ');
       for (const whole of [
-        SAYS,
+        HEADLINE,
         'op decide remove-zone05-worker-1 <wait|skip-budgets|terminate|abort>',
         ': abort',
       ])
-        assert.ok(said.includes(whole), `"${whole}" in\n${text}`);
+        assert.ok(unwrapped.includes(whole), `"${whole}" in\n${text}`);
     });
   });

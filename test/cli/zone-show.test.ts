@@ -1,4 +1,4 @@
-/** What `zone show` and `node list` say of a zone that lives, and of one of which parts do not answer. */
+/** Tests `zone show` and `node list` for a healthy zone, and for one whose components do not respond. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Documents } from '../../clients/terminal/documents.ts';
@@ -28,13 +28,13 @@ async function run(...args: string[]): Promise<string> {
 const show = async (): Promise<Documents['zone/1']> =>
   JSON.parse(await run('zone', 'show', 'zone03', '--json')) as Documents['zone/1'];
 
-test('a zone that lives is healthy; its addresses, machines, services and backups are told', async () => {
+test('zone show prints the health, addresses, machines, services and backups of a running zone', async () => {
   const text = await run('zone', 'show', 'zone03');
   for (const line of [
     /^zone03\.prod\.example\.com: active, healthy$/m,
     /^versions +Kubernetes 1\.36\.3, etcd 3\.7\.3, image ami-/m,
-    /^reached at +border\.zone03\.prod\.example\.com \(203\.0\.113\.1\), TCP 80, 443$/m,
-    /^leaves by +203\.0\.113\.1$/m,
+    /^ingress +border\.zone03\.prod\.example\.com \(203\.0\.113\.1\), TCP 80, 443$/m,
+    /^egress +203\.0\.113\.1$/m,
     /^backup +latest, .* ago, unproven$/m,
     /^proven +proven, .* ago$/m,
     /^worker-0 +i-[0-9a-f]+ +running +ready +1 +t3\.small/m,
@@ -42,12 +42,12 @@ test('a zone that lives is healthy; its addresses, machines, services and backup
     /^web +web@1…2 +2 of 2 +8f1c2ab0 +http:\/\/border\.zone03\.prod\.example\.com\/web\/ http:\/\/shop\.example\.com\//m,
   ])
     assert.match(text, line);
-  assert.doesNotMatch(text, /network\/vpc|wrong:|unknown/);
+  assert.doesNotMatch(text, /network\/vpc|problems:|unknown/);
   assert.match(await run('zone', 'show', 'zone03', '--parts'), /^network\/vpc +vpc +id-of-network\/vpc$/m);
   assert.match(await run('zone', 'show', 'zone03', '--svg'), /^<svg [^]*>web@2<[^]*<\/svg>$/m);
 });
 
-test('a question is shown with its answers; looking at a zone is no operation', async () => {
+test('zone show prints an open question with its choices, and does not list its own query as an operation', async () => {
   const asking = await toys.start({ zone: 'zone03', approval: true });
   await explained(asking, ({ question }) => question !== undefined);
   const text = await run('zone', 'show', 'zone03');
@@ -60,7 +60,7 @@ test('a question is shown with its answers; looking at a zone is no operation', 
   await asking.handle.terminate();
 });
 
-test('node list says what Kubernetes finds: not ready, cordoned, pods', async () => {
+test('node list shows readiness, cordons and pod counts from Kubernetes', async () => {
   const node = zone.nodeOf('worker-1');
   await zone.api.core.patchNode({ name: node, body: { spec: { unschedulable: true } } });
   await zone.report(node, 'False');
@@ -73,16 +73,19 @@ test('node list says what Kubernetes finds: not ready, cordoned, pods', async ()
   await zone.report(node, 'True');
 });
 
-test('whoever does not answer is named in a line of its own, and the rest is shown', async () => {
+test('zone show reports each unavailable source on its own line, and still shows the rest', async () => {
   await zone.stopCluster();
   const withoutApi = await run('zone', 'show', 'zone03');
   assert.match(withoutApi, /: active, unhealthy$/m);
   assert.match(withoutApi, /^Kubernetes +unknown: .*the API server/m);
   assert.match(withoutApi, /^web +web@1…2 +\? of 2 /m);
   await zone.stopWorkers();
-  const [{ health, unseen }] = [await show()];
+  const { health, unseen } = await show();
   assert.equal(health, 'unknown');
-  assert.match(unseen.map(({ what, because }) => `${what}: ${because}`).join(), /^Kubernetes: No worker/);
+  assert.match(
+    unseen.map(({ what, because }) => `${what}: ${because}`).join(),
+    /^Kubernetes: No Temporal worker/,
+  );
   zone.useBy(toys, '127.0.0.1:1');
   const alone = await run('node', 'list', 'zone03');
   assert.match(alone, /^worker-0 +i-[0-9a-f]+ +running /m);

@@ -51,7 +51,7 @@ const bootstrap = (...args: string[]): SpawnSyncReturns<string> =>
 const zonewright = (...args: string[]): SpawnSyncReturns<string> =>
   spawnSync(inClone('clients/cli/zonewright'), args, { encoding: 'utf8', env });
 
-/** Leaves what a plain `npm ci` leaves. */
+/** Creates the files that a plain `npm ci` would. */
 function installByHand(): void {
   mkdirSync(inClone('node_modules'));
   symlinkSync(join(ROOT, 'node_modules/esbuild'), inClone('node_modules/esbuild'));
@@ -62,7 +62,7 @@ function installByHand(): void {
 const fakeNode = (version: string, body: string): string =>
   script('other/node', `[ "$1" = --version ] && echo ${version} && exit\n${body}`);
 
-/** Makes the real Node say that it is Node 20, and gives the checkout an `obtainNode` with this body. */
+/** Makes the real Node report version 20, and gives the checkout an `obtainNode` with this body. */
 function pretendNode20(obtainBody: string): void {
   const preload = write('old.cjs', `Object.defineProperty(process, 'version', { value: 'v20.20.2' });`);
   env['NODE_OPTIONS'] = `--require "${preload}" --no-experimental-strip-types`;
@@ -131,7 +131,7 @@ test('missing development packages are installed by an npm script, and do not ma
   assert.deepEqual(linesOf('npm-calls'), ['ci']);
 });
 
-test('an npm script says in a sentence that npm failed, with exit code 2, and tries again next time', () => {
+test('an npm script reports a failed install with exit code 2, and retries on the next run', () => {
   script('path/npm', 'exit 9');
   const { status, stderr } = bootstrap('0');
   assert.equal(status, 2);
@@ -146,7 +146,10 @@ test('an npm script never installs into the packages of another checkout', () =>
   symlinkSync(inClone('others'), inClone('node_modules'));
   const { status, stderr } = bootstrap('0');
   assert.equal(status, 2);
-  assert.match(stderr, /node_modules" is a link; remove it, or run npm ci where it leads/);
+  assert.match(
+    stderr,
+    /node_modules" is a symbolic link; remove it, or run npm ci in the checkout it points to/,
+  );
   assert.deepEqual(linesOf('npm-calls'), []);
 });
 
@@ -180,7 +183,7 @@ test('the command works through relative and absolute links where readlink has n
   assert.deepEqual({ stdout, stderr }, { stdout: 'piped', stderr: '' });
 });
 
-test('ZONEWRIGHT_NODE goes before the running Node, and the command leaves no wrapper process', () => {
+test('ZONEWRIGHT_NODE takes precedence over the running Node, and the command leaves no wrapper process', () => {
   installByHand();
   env['ZONEWRIGHT_NODE'] = fakeNode('v24.21.0', 'echo "chosen $2 $PPID"');
   assert.equal(zonewright('argument').stdout, `chosen argument ${process.pid}\n`);
@@ -218,7 +221,7 @@ test('on Node 20 another Node is obtained once, and again after it was deleted f
   assert.equal(linesOf('toolchain/calls').length, 2);
 });
 
-test('when no Node can be obtained, the command gives the cause and the way out, without a stack trace', () => {
+test('if no Node can be obtained, the command prints the cause and a fix, without a stack trace', () => {
   installByHand();
   pretendNode20(`throw new Error('the download was refused');`);
   const { status, stderr } = zonewright('0');

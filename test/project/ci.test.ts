@@ -21,19 +21,19 @@ function ci(t: TestContext, check: string, tests: string): { status: number | nu
   return { status, last: stdout.trimEnd().split('\n').at(-1) ?? '' };
 }
 
-test('check and test are summed in the last line', (t) => {
+test('the last line of .ci/run adds up the totals of check and test', (t) => {
   const { status, last } = ci(t, "echo '3 passed, 0 failed'", "echo noise; echo '39 passed, 0 failed'");
   assert.equal(last, '42 passed, 0 failed');
   assert.equal(status, 0);
 });
 
-test('a failure in either fails', (t) => {
+test('a failed check fails the run', (t) => {
   const { status, last } = ci(t, "echo '3 passed, 1 failed'; exit 1", "echo '39 passed, 0 failed'");
   assert.equal(last, '42 passed, 1 failed');
   assert.notEqual(status, 0);
 });
 
-test('what ends without totals, or badly in spite of good ones, counts as failed', (t) => {
+test('a script that prints no totals, or exits with an error despite passing totals, counts as failed', (t) => {
   const crashed = ci(t, "echo '3 passed, 0 failed'", 'exit 7');
   assert.equal(crashed.last, '3 passed, 1 failed');
   assert.notEqual(crashed.status, 0);
@@ -42,7 +42,7 @@ test('what ends without totals, or badly in spite of good ones, counts as failed
   assert.notEqual(pretending.status, 0);
 });
 
-test('nothing passed is no success', (t) => {
+test('a run in which no test passed fails', (t) => {
   const { status } = ci(t, "echo '0 passed, 0 failed'", "echo '0 passed, 0 failed'");
   assert.notEqual(status, 0);
 });

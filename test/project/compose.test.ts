@@ -22,7 +22,7 @@ import { skipWithout } from '../optional-tools.ts';
 const root = join(import.meta.dirname, '../..');
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 
-/** The compose-spec implementation leaves these to whoever runs the file. */
+/** The compose-spec validator does not check the format of durations. */
 const duration = z.string().regex(/^\d+(ms|s|m|h)$/);
 const service = z.looseObject({
   image: z.string(),
@@ -67,7 +67,7 @@ const documented = new Map(
     .map((line): [string, string] => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
 );
 
-test('every service that another waits for exists, and can become what it waits for', () => {
+test('every dependency exists and can meet its depends_on condition', () => {
   for (const [name, { depends_on: waits }] of services) {
     for (const [needed, { condition }] of Object.entries(waits)) {
       const other = compose.services[needed];
@@ -117,39 +117,39 @@ test('every volume, config, file and port that a service refers to exists', () =
   }
 });
 
-test("what comes from elsewhere is pinned to a version, and the Node image to the toolchain's", () => {
+test("third-party images are pinned, and the Node image has the toolchain's version", () => {
   for (const [name, { image, build }] of services) {
     if (build === undefined) assert.match(image, /:\d+\.\d+/, name);
   }
   assert.match(read('Dockerfile'), new RegExp(`^FROM node:${TOOLS.node.version}-`, 'm'));
 });
 
-test('what goes into the image is listed: nothing that lies beside the code, such as secrets, does', () => {
+test('.dockerignore is an allowlist, so stray files such as secrets stay out of the image', () => {
   const [all, ...rules] = read('.dockerignore')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'));
   assert.equal(all, '*');
   const taken = rules.filter((rule) => rule.startsWith('!')).map((rule) => rule.slice(1));
-  const rooms = globSync('*/**/*.ts', { cwd: root, exclude: ['node_modules', 'test', 'bench', 'docs'] });
-  const code = new Set(rooms.map((path) => path.split('/')[0] ?? ''));
+  const sources = globSync('*/**/*.ts', { cwd: root, exclude: ['node_modules', 'test', 'bench', 'docs'] });
+  const code = new Set(sources.map((path) => path.split('/')[0] ?? ''));
   assert.deepEqual(
     taken.toSorted(),
     ['package.json', 'package-lock.json', '.npmrc', 'examples', ...code].toSorted(),
   );
 });
 
-test('what runs for long has a health check; what runs once is waited for', () => {
+test('long-running services have a health check, and one-off services have a dependent', () => {
   for (const [name, { restart = '', healthcheck }] of services) {
     if (!restart.startsWith('on-failure')) assert.ok(healthcheck, `${name} has no health check`);
     else
       assert.ok(
         services.some(([, other]) => name in other.depends_on),
-        `nobody waits for ${name}`,
+        `no service depends on ${name}`,
       );
   }
 });
 
-test('each queue has its workers, checked for what they host', () => {
+test('every worker role has a service whose health check covers that role', () => {
   const hosted = services.flatMap(([, { command = [], healthcheck }]) => {
     const at = command.indexOf('--host');
     if (at < 0) return [];
@@ -160,7 +160,7 @@ test('each queue has its workers, checked for what they host', () => {
   for (const host of hosted) assert.ok(host in QUEUES);
 });
 
-test('operations are found by the attributes that are created', () => {
+test('the compose file creates exactly the search attributes that operations use', () => {
   const created = (compose.services['search-attributes']?.command ?? [])
     .join(' ')
     .matchAll(/--name (\w+) --type Keyword/g);
@@ -170,7 +170,7 @@ test('operations are found by the attributes that are created', () => {
   );
 });
 
-test('the context of the workers is one, once the variables are filled in', () => {
+test("the workers' context is valid once its variables are substituted", () => {
   const worker = compose.services['workers-aws'];
   const [mounted] = worker?.configs ?? [];
   const name = worker?.environment['ZONEWRIGHT_CONTEXT'];
@@ -183,13 +183,13 @@ test('the context of the workers is one, once the variables are filled in', () =
 });
 
 test(
-  'what Docker Compose reads its files with takes this one, and no other',
+  'the compose-spec parser accepts the file and rejects broken variants of it',
   { skip: await skipWithout('compose-spec') },
   async () => {
     const read = (file: string) => promisify(execFile)(spec, ['--format', 'json', file]);
     const spec = await obtain('compose-spec');
     const { stdout, stderr } = await read(join(root, 'docker-compose.yml'));
-    // It takes no variables from the environment, and warns of those that have no default.
+    // The parser ignores the environment, and warns about variables without a default.
     const unset = new Set(
       [...stderr.matchAll(/The \\"(\w+)\\" variable is not set/g)].map(([, name = '']) => name),
     );
@@ -218,7 +218,7 @@ test(
   },
 );
 
-test('every command of ours is one that there is, with options that it knows', async () => {
+test('every zonewright command in the file exists and uses valid options', async () => {
   const program = buildProgram();
   const ours = services.filter(([, { command = [] }]) => command[0] === 'clients/cli/main.ts');
   assert.deepEqual(ours.map(([name]) => name).toSorted(), ['metrics', 'sandbox', 'slack']);
@@ -243,7 +243,7 @@ test('every command of ours is one that there is, with options that it knows', a
   assert.deepEqual(last, ['"sandbox"', '"up"', '"--foreground"']);
 });
 
-test('the settings of the bot are whole, and where it listens is where it is asked and published', () => {
+test("the Slack bot's settings are complete, and its port matches the health check and the published port", () => {
   const { environment, secrets, configs, ports, healthcheck } =
     compose.services['slack'] ?? service.parse({ image: '' });
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
@@ -270,9 +270,9 @@ test('the settings of the bot are whole, and where it listens is where it is ask
   }
 });
 
-test('variables of containers of ours are read by our code', () => {
-  const rooms = '{clients,connections,workers,activities,domain,sandbox,toolchain}/**/*.ts';
-  const code = globSync(rooms, { cwd: root }).map(read).join('\n');
+test('the code reads every variable that is set for a zonewright container', () => {
+  const sources = '{clients,connections,workers,activities,domain,sandbox,toolchain}/**/*.ts';
+  const code = globSync(sources, { cwd: root }).map(read).join('\n');
   for (const [name, { environment, build }] of services) {
     if (build === undefined) continue;
     for (const variable of Object.keys(environment)) {
@@ -284,7 +284,7 @@ test('variables of containers of ours are read by our code', () => {
   }
 });
 
-test('only the sandbox is privileged, has the packages it needs, and its UI looks where its Temporal listens', async () => {
+test('only the sandbox is privileged, its image has the required packages, and its UI points at its Temporal', async () => {
   assert.deepEqual(
     services.filter(([, { privileged }]) => privileged).map(([name]) => name),
     ['sandbox'],
@@ -303,10 +303,10 @@ test('only the sandbox is privileged, has the packages it needs, and its UI look
   assert.match(healthcheck?.test.at(-1) ?? '', new RegExp(`127\\.0\\.0\\.1:${base + ui}'`));
 });
 
-/** How far after its first port a sandbox puts Temporal and its UI. */
+/** Returns the offsets of the Temporal and UI ports from a sandbox's base port. */
 async function portsAfterBase(): Promise<[number, number]> {
   const home = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
-  const base = 31_900; // below the ports of outgoing connections
+  const base = 31_900; // Below the ephemeral port range.
   try {
     await prepareSandbox(home, { basePort: base });
     const state = readState(home);

@@ -1,4 +1,4 @@
-/** What the docs tell people to type, and what long tests type that seldom run, is what the command line takes. */
+/** The commands in the docs and in rarely run slow tests must be valid CLI commands. */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -9,15 +9,15 @@ import { buildProgram } from '../../clients/cli/program.ts';
 const root = dirname(dirname(import.meta.dirname));
 const PAGES = ['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', 'examples/**/*.md'];
 
-/** Commands as written: in a line of their own or `in a sentence`; the table of a page escapes `|`. */
+/** Extracts commands on their own line or in inline code. Markdown tables escape `|`. */
 function commandsIn(page: string): string[] {
   const inSentences = page.matchAll(/`(?:npx )?zonewright ([^`]+)`/g);
   const ownLines = page.matchAll(/^ *(?:\$ )?(?:npx )?zonewright (.+?)(?: {2,}#.*)?$/gm);
   return [...inSentences, ...ownLines].map(([, words = '']) => words.replaceAll(String.raw`\|`, '|'));
 }
 
-/** What is wrong with a command; `a|b` stands for each, `[…]` for what may be left out. */
-function faultOf(program: Command, text: string): string | undefined {
+/** Returns what is wrong with a command, if anything. `a|b` lists alternatives, and `[…]` marks optional words. */
+function problemOf(program: Command, text: string): string | undefined {
   const words = text
     .replaceAll(/'[^']*'|"[^"]*"/g, 'TEXT')
     .replaceAll(/[[\]]/g, ' ')
@@ -34,10 +34,10 @@ function faultOf(program: Command, text: string): string | undefined {
     if (found.includes(undefined)) return `no command "${names[found.indexOf(undefined)]}"`;
     at = found.filter((command) => command !== undefined);
   }
-  return at.map((command) => faultOfArguments(command, words)).find((fault) => fault !== undefined);
+  return at.map((command) => problemOfArguments(command, words)).find((fault) => fault !== undefined);
 }
 
-function faultOfArguments(command: Command, words: readonly string[]): string | undefined {
+function problemOfArguments(command: Command, words: readonly string[]): string | undefined {
   const rest = [...words];
   let places = command.registeredArguments.some(({ variadic }) => variadic)
     ? Infinity
@@ -57,19 +57,19 @@ function faultOfArguments(command: Command, words: readonly string[]): string | 
   return undefined;
 }
 
-test('every command in the docs is one', () => {
+test('every command in the docs is valid', () => {
   const program = buildProgram();
   const documented = globSync(PAGES, { cwd: root }).flatMap((page) =>
     commandsIn(readFileSync(join(root, page), 'utf8')).map((text) => ({ page, text })),
   );
   assert.ok(documented.length > 30, `only ${documented.length} found`);
   const wrong = documented
-    .map(({ page, text }) => ({ page, text, fault: faultOf(program, text) }))
+    .map(({ page, text }) => ({ page, text, fault: problemOf(program, text) }))
     .filter(({ fault }) => fault !== undefined);
   assert.deepEqual(wrong, []);
 });
 
-/** Calls whose first words are written out; what is computed stands for some text, and what is spread ends the call. */
+/** Extracts CLI calls that start with string literals. Computed arguments become `TEXT`, and a spread ends the call. */
 function commandsCalled(code: string): string[] {
   const calls = code.matchAll(
     /\b(?:run|good|json|runCli|measured)\b[^('\n]*\(\[?\s*((?:[^()[\]']|'[^']*')+)/g,
@@ -81,19 +81,19 @@ function commandsCalled(code: string): string[] {
       .filter(Boolean);
     const first = words.findIndex((word) => word.startsWith("'"));
     const spread = words.findIndex((word) => word.startsWith('...'));
-    const said = words.slice(first, spread === -1 ? undefined : spread);
-    return first === -1 ? [] : [said.map((word) => /^'(\S+)'$/.exec(word)?.[1] ?? 'TEXT').join(' ')];
+    const args = words.slice(first, spread === -1 ? undefined : spread);
+    return first === -1 ? [] : [args.map((word) => /^'(\S+)'$/.exec(word)?.[1] ?? 'TEXT').join(' ')];
   });
 }
 
-test('every command in tests of whole zones is one', () => {
+test('every command in the zone, system and operation tests and in the benchmarks is valid', () => {
   const program = buildProgram();
   const verbs = new Set(program.commands.map((command) => command.name()));
   const called = globSync(['test/{zone,system,operations}/**/*.ts', 'bench/**/*.ts'], { cwd: root }).flatMap(
     (file) =>
       commandsCalled(readFileSync(join(root, file), 'utf8'))
         .filter((text) => verbs.has(text.split(' ')[0] ?? ''))
-        .map((text) => ({ file, text, fault: faultOf(program, text) })),
+        .map((text) => ({ file, text, fault: problemOf(program, text) })),
   );
   assert.ok(called.length > 80, `only ${called.length} found`);
   assert.deepEqual(
@@ -102,9 +102,9 @@ test('every command in tests of whole zones is one', () => {
   );
 });
 
-test('what is no command is found', () => {
+test('the check detects unknown commands, unknown options and extra arguments', () => {
   const program = buildProgram();
-  assert.match(faultOf(program, 'zone paint zone03') ?? '', /no command "paint"/);
-  assert.match(faultOf(program, 'zone destroy zone03 --softly') ?? '', /no option "--softly"/);
-  assert.match(faultOf(program, 'zone destroy zone03 zone04') ?? '', /takes no "zone04"/);
+  assert.match(problemOf(program, 'zone paint zone03') ?? '', /no command "paint"/);
+  assert.match(problemOf(program, 'zone destroy zone03 --softly') ?? '', /no option "--softly"/);
+  assert.match(problemOf(program, 'zone destroy zone03 zone04') ?? '', /takes no "zone04"/);
 });

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { format, resolveConfig } from 'prettier';
 import { jsonPage } from '../../schema/json-page.ts';
 
-test('docs/json.md says what the types say (else: node schema/generate.ts)', async () => {
+test('docs/json.md matches the types (to update it: node schema/generate.ts)', async () => {
   const path = join(import.meta.dirname, '../../docs/json.md');
   const written = await format(jsonPage(), { ...(await resolveConfig(path)), filepath: path });
   assert.equal(readFileSync(path, 'utf8'), written);

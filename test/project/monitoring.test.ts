@@ -1,4 +1,4 @@
-/** The examples for Prometheus are what it takes, and they and the page speak of the metrics that there are. */
+/** The monitoring examples must be valid, and they and the docs must refer only to existing metrics. */
 import assert from 'node:assert/strict';
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,17 +14,17 @@ const examples = join(root, 'examples/monitoring');
 
 const skip = await skipWithout('promtool');
 
-/** Those of Temporal's SDK that we speak of: https://docs.temporal.io/references/sdk-metrics */
+/** The Temporal SDK metrics that the docs mention: https://docs.temporal.io/references/sdk-metrics */
 const SDK_METRICS = ['temporal_worker_task_slots_available', 'temporal_workflow_task_execution_failed'];
 
-/** Names of metrics in files; each series of a histogram has an ending of its own. */
+/** Returns the metric names in these files, without the `_bucket` suffix of histograms. */
 const metricsIn = (...patterns: string[]): string[] => {
   const files = globSync(patterns, { cwd: root }).map((file) => readFileSync(join(root, file), 'utf8'));
   const names = files.flatMap((text) => text.match(/\b(zonewright|temporal)_[a-z_]+[a-z]/g) ?? []);
   return [...new Set(names.map((name) => name.replace(/_bucket$/, '')))].toSorted();
 };
 
-test('each metric is on the page, and alerts and dashboard are about those that there are', () => {
+test('every metric is documented, and the alerts and dashboard use only existing metrics', () => {
   const ours = metricsIn(
     'clients/metrics/*.ts',
     'activities/cloud/aws/request-metrics.ts',
@@ -41,23 +41,23 @@ test('each metric is on the page, and alerts and dashboard are about those that 
   );
 });
 
-test('Prometheus takes the examples, and alerts fire when they shall and not before', { skip }, async () => {
+test('promtool accepts the examples, and the alert rules pass their tests', { skip }, async () => {
   const promtool = await obtain('promtool');
   const check = (...args: string[]) => runCommand(promtool, args, { cwd: examples });
   assert.match(await check('check', 'config', 'prometheus.yml'), /SUCCESS: \d+ rules found/);
   assert.match(await check('test', 'rules', 'alerts-test.yml'), /SUCCESS/);
 });
 
-test('Prometheus takes what zones are monitored with', { skip }, async () => {
+test("promtool accepts the zones' monitoring configuration", { skip }, async () => {
   const cwd = join(root, 'examples/images/zone/files/monitoring');
   const promtool = await obtain('promtool');
-  // Certificates are on the border.
+  // Check only the syntax, because the certificates exist only on a border.
   const config = await runCommand(promtool, ['check', 'config', '--syntax-only', 'prometheus.yml'], { cwd });
   assert.match(config, /SUCCESS/);
   assert.match(await runCommand(promtool, ['check', 'rules', 'alerts.yml'], { cwd }), /SUCCESS: \d+ rules/);
 });
 
-test('HAProxy takes what shows the metrics of members', async (t) => {
+test("HAProxy accepts the configuration that exposes the etcd members' metrics", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-members-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const config = join(root, 'examples/images/zone/files/monitoring/members.cfg');

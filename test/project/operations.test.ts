@@ -1,4 +1,4 @@
-/** What comes with every operation: a way to disturb it, a history that must replay, a page that says how it goes. */
+/** Every operation needs a fault injection case, a recorded history for replay, and a documentation page. */
 import assert from 'node:assert/strict';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,15 +12,15 @@ import { PRESENT, recordedHistories } from '../replay/histories.ts';
 
 const types = Object.keys(operations) as OperationType[];
 const folder = join(import.meta.dirname, '../../docs/operations');
-/** Pages; the title of each names the operations that it is about. */
+/** The title of each page names the operations that it describes. */
 const pages = globSync('*.md', { cwd: folder }).map((file) => readFileSync(join(folder, file), 'utf8'));
 
-/** It does nothing but by operations that are disturbed here; `test/zone/upgrade.test.ts` kills its workers. */
-const IN_PARTS: readonly OperationType[] = ['UpgradeZone'];
+/** Operations that only run child operations, which the harness covers. `test/zone/upgrade.test.ts` kills their workers. */
+const PARENT_OPERATIONS: readonly OperationType[] = ['UpgradeZone'];
 
-test('every operation is disturbed by the harness', () => {
+test('the fault injection harness covers every operation', () => {
   const disturbed = new Set([
-    ...IN_PARTS,
+    ...PARENT_OPERATIONS,
     ...SCENARIO_TYPES,
     ...[...ZONE_ROWS, ...WORKER_ROWS, ...DIRECTOR_ROWS].flatMap(({ steps }) => steps.map(({ type }) => type)),
   ]);
@@ -31,7 +31,7 @@ test('every operation is disturbed by the harness', () => {
   );
 });
 
-test('every operation has a recorded history that ends well', () => {
+test('every operation has a recorded history of a successful run', () => {
   const recorded = new Set(recordedHistories().map(({ name }) => name));
   assert.deepEqual(
     types.filter((type) => !recorded.has(`${type}-completed`)),
@@ -40,7 +40,7 @@ test('every operation has a recorded history that ends well', () => {
   );
 });
 
-test('every operation has a page with its states and with what a failure leaves', () => {
+test('every operation has a page with a state diagram and its failure behaviour', () => {
   const lacking = types.filter((type) => {
     const about = pages.find((page) => (page.split('\n')[0] ?? '').split(/\W+/).includes(type));
     return about === undefined || !/```mermaid\nstateDiagram/.test(about) || !/fail/i.test(about);
@@ -48,18 +48,18 @@ test('every operation has a page with its states and with what a failure leaves'
   assert.deepEqual(lacking, [], 'write docs/operations/<name>.md');
 });
 
-test('the reference of operations is current (else: node docs/operations/generate.ts)', async () => {
+test('the operations reference is current (to update it: node docs/operations/generate.ts)', async () => {
   assert.equal(readFileSync(REFERENCE, 'utf8'), await referenceText());
 });
 
-test('every operation has a request of its own name, by which anybody starts it', () => {
+test('every operation has a request module with the same name', () => {
   const lacking = types
     .map((type) => type.replaceAll(/(?<=[a-z])[A-Z]/g, '-$&').toLowerCase())
     .filter((name) => !existsSync(join(import.meta.dirname, `../../clients/requests/${name}.ts`)));
   assert.deepEqual(lacking, [], 'write clients/requests/<name>.ts');
 });
 
-test('every operation that a schedule may start takes the time that the schedule leaves it', () => {
+test('every schedulable operation accepts a time limit', () => {
   const scheduled = types.filter((type) =>
     (operations[type].startedBy as readonly string[]).includes('schedule'),
   );
@@ -69,4 +69,4 @@ test('every operation that a schedule may start takes the time that the schedule
   );
 });
 
-test('what operations make is tagged with this release', () => assert.equal(RELEASE, PRESENT));
+test('resources are tagged with the current release', () => assert.equal(RELEASE, PRESENT));

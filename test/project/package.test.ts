@@ -1,6 +1,6 @@
 /**
- * What `npm pack` produces, and that it works outside of the checkout. The dependencies are links to the checkout's, so no
- * registry is needed; test/system/installed-package.test.ts installs for real.
+ * Tests the output of `npm pack`, and that it works outside the checkout. Dependencies are linked from the checkout, so
+ * no registry is needed. test/system/installed-package.test.ts does a real install.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -116,7 +116,7 @@ test('every import is a file of the package or a declared dependency, and every 
   );
 });
 
-test('assets lie beside the compiled code, with the same content and executable bits', () => {
+test('assets are packaged next to the compiled code, with the same content and executable bits', () => {
   const patterns = ['examples/**', 'toolchain/**', 'sandbox/**', 'clients/*.yaml', 'schema/*.json'];
   const assets = globSync(patterns, { cwd: SOURCES }).filter(
     (path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile(),
@@ -168,10 +168,10 @@ test('the workflow bundle is built from the package, and has the same version wh
   assert.equal(versionOf(local), versionOf(global));
 });
 
-test('the agents are bundled from the package, and run on nothing but Node', () => {
+test('the agents are bundled from the package, and need only Node to run', () => {
   const folder = call(LOCAL, 'clients/recipes/bundle-agents.js', 'bundleAgents()') as string;
   assert.ok(existsSync(join(folder, 'releases/x86_64-unknown-linux-gnu/index.node')));
-  // It ends at its configuration file, which only a zone's machines have.
+  // The agent exits when it reads its configuration file, which exists only on a zone's machines.
   const { status, stdout, stderr } = spawnSync(process.execPath, [join(folder, 'zone-worker.mjs')], {
     cwd: '/',
     env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:2' },

@@ -33,7 +33,7 @@ function write(path: string, text: string): string {
   return file;
 }
 
-/** The runner refuses to run inside a test of itself unless this is out of its sight. */
+/** Runs a test file. Node refuses to run tests from inside a test, so `NODE_TEST_CONTEXT` is unset meanwhile. */
 async function run(name: string, text: string, limitMs = 20_000): Promise<FileResult> {
   const marker = process.env['NODE_TEST_CONTEXT'];
   delete process.env['NODE_TEST_CONTEXT'];
@@ -46,7 +46,7 @@ async function run(name: string, text: string, limitMs = 20_000): Promise<FileRe
 
 const counts = ({ passed, failed, skipped }: FileResult): string => `${passed} ${failed} ${skipped}`;
 
-test('tests are counted once, whatever is around them', async () => {
+test('tests inside a suite are counted once', async () => {
   const result = await run(
     'good',
     "describe('suite', () => { test('a', () => {}); test('b', { skip: true }, () => {}); });",
@@ -55,7 +55,7 @@ test('tests are counted once, whatever is around them', async () => {
   assert.match(fileLine('x.test.ts', result), /^ok {3}x\.test\.ts {2}1 passed, 1 skipped {2}\d+ ms$/);
 });
 
-test('a failing test is named with what is around it, what it threw and what the file said', async () => {
+test("a failing test is reported with its suite, its error and the file's output", async () => {
   const result = await run(
     'bad',
     "describe('suite', () => { test('good', () => {}); test('inner', () => { console.log('noise'); assert.equal(1, 2, 'one is two'); }); });",
@@ -67,20 +67,20 @@ test('a failing test is named with what is around it, what it threw and what the
   assert.match(text, /Output of x\.test\.ts:\n {2}noise/);
 });
 
-test('a failing hook fails', async () => {
+test('a failing hook fails the file', async () => {
   const result = await run(
     'hook',
-    "describe('suite', () => { before(() => { throw new Error('no ground'); }); test('a', () => {}); });",
+    "describe('suite', () => { before(() => { throw new Error('setup failed'); }); test('a', () => {}); });",
   );
   assert.equal(result.passed, 0);
   assert.ok(result.failed >= 1);
-  assert.match(failureLines('x', result), /no ground/);
+  assert.match(failureLines('x', result), /setup failed/);
 });
 
 test('a file without tests fails', async () => {
   const result = await run('empty', '');
   assert.equal(counts(result), '0 1 0');
-  assert.match(failureLines('x', result), /holds no test/);
+  assert.match(failureLines('x', result), /has no tests/);
 });
 
 test('a file that crashes after its tests passed fails', async () => {
@@ -104,7 +104,7 @@ test('a file that hangs is stopped at its time limit', async () => {
   assert.match(failureLines('x', result), /stopped at its time limit/);
 });
 
-test('what a stopped file had started is ended with it', async () => {
+test('the child processes of a stopped file are killed too', async () => {
   const note = join(root, 'pid');
   const start = `const { spawn } = await import('node:child_process'); const { writeFileSync } = await import('node:fs');
     const child = spawn('sleep', ['600'], { stdio: 'ignore' }); writeFileSync('${note}', String(child.pid));`;
@@ -115,9 +115,9 @@ test('what a stopped file had started is ended with it', async () => {
   );
   const pid = Number(readFileSync(note, 'utf8'));
   assert.ok(pid > 0);
-  // A process that has ended is there until it is reaped.
+  // A killed process stays in /proc until it is reaped.
   const ended = async (): Promise<boolean> => {
-    for (let look = 0; look < 50; look++) {
+    for (let attempt = 0; attempt < 50; attempt++) {
       if (!existsSync(`/proc/${pid}`)) return true;
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
@@ -223,7 +223,7 @@ test('the summary lists the slowest file first, and every skipped test or suite 
   ]);
 });
 
-test('the plan adds up the estimates, those of unit tests as they run in parallel', () => {
+test('the plan adds up the estimates, and accounts for unit tests running in parallel', () => {
   const unit = ['a', 'b', 'c', 'd'].map((path) => ({ path, stage: 'unit' as const, gateMinutes: 1 }));
   const lines = planLines([...unit, { path: 'e', stage: 'own zone', gateMinutes: 5 }], 2);
   assert.equal(lines[0], 'unit: 4 files, 2 at a time, about 2 minutes');
@@ -260,7 +260,7 @@ test('the results file has the commit, the seed, and the result and time of each
   });
 });
 
-test('totals of many files add up, and failures are printed where they happen', async () => {
+test('the totals of several files are added up, and failures are printed', async () => {
   const marker = process.env['NODE_TEST_CONTEXT'];
   delete process.env['NODE_TEST_CONTEXT'];
   write('test/sum/one.test.ts', "test('a', () => {}); test('b', () => {});");
@@ -278,7 +278,7 @@ test('totals of many files add up, and failures are printed where they happen', 
   assert.match(printed.join('\n'), /broken here/);
 });
 
-test('a step is one line while it is good, and all its output when it is not', async () => {
+test('a step prints one line if it succeeds, and its full output if it fails', async () => {
   const printed: string[] = [];
   const print = (text: string): void => void printed.push(text);
   const step = (name: string, script: string) =>

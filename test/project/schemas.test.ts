@@ -7,7 +7,7 @@ import { jsonSchemas } from '../../schema/schemas.ts';
 const root = join(import.meta.dirname, '../..');
 const folder = join(root, 'schema');
 
-test('the JSON Schemas for editors are current (else: node schema/generate.ts)', () => {
+test('the JSON Schemas for editors are current (to update them: node schema/generate.ts)', () => {
   const kept = globSync('*.schema.json', { cwd: folder }).map((file) => [
     file.replace('.schema.json', ''),
     JSON.parse(readFileSync(join(folder, file), 'utf8')) as unknown,

@@ -1,4 +1,4 @@
-/** The helpers that decide what other tests run and what they accept. */
+/** Tests the helpers for sampling, request loss and AWS environment variables. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -34,13 +34,13 @@ test('failed requests are excused only inside the window and up to the ceiling',
   assert.throws(() => assertRequests(three, expected), /3 of 100 requests failed, expected at most 2/);
 });
 
-test('without an outage no request may fail, and too few requests prove nothing', () => {
+test('without an outage no request may fail, and too few requests fail the assertion', () => {
   assertRequests(requests(), { minSent: 100 });
   assert.throws(() => assertRequests(requests([1, 2]), { minSent: 100 }), /1 of 100 requests failed/);
   assert.throws(() => assertRequests(requests(), { minSent: 101 }), /only 100 requests were sent/);
 });
 
-test('a sample depends on the seed alone, keeps the order, and is everything in an exhaustive run', () => {
+test('a sample depends only on the seed, keeps the order, and includes everything in an exhaustive run', () => {
   const draw = (env: NodeJS.ProcessEnv) =>
     evaluate('draw.ts', 'sampling.ts', "helper.sample('rows', [...Array(20).keys()], 5)", env) as number[];
   const first = draw({ ZONEWRIGHT_SEED: '1' });

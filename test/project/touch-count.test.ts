@@ -1,6 +1,6 @@
 /**
- * What it costs to add something: a copy of the tree in which nothing but the named files was edited passes types, lint
- * and what is asked of every operation, and has the new verb and the new option wherever they belong.
+ * Limits how many files a new operation or start option must touch. A copy of the tree with only the listed edits must
+ * pass the type check, lint and the checks for every operation, and must offer the new command and option.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -29,13 +29,13 @@ function apply({ path, after: place, text }: Edit): void {
   mkdirSync(dirname(file), { recursive: true });
   if (place === undefined) return writeFileSync(file, text);
   const [head, ...rest] = readFileSync(file, 'utf8').split(place);
-  assert.equal(rest.length, 1, `"${path}" has the place of the change once`);
+  assert.equal(rest.length, 1, `"${path}" contains the anchor text exactly once`);
   writeFileSync(file, [head, place, text, ...rest].join(''));
 }
 
-/** Runs a program of the copy. @returns what it prints */
+/** Runs Node in the copy, and returns its stdout. */
 async function run(...args: readonly string[]): Promise<string> {
-  // Under a test runner, a test file would report to it instead of printing.
+  // With this variable, a test file would report to the parent runner instead of printing.
   const { NODE_TEST_CONTEXT: _runner, ...env } = process.env;
   const options = { cwd: copy, env, maxBuffer: 1 << 26 };
   try {
@@ -46,39 +46,39 @@ async function run(...args: readonly string[]): Promise<string> {
   }
 }
 
-/** Verbs that know an option. */
-async function verbsWith(option: string): Promise<string[]> {
+/** Returns the commands that have this option. */
+async function commandsWith(option: string): Promise<string[]> {
   const program = `
     import { buildProgram } from './clients/cli/program.ts';
-    import { commandsOf } from './clients/cli/run.ts';
-    for (const { parent, options, ...command } of commandsOf(buildProgram()))
+    import { flattenCommands } from './clients/cli/run.ts';
+    for (const { parent, options, ...command } of flattenCommands(buildProgram()))
       if (options.some(({ long }) => long === '--${option}')) console.log(parent.name(), command._name);
   `;
   return (await run('--input-type=module', '-e', program)).split('\n').filter(Boolean).toSorted();
 }
 
-test('an operation touches eight files, an option of every start two', () => {
+test('a new operation touches at most eight files, and a new start option at most two', () => {
   const filesOf = (edits: readonly Edit[]) => new Set(edits.map(({ path }) => path)).size;
   assert.ok(filesOf(TOY_OPERATION) <= 8);
   assert.ok(filesOf(TOY_OPTION) <= 2);
 });
 
-test('nothing else is missing for types and lint', async () => {
+test('the edited copy passes the type check and lint', async () => {
   await run('node_modules/typescript/bin/tsc');
   await run('node_modules/oxlint/bin/oxlint', '--type-aware', '--deny-warnings');
 });
 
-test('nothing else is asked of the operation but a history, which is recorded, and it runs', async () => {
+test('the new operation runs, and passes all checks except the one for a recorded history', async () => {
   await run('--test', '--test-skip-pattern=recorded history', 'test/project/operations.test.ts');
   await run('--test', 'test/workflows/greet-zone.test.ts');
 });
 
-test('every operation is started with the option, the new one with all others', async () => {
-  const verbs = await verbsWith('mood');
-  // Some operations are started by several verbs.
-  assert.ok(verbs.length > Object.keys(operations).length, verbs.join(', '));
-  assert.ok(verbs.includes('zone greet'));
-  assert.deepEqual(await verbsWith('question-deadline'), verbs);
+test('every command that starts an operation has the new option, including the new command', async () => {
+  const commands = await commandsWith('mood');
+  // Several commands can start the same operation type.
+  assert.ok(commands.length > Object.keys(operations).length, commands.join(', '));
+  assert.ok(commands.includes('zone greet'));
+  assert.deepEqual(await commandsWith('question-deadline'), commands);
   const reference = readFileSync(join(copy, 'docs/operations/README.md'), 'utf8');
   assert.match(reference, /\[GreetZone\]\(greet-zone\.md\)/);
   assert.match(reference, /`--mood <text>`/);

@@ -1,8 +1,8 @@
-/** What a person edits for a toy operation and for a toy option of every start: new files whole, others by what is put in. */
+/** The edits that a developer makes to add a toy operation and a toy start option. */
 
 export interface Edit {
   readonly path: string;
-  /** After which text of the file; a new file without it. */
+  /** The text after which to insert. Default: create a new file. */
   readonly after?: string;
   readonly text: string;
 }
@@ -19,7 +19,7 @@ export const TOY_OPERATION: readonly Edit[] = [
     startedBy: ['person'],
     approval: false,
     onFailure: 'roll-back',
-    input: onZone.extend({ greeting: z.string().min(1) }),
+    input: zoneOperationInput.extend({ greeting: z.string().min(1) }),
   },
 `,
   },
@@ -28,9 +28,9 @@ export const TOY_OPERATION: readonly Edit[] = [
     text: `import { operations } from '../../domain/operations.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
-export const greetZone = (raw: unknown): Promise<{ readonly said: string }> =>
+export const greetZone = (raw: unknown): Promise<{ readonly message: string }> =>
   runOperation(operations.GreetZone, raw, (_operation, { greeting, zone }) =>
-    Promise.resolve({ said: \`\${greeting}, \${zone}\` }),
+    Promise.resolve({ message: \`\${greeting}, \${zone}\` }),
   );
 `,
   },
@@ -41,16 +41,16 @@ export const greetZone = (raw: unknown): Promise<{ readonly said: string }> =>
   },
   {
     path: 'clients/requests/greet-zone.ts',
-    text: `import { activeZone } from '../zones/find-zone.ts';
+    text: `import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
-import type { Sources } from './sources.ts';
+import type { RequestDependencies } from './sources.ts';
 
 export async function prepareGreetZone(
-  { context }: Sources,
+  { context }: RequestDependencies,
   name: string,
   greeting: string,
 ): Promise<OperationRequest<'GreetZone'>> {
-  const { zone, environment, domain } = await activeZone(name, context);
+  const { zone, environment, domain } = await findActiveZone(name, context);
   return operationRequest({
     type: 'GreetZone',
     id: \`greet-\${zone}\`,
@@ -59,7 +59,7 @@ export async function prepareGreetZone(
     document: { zone, greeting },
     hash: greeting,
     input: { zone, environment, bucket: context.store.bucket, greeting },
-    done: ({ said }) => said,
+    done: ({ message }) => message,
   });
 }
 `,
@@ -67,12 +67,12 @@ export async function prepareGreetZone(
   {
     path: 'clients/cli/zone/commands.ts',
     after:
-      "  const zone = program.command('zone').description('zones: plan, create, look, enter, destroy');\n",
+      "  const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');\n",
     text: `
   startsOperation(
-    zone.command('greet').argument('<zone>', 'e.g. zone03').argument('<greeting>').description('greet a zone'),
+    zone.command('greet').argument('<zone>', 'zone name').argument('<greeting>').description('greet a zone'),
     async (sources, name: string, greeting: string) =>
-      (await import('../requests/greet-zone.ts')).prepareGreetZone(sources, name, greeting),
+      (await import('../../requests/greet-zone.ts')).prepareGreetZone(sources, name, greeting),
   );
 `,
   },
@@ -117,7 +117,7 @@ test('a zone is greeted', async (t) => {
   t.after(() => frame.close());
   const input = { actor: 'alice', environment: 'toy', bucket: 'store', zone: 'zone03', greeting: 'hello' };
   const { handle } = await frame.startRaw('GreetZone', input);
-  assert.deepEqual(await handle.result(), { said: 'hello, zone03' });
+  assert.deepEqual(await handle.result(), { message: 'hello, zone03' });
 });
 `,
   },

@@ -1,4 +1,4 @@
-/** Charts that a zone begins with, rendered by Helm. */
+/** Tests rendering the Helm charts among a zone's initial resources. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -18,7 +18,7 @@ async function rendered(source: object, kubernetesVersion = '1.36.3') {
   )[0];
 }
 
-test('a chart is its objects with the values of the file, without its tests', async () => {
+test("a chart is rendered with the zone file's values and without its test hooks", async () => {
   const [one, same, other] = await Promise.all(
     ['hi', 'hi', 'ho'].map((greeting) => rendered({ values: { greeting } })),
   );
@@ -27,7 +27,7 @@ test('a chart is its objects with the values of the file, without its tests', as
   assert.deepEqual([one?.digest === same?.digest, one?.digest === other?.digest], [true, false]);
 });
 
-test('what cannot be rendered is refused in the words of Helm', async () => {
+test("a chart that cannot be rendered is refused with Helm's error", async () => {
   await assert.rejects(rendered({}), /hello: chart: .*a greeting is needed/);
   await assert.rejects(rendered({ chart: 'nowhere' }), /nowhere" not found/);
   await assert.rejects(rendered({ values: { greeting: 'hi' } }, '1.30.0'), /requires kubeVersion/);

@@ -31,7 +31,7 @@ const proof = (verdict: ProofRecord['verdict']): ProofRecord => {
   };
 };
 
-test('a backup that is proven in part is restored by its name, and the plan says the doubt and what goes back', async () => {
+test('a partly proven backup can be restored by name, and the plan warns about it and lists the reverted services', async () => {
   const cloud = await startCloud();
   try {
     const bucket = await cloud.bucket('restore-store');
@@ -51,15 +51,15 @@ test('a backup that is proven in part is restored by its name, and the plan says
     };
     const prepare = (wanted: string) =>
       prepareEtcdRestore({ context } as RequestDependencies, 'zone03', wanted);
-    assert.match((await prepare('1a2b3c4d')).plan, /in doubt +not compared: nonce: NOSPACE on member 1/);
+    assert.match((await prepare('1a2b3c4d')).plan, /warning +not compared: nonce: NOSPACE on member 1/);
     const { plan: without } = await prepare('1a2b3c4d');
-    assert.match(without, /^services .* vanish: none$/m);
+    assert.match(without, /^services .* reverted or removed: none$/m);
     const at = (time: string) => ({ ...recordedService('web'), at: `2026-02-01T${time}:00.000Z` });
     const record = { format: 1, zone: 'zone03', zoneCreatedAt: CREATED, updatedAt: CREATED };
     await put(servicesRecordKey('zone03'), { ...record, services: { db: at('11:00'), web: at('13:00') } });
     const { plan } = await prepare('1a2b3c4d');
-    assert.match(plan, /^services +changed since, .* or vanish: web\n +not changed since: db;/m);
-    assert.match(plan, /^cannot be undone once the zone works again: director-0 is gone for good/m);
+    assert.match(plan, /^services +changed since the backup, .* or removed: web\n +unchanged: db;/m);
+    assert.match(plan, /^cannot be undone once the zone is healthy again: director-0 is deleted/m);
     await put(servicesRecordKey('zone03'), 'damaged');
     assert.match((await prepare('1a2b3c4d')).plan, /^services +unknown/m);
     const refused = (message: RegExp) => (error: unknown) =>

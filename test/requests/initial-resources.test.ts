@@ -1,4 +1,4 @@
-/** What a zone begins with, from its file to what its Kubernetes is told. */
+/** Tests how a zone's initial resources are read, validated and turned into Kubernetes objects. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
@@ -37,7 +37,7 @@ const issuesOf = async (sources: readonly object[]): Promise<string> => {
 const objectsIn = (text = '') =>
   (JSON.parse(text) as { objects: { kind: string; metadata: { name: string }; data?: object }[] }).objects;
 
-test('manifests are read as Kubernetes reads them, and what others need comes first', async () => {
+test('manifests are parsed as Kubernetes parses them, and the namespace comes first', async () => {
   mkdirSync(join(folder, 'all'));
   write(
     'all/2.yaml',
@@ -57,30 +57,30 @@ test('manifests are read as Kubernetes reads them, and what others need comes fi
     ['Namespace', 'ConfigMap', 'ConfigMap'],
   );
   assert.deepEqual(objects[1]?.data, { mode: 420, at: '12:30' });
-  assert.equal((await rendered(sources))[0]?.digest, found?.digest, 'the same each time');
+  assert.equal((await rendered(sources))[0]?.digest, found?.digest, 'the digest is deterministic');
 });
 
-test('what cannot be applied is refused before anything is made, all of it at once', async () => {
+test('all invalid manifests are reported at once, before anything is created', async () => {
   write('nameless.yaml', 'apiVersion: v1\nkind: Pod\n');
   write('broken.yaml', 'a: [1\nb: 2\n');
   write('empty.yaml', '---\n');
   const names = ['nameless', 'broken', 'empty', 'missing'];
-  const said = await issuesOf(names.map((name) => ({ name, path: `${name}.yaml` })));
+  const message = await issuesOf(names.map((name) => ({ name, path: `${name}.yaml` })));
   assert.match(
-    said,
+    message,
     /nameless: nameless\.yaml, line 1 \(Pod\): metadata: \(missing\) — expected metadata with a name/,
   );
-  assert.match(said, /broken: broken\.yaml, line \d/);
-  assert.match(said, /empty: path: "empty\.yaml" — expected at least one object/);
-  assert.match(said, /missing\.yaml" — expected a file or a folder that exists/);
+  assert.match(message, /broken: broken\.yaml, line \d/);
+  assert.match(message, /empty: path: "empty\.yaml" — expected at least one object/);
+  assert.match(message, /missing\.yaml" — expected a file or a folder that exists/);
 });
 
-test('the example can be applied', async () => {
+test('the example manifest is valid', async () => {
   const [found] = await rendered([{ name: 'web', path: 'resources/team-web.yaml' }], EXAMPLES);
   assert.deepEqual(found?.kinds, { Namespace: 1, ResourceQuota: 1, LimitRange: 1, NetworkPolicy: 1 });
 });
 
-test('only pods that call AWS by a role are put into the network of their node', async () => {
+test('only pods that need an IAM role get hostNetwork', async () => {
   const items = ['DaemonSet', 'Deployment'].map((kind) => ({
     apiVersion: 'apps/v1',
     kind,
@@ -100,7 +100,7 @@ test('only pods that call AWS by a role are put into the network of their node',
 
 const configMap = (name: string): string => `apiVersion: v1\nkind: ConfigMap\nmetadata: { name: ${name} }\n`;
 
-test('typed and nested lists are their items', async () => {
+test('typed and nested lists are expanded into their items', async () => {
   const roles =
     '{ apiVersion: rbac.authorization.k8s.io/v1, kind: RoleList, items: [{ metadata: { name: a } }, { metadata: { name: b } }] }';
   const allowList = '{ apiVersion: example.com/v1, kind: AllowList, metadata: { name: a } }';
@@ -129,11 +129,14 @@ test('each error names the file, the line and the object', async () => {
   write('faults/a.yaml', `${configMap('a')}---\nkind: List\nitems: [{ kind: Role, metadata: { name: b } }]`);
   write('faults/b.yaml', 'apiVersion: batch/v1\nkind: Job\nmetadata: { generateName: a- }\n---\nhunter2');
   write('faults/c.yaml', `${configMap('a')}---\na: *missing`);
-  const said = await issuesOf([{ name: 'x', path: 'faults' }]);
-  assert.match(said, /faults\/a\.yaml, line 5, item 1 \(Role b\): apiVersion: \(missing\)/);
-  assert.match(said, /faults\/b\.yaml, line 1 \(Job\): metadata\.name: .*only a chart may use generateName/);
-  assert.match(said, /faults\/b\.yaml, line 5: "a string"/);
-  assert.match(said, /faults\/c\.yaml, line 5: "\*missing"/);
+  const message = await issuesOf([{ name: 'x', path: 'faults' }]);
+  assert.match(message, /faults\/a\.yaml, line 5, item 1 \(Role b\): apiVersion: \(missing\)/);
+  assert.match(
+    message,
+    /faults\/b\.yaml, line 1 \(Job\): metadata\.name: .*only a chart may use generateName/,
+  );
+  assert.match(message, /faults\/b\.yaml, line 5: "a string"/);
+  assert.match(message, /faults\/c\.yaml, line 5: "\*missing"/);
   write('faults/kustomization.yaml', 'resources: [a.yaml]');
   assert.match(await issuesOf([{ name: 'x', path: 'faults' }]), /kubectl kustomize/);
 });
@@ -213,6 +216,6 @@ test('a large object goes through the store, which the border may read; an image
     () => plannedResources(all, old),
     /large\.yaml, line 1 \(ConfigMap large\).*0\.3\.0 or later/,
   );
-  // The role of a zone that 0.2.0 has created stays as it is.
+  // The role of a zone that 0.2.0 created must not change.
   assert.deepEqual(readable(plannedResources(all.slice(0, 1), old)), []);
 });

@@ -1,4 +1,4 @@
-/** What runs was right for the version that it was given to: it is changed as it is, though files are refused for the same now. */
+/** A service that an earlier release accepted can still be changed, even if a file with the same spec is now refused. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,10 +24,10 @@ import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 const AT = '2026-02-01T11:00:00.000Z';
 const ZONE = 'zone03';
 const BUCKET = 'recorded-store';
-/** Text of any kind was let pass once, and had no effect. */
+/** Earlier releases accepted any text here and ignored it. */
 const extra_san = ['My_Web'];
 
-suite('a service that was recorded with what files are refused for now', () => {
+suite('a recorded service whose spec is no longer valid in a file', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-recorded-'));
   let cloud: Awaited<ReturnType<typeof startCloud>>;
   let sources: RequestDependencies;
@@ -46,7 +46,7 @@ suite('a service that was recorded with what files are refused for now', () => {
     const web = recordedService('web', { num_instances: 2, service_credentials: [{ name: 'web' }] });
     const [credential = assert.fail()] = web.spec.service_credentials;
     const spec = { ...web.spec, service_credentials: [{ ...credential, extra_san }] };
-    // Where public names have certificates, files are asked for more.
+    // Service files are validated more strictly in a zone with HTTPS.
     const zone = activeZone({ https: { contact: 'ops@example.com' } }, AT);
     const made = zone.made.map((one) =>
       one.kind === 'node-admission' ? { ...one, plan: { instanceId: one.step, labels: {} } } : one,
@@ -74,12 +74,12 @@ suite('a service that was recorded with what files are refused for now', () => {
     ['rolled back', () => prepareRollback(sources, ZONE, 'web', {})],
     ['given another image', () => prepareRollingUpdate(sources, ZONE, 'web', { image: ['web:2'] })],
   ] as const)
-    test(`is ${name} as it is`, async () => {
+    test(`can be ${name} and keeps the old value`, async () => {
       const { input } = await prepare();
       assert.deepEqual(input.spec.service_credentials?.[0]?.extra_san, extra_san);
     });
 
-  test('is refused in a file, and so is a number that is none', async () => {
+  test('is refused when read from a file, or scaled to an invalid count', async () => {
     const file = join(folder, 'services.yml');
     const containers = [{ name: 'app', image: 'app:1', port: 80 }];
     writeFileSync(

@@ -1,4 +1,4 @@
-/** What reaches Temporal of a request: nobody takes it up here. */
+/** Tests the workflow input that a request sends to Temporal. No worker runs these workflows. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { defaultPayloadConverter } from '@temporalio/common';
@@ -28,20 +28,20 @@ const remove = (id: string) =>
 const prove = (id: string) =>
   operationRequest({ ...shown, type: 'ProveBackup', id, input: { ...zone, backup: 'one' } });
 
-/** The input that its workflow is given, as the workflow parses it. */
+/** Returns the workflow's input after checking it against the operation's schema. */
 async function inputOf(type: OperationType, handle: WorkflowHandle): Promise<Record<string, unknown>> {
   const { events } = await handle.fetchHistory();
   const [payload] = events?.[0]?.workflowExecutionStartedEventAttributes?.input?.payloads ?? [];
   assert.ok(payload);
   const input: unknown = defaultPayloadConverter.fromPayload(payload);
-  parse(operations[type].input, input, 'what was started');
+  parse(operations[type].input, input, 'the workflow input');
   return input as Record<string, unknown>;
 }
 const optionsOf = (given: Record<string, string>) => parseStartOptions((name) => given[name]);
 const refused = (message: RegExp) => (error: unknown) =>
   error instanceof ClientError && message.test(error.message);
 
-test('whoever starts it approves its plan, and every option of a start reaches the operation', async () => {
+test('starting an operation approves its plan and passes on every start option', async () => {
   const fields = optionsOf({
     reason: 'too small',
     'if-free': 'true',
@@ -61,34 +61,37 @@ test('whoever starts it approves its plan, and every option of a start reaches t
   });
 });
 
-test('with --ask nobody has approved it yet: the operation asks', async () => {
+test('with --ask, the operation starts without an approved plan', async () => {
   const handle = await remove('remove-2').start(client, { actor: 'alice', ...optionsOf({ ask: 'true' }) });
   assert.equal('approvedPlan' in (await inputOf('NodeRemove', handle)), false);
   const asking = prove('prove-1').start(client, { actor: 'alice', ...optionsOf({ ask: 'true' }) });
-  await assert.rejects(asking, refused(/Cannot let "prove-1" ask: ProveBackup needs no approval/));
+  await assert.rejects(asking, refused(/Cannot use --ask with "prove-1": ProveBackup needs no approval/));
 });
 
-test('a second one of the same id is refused, or shares the run, as its row says', async () => {
+test("a second start with the same id is refused or joins the run, depending on the operation's definition", async () => {
   await remove('remove-3').start(client, { actor: 'alice' });
   const second = remove('remove-3').start(client, { actor: 'bob' });
-  await assert.rejects(second, refused(/Cannot start "remove-3": an operation of this id is running/));
+  await assert.rejects(
+    second,
+    refused(/Cannot start "remove-3": an operation with this id is already running/),
+  );
   const first = await prove('prove-2').start(client, { actor: 'alice' });
   const shared = await prove('prove-2').start(client, { actor: 'bob' });
   assert.equal((await shared.describe()).runId, (await first.describe()).runId);
 });
 
-test('a wish that is delivered twice starts one operation', async () => {
-  const once = () => startOnce(client, remove('remove-4'), { actor: 'alice' }, 'wish-1');
+test('a request that is delivered twice starts one operation', async () => {
+  const once = () => startOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-1');
   await once();
   await once();
-  const other = startOnce(client, remove('remove-4'), { actor: 'alice' }, 'wish-2');
-  await assert.rejects(other, refused(/an operation of this id is running/));
+  const other = startOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-2');
+  await assert.rejects(other, refused(/an operation with this id is already running/));
 });
 
-test('a schedule starts what its row lets it start, with the input that the operation takes', async () => {
+test('only schedulable operations can be scheduled, and the schedule passes valid input', async () => {
   await assert.rejects(
     putSchedule(client, remove('remove-5'), 3_600_000, {}),
-    refused(/only persons may start NodeRemove/),
+    refused(/only users may start NodeRemove/),
   );
   await assert.rejects(
     putSchedule(client, prove('prove-3'), 60_000, {}),
@@ -97,27 +100,27 @@ test('a schedule starts what its row lets it start, with the input that the oper
   await putSchedule(client, prove('prove-3'), 3_600_000, { reason: 'bits rot' });
   const { action } = await client.schedule.getHandle('prove-3').describe();
   const [input] = action.args ?? [];
-  const { actor, reason, limitMs } = parse(operations.ProveBackup.input, input, 'what is started');
+  const { actor, reason, limitMs } = parse(operations.ProveBackup.input, input, 'the scheduled input');
   assert.deepEqual([actor, reason, limitMs], ['schedule:prove-3', 'bits rot', 3_120_000]);
 });
 
-test('backups can be scheduled every five minutes, as in 0.1.0, with the time limit of ten', async () => {
+test('backups can be scheduled every five minutes, as in 0.1.0, with the time limit of a ten-minute schedule', async () => {
   const backup = operationRequest({ ...shown, type: 'EtcdBackupRestore', id: 'backup-5m', input: zone });
   await assert.rejects(putSchedule(client, backup, 299_000, {}), refused(/Cannot start "backup-5m" every/));
   await putSchedule(client, backup, 300_000, {});
   const { action, spec } = await client.schedule.getHandle('backup-5m').describe();
-  const { limitMs } = parse(operations.EtcdBackupRestore.input, action.args?.[0], 'what is started');
+  const { limitMs } = parse(operations.EtcdBackupRestore.input, action.args?.[0], 'the scheduled input');
   assert.deepEqual([spec.intervals?.[0]?.every, limitMs], [300_000, 270_000]);
 });
 
-test('a wrong value of an option is named with what is expected', () => {
+test('invalid option values are reported with the expected values', () => {
   assert.throws(
     () => optionsOf({ 'on-failure': 'pray', 'question-deadline': 'soon', 'if-free': 'zone03' }),
-    /--if-free: "zone03" — expected nothing: it is a switch\n.*--on-failure: "pray" — expected one of ask, roll-back, keep\n.*--question-deadline: "soon" — expected a duration/,
+    /--if-free: "zone03" — expected no value, because it is a flag\n.*--on-failure: "pray" — expected one of ask, roll-back, keep\n.*--question-deadline: "soon" — expected a duration/,
   );
 });
 
-test('its id is not taken for a run of another operation, though it names one', async () => {
+test('a workflow id that ends like a run suffix is not mistaken for a run of another operation', async () => {
   const handle = await prove('prove-zone03-backup-zone03.842081f8').start(client, { actor: 'alice' });
   assert.equal((await describeWorkflow(client, handle.workflowId)).workflowId, handle.workflowId);
 });

@@ -1,4 +1,4 @@
-/** A credential in a URL of a zone file, services.yml or a recipe is used where it can be, and never becomes part of an input. */
+/** Credentials in URLs of zone files, services.yml and recipes are used locally, and never stored in a workflow input. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -34,7 +34,7 @@ const folder = mkdtempSync(join(tmpdir(), 'zonewright-credentials-'));
 const EXAMPLES = join(import.meta.dirname, '../../examples/resources');
 const archive = execFileSync('tar', ['-czf', '-', '-C', EXAMPLES, 'greeter']);
 
-/** Serves the chart's archive to the password "hunter2/@", or to the token "hunter2". */
+/** Serves the chart's archive to requests with the password "hunter2/@" or the token "hunter2". */
 const server = createServer(({ headers, url }, response) => {
   const isKnown =
     headers.authorization === `Basic ${btoa('ada:hunter2/@')}` || url?.endsWith('?token=hunter2');
@@ -62,7 +62,7 @@ before(async () => {
     environment: { name: 'prod', domain: 'prod.example.com' },
     dns: { resolvers: ['127.0.0.1:1'] },
   };
-  // Records its arguments, which every user of the computer could see.
+  // This wrapper records Helm's arguments, which every local user could see.
   const script = `#!/bin/sh\necho "$@" >> ${folder}/arguments\nexec ${await obtain('helm')} "$@"\n`;
   writeFileSync(join(folder, 'helm'), script, { mode: 0o755 });
   const tool = async (name: string): Promise<string> => join(folder, name);
@@ -108,7 +108,7 @@ const withChart = (chart: string, greeting = 'hi'): object => ({
   resources: [{ name: 'hello', chart, values: { greeting } }],
 });
 
-test('a new zone is refused a credential that it would have to store, and told what to do instead', async () => {
+test('a new zone with a credential that would be stored is refused, and the error names the alternative', async () => {
   const url = 'https://ada:hunter2@example.com/';
   for (const [changes, message] of [
     [
@@ -151,7 +151,7 @@ test('a zone is updated from the file that it was created from, whichever releas
   }
 });
 
-test('a service is refused a new credential, and keeps running with one that it has', async () => {
+test("a new credential in a service's URL is refused, and an existing one only causes a warning", async () => {
   const service = (DATABASE: string) => ({
     containers: [{ name: 'app', image: 'app:1', port: 80, environment: { DATABASE } }],
   });

@@ -1,4 +1,4 @@
-/** What those who approve the end of a zone are told. */
+/** Tests the plans that users approve before a zone is upgraded or destroyed. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
@@ -32,7 +32,7 @@ after(() => cloud.stop());
 const put = (Key: string, document: unknown) =>
   cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }));
 
-/** Writes zone03 with the service `web`; without a hosted zone the names of its environment are kept elsewhere. */
+/** Stores zone03 with the service `web`. Without a hosted zone id, the environment's DNS is hosted elsewhere. */
 async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHostedZoneId?: string) {
   const { manifest: made = assert.fail() } = activeZone(changes);
   const manifest = { ...made, facts: { ...zoneFacts(), environmentHostedZoneId } };
@@ -48,7 +48,7 @@ async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHosted
   });
 }
 
-/** @param made what the zone says that its cluster has made; without it Temporal is not reached */
+/** @param made the AWS resources that the cluster reports having created (default: Temporal is unreachable) */
 function sourcesWith(made?: ClusterResources): RequestDependencies {
   const context = {
     name: 'cloud',
@@ -56,7 +56,7 @@ function sourcesWith(made?: ClusterResources): RequestDependencies {
     aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
     store: { bucket },
     environment: { name: 'prod', domain: 'prod.example.com' },
-    // Where nobody answers.
+    // No name server listens here.
     dns: { resolvers: ['127.0.0.1:1'] },
   };
   const client = {
@@ -65,14 +65,14 @@ function sourcesWith(made?: ClusterResources): RequestDependencies {
     workflow: { start: async () => ({ result: async () => made }) },
     workflowService: { deleteWorkflowExecution: async () => undefined },
   } as unknown as Client;
-  const temporal = () => (made ? Promise.resolve(client) : Promise.reject(new Error('nobody listens')));
+  const temporal = () => (made ? Promise.resolve(client) : Promise.reject(new Error('connection refused')));
   return { context, temporal } as RequestDependencies;
 }
 
 const upgrade = (made = NOTHING, loseVolumes = false) =>
   prepareUpgradeZone(sourcesWith(made), 'zone03', { image: cloud.front.sourceImageId, loseVolumes });
 
-test('an upgrade by an image makes a zone like the old one under the first free number', async () => {
+test('an upgrade with --image copies the old zone under the first free number', async () => {
   await writeZone();
   const { input, plan } = await upgrade();
   assert.deepEqual(input.spec, {
@@ -81,15 +81,15 @@ test('an upgrade by an image makes a zone like the old one under the first free 
     image: { id: cloud.front.sourceImageId },
   });
   assert.notEqual(input.spec.zone, 3);
-  assert.match(plan, /^Services: as they run in zone03 then: web$/m);
-  assert.match(plan, /^Names: none is moved: .* are kept elsewhere, .* may lead to zone03$/m);
+  assert.match(plan, /^Services: copied from zone03 as they run at that time: web$/m);
+  assert.match(plan, /^DNS: no record is moved: .* are hosted elsewhere, .* may point at zone03$/m);
 });
 
-test('a zone with a range of its own needs a file', async () => {
+test('upgrading a zone with a custom network.cidr needs --file', async () => {
   await writeZone({ network: { cidr: '10.20.0.0/20' } });
   await assert.rejects(upgrade(), {
     message: /cannot both have the range 10\.20\.0\.0\/20/,
-    expectation: /--file .* another network\.cidr/,
+    expectation: /--file .* a different network\.cidr/,
   });
 });
 
@@ -111,21 +111,21 @@ test('an upgrade names the records that it does not move', async () => {
   await route53.send(new ChangeResourceRecordSetsCommand({ HostedZoneId, ChangeBatch: { Changes } }));
   await writeZone({}, HostedZoneId);
   const { plan } = await upgrade();
-  assert.match(plan, /^Names: \*\.prod\.example\.com lead to zone\d\d, no longer to zone03$/m);
-  assert.match(plan, /^Not moved: shop\.prod\.example\.com; lead them to border\.zone\d\d\.prod/m);
+  assert.match(plan, /^DNS: \*\.prod\.example\.com will point at zone\d\d instead of zone03$/m);
+  assert.match(plan, /^Not moved: shop\.prod\.example\.com; point them at border\.zone\d\d\.prod/m);
 });
 
-test('an upgrade says which volumes are given up and what ends with the old zone, and has a picture', async () => {
+test('an upgrade plan lists abandoned volumes and the impact of destroying the old zone, and has a diagram', async () => {
   await writeZone();
   await assert.rejects(upgrade(SOME), { type: 'Conflict' });
   const { plan, picture } = await upgrade(SOME, true);
-  assert.match(plan, /^Volumes: given up by --lose-volumes: pv-1 of default\/db$/m);
+  assert.match(plan, /^Volumes: abandoned because of --lose-volumes: pv-1 of default\/db$/m);
   assert.match(plan, /^closes TCP .* of border\.zone03\.prod\.example\.com$/m);
   assert.match(plan, /^cannot be undone: its machines/m);
   assert.match(picture?.() ?? '', /<svg/);
 });
 
-test('a destruction says what it stops, and what it deletes and leaves of all that the cluster has made', async () => {
+test('a destroy plan lists the stopped services, and which cluster-created resources are deleted or kept', async () => {
   await writeZone();
   const { plan } = await prepareDestroyZone(sourcesWith(SOME), 'zone03');
   assert.match(plan, /^stops services: web$/m);
@@ -133,9 +133,9 @@ test('a destruction says what it stops, and what it deletes and leaves of all th
   assert.match(plan, /^leaves volumes in the account: pv-1 of default\/db$/m);
 });
 
-test('where nobody answers, a destruction has a plan that says what is not known', async () => {
+test('a destroy plan says what is unknown if the zone and DNS do not respond', async () => {
   await writeZone();
   const { plan } = await prepareDestroyZone(sourcesWith(), 'zone03');
-  assert.match(plan, /^nobody says which load balancers and volumes its cluster has made/m);
-  assert.match(plan, /kept elsewhere, and DNS does not answer, so any of them may lead to zone03$/m);
+  assert.match(plan, /^the cluster's load balancers and volumes are unknown/m);
+  assert.match(plan, /hosted elsewhere, and DNS does not respond, so any of them may point at zone03$/m);
 });

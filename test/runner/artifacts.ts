@@ -1,4 +1,4 @@
-/** What a test run leaves behind for people and CI to read. Git ignores the folder. */
+/** Writes the result files of a test run to `test-results/`, which Git ignores. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,10 +32,10 @@ export function readCheckout(root: string): Checkout {
 export interface RunRecord extends Checkout {
   readonly suite: string;
   readonly seed: string;
-  /** The parts of file names that the run was limited to. */
+  /** The file name filters that the run was limited to. */
   readonly filters: readonly string[];
   readonly startedAt: string;
-  /** Null while the run is going on, and after it was interrupted. */
+  /** Null if the run is in progress or was interrupted. */
   readonly finishedAt: string | null;
 }
 

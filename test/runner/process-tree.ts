@@ -1,4 +1,4 @@
-/** What a test file started: when the file is stopped at its time limit, its servers must not live on. */
+/** Finds and kills the processes of a test file, so that its servers do not outlive it after a timeout. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 interface Process {
@@ -8,8 +8,8 @@ interface Process {
 }
 
 /**
- * Ids of the process that runs `path` and of all below it; empty where the computer has no /proc. The runner asks that
- * process politely to end, but what handles signals itself, as a Temporal worker does, may not.
+ * Returns the ids of the process that runs `path` and of its descendants, or nothing on a system without /proc.
+ * Node's runner only sends SIGTERM, which a process with its own signal handler, such as a Temporal worker, may survive.
  */
 export function processesOf(path: string): number[] {
   const all = processes();
@@ -25,11 +25,11 @@ function processes(): Process[] {
   return pids.flatMap((pid) => {
     try {
       const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-      // The name, in parentheses, may hold anything; the parent is the second field after it.
+      // The command name is in parentheses and may contain any character. The parent id is the second field after it.
       const parent = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]);
       return [{ pid: Number(pid), parent, args: readFileSync(`/proc/${pid}/cmdline`, 'utf8') }];
     } catch {
-      return []; // it has ended meanwhile
+      return []; // The process has exited.
     }
   });
 }
@@ -42,13 +42,13 @@ function entries(folder: string): string[] {
   }
 }
 
-/** Ends processes by their ids; those that are gone are no error. */
+/** Kills processes by id, ignoring those that have already exited. */
 export function end(pids: readonly number[]): void {
   for (const pid of pids) {
     try {
       process.kill(pid, 'SIGKILL');
     } catch {
-      // gone already
+      // The process has already exited.
     }
   }
 }

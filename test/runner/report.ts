@@ -1,10 +1,10 @@
-/** Turns what happened in test files into lines for people: one per file, details of failures only. */
+/** Formats test results: one line per file, with details only for failures. */
 import { inspect } from 'node:util';
 import type { TestFile } from './files.ts';
 import { FileError } from './run-file.ts';
 import type { FileResult } from './run-file.ts';
 
-/** Totals of a run; what `.ci/run` and people read in the last line. */
+/** The totals of a run, which are printed on its last line. */
 export interface Totals {
   readonly passed: number;
   readonly failed: number;
@@ -13,7 +13,7 @@ export interface Totals {
 
 export const NOTHING: Totals = { passed: 0, failed: 0, skipped: 0 };
 
-/** Output of a failed file beyond this many lines is cut in the middle: the beginning and the end tell most. */
+/** Longer output of a failed file is cut in the middle, because its start and end are the most useful. */
 const OUTPUT_LINES = 120;
 
 const SLOWEST_FILES = 20;
@@ -36,7 +36,7 @@ export function fileLine(path: string, result: FileResult): string {
   return stepLine(result.failed === 0, path, result.ms, counts.join(', '));
 }
 
-/** The end of a run: the slowest files, every skipped test under its reason, and the files that failed. */
+/** Formats the summary of a run: the slowest files, the skipped tests by reason, and the failed files. */
 export function summaryLines(results: ReadonlyMap<string, FileResult>): string[] {
   const files = [...results].map(([path, result]) => ({ path, ...result }));
   const slowest = files
@@ -60,7 +60,7 @@ export function summaryLines(results: ReadonlyMap<string, FileResult>): string[]
   ];
 }
 
-/** What a run would do: its files by stage, with the estimated minutes of those that are listed for the gate. */
+/** Formats `--plan`: the files by stage, with the estimated minutes of gate files. */
 export function planLines(files: readonly TestFile[], parallelUnitTests: number): string[] {
   const lines: string[] = [];
   let total = 0;
@@ -79,7 +79,7 @@ export function planLines(files: readonly TestFile[], parallelUnitTests: number)
   return [...lines, `${files.length} files${estimated > 0 ? estimate : ''}`];
 }
 
-/** One line of a finished step: outcome, name, what it came to, milliseconds. */
+/** Formats a finished step as one line: outcome, name, details and duration. */
 export function stepLine(good: boolean, name: string, ms: number, detail = ''): string {
   return `${good ? 'ok  ' : 'FAIL'} ${name}${detail === '' ? '' : `  ${detail}`}  ${Math.round(ms)} ms`;
 }
@@ -88,9 +88,9 @@ export function failureLines(path: string, result: FileResult): string {
   const texts = result.failures.map(({ error }) => describe(error));
   const lines = result.failures.map(({ name, line }, at) => {
     const text = texts[at] ?? '';
-    // One broken hook fails every test with the same words; once is enough.
-    const said = texts.indexOf(text) < at ? 'the same as above' : text;
-    return `\n${path}${line === undefined ? '' : `:${line}`}\n${name}\n${indent(said)}`;
+    // A broken hook fails every test with the same error, so print it only once.
+    const details = texts.indexOf(text) < at ? 'the same as above' : text;
+    return `\n${path}${line === undefined ? '' : `:${line}`}\n${name}\n${indent(details)}`;
   });
   const output = result.output.trim();
   if (output !== '') lines.push(`\nOutput of ${path}:\n${indent(middleCut(output))}`);

@@ -1,4 +1,4 @@
-/** What test files need from the computer: root, and tools. */
+/** Determines whether test files need root, and which tools they need. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
@@ -78,7 +78,7 @@ export async function skippedWithoutRoot(
 }
 
 /**
- * Obtains the tools of these files ahead of them, so that no test spends its time limit on a download or a build.
+ * Obtains the tools of these files before they run, so that no test spends its time limit on a download or a build.
  * @throws when a tool that is not optional cannot be obtained
  */
 export async function obtainTools(

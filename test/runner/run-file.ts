@@ -1,4 +1,4 @@
-/** Runs one test file in a process of its own and counts what happened in it. */
+/** Runs one test file in its own process and collects its results. */
 import { run } from 'node:test';
 import type { EventData } from 'node:test';
 import { end, processesOf } from './process-tree.ts';
@@ -22,7 +22,7 @@ export interface FileResult {
   readonly ms: number;
   readonly failures: readonly Failure[];
   readonly skips: readonly Skip[];
-  /** What the file wrote, stdout and stderr in the order of arrival. */
+  /** The file's stdout and stderr, interleaved in order of arrival. */
   readonly output: string;
 }
 
@@ -37,7 +37,7 @@ export const skippedFile = (reason: string): FileResult => ({
   output: '',
 });
 
-/** What is wrong with a file as a whole; it says all there is to say. */
+/** A failure of the whole file. It is printed without a stack trace. */
 export class FileError extends Error {}
 
 interface Outcome {
@@ -46,15 +46,15 @@ interface Outcome {
 }
 
 /**
- * Runs the file and reports it as failed when a test fails, when its process crashes, when it holds no test,
+ * Runs the file and reports it as failed when a test fails, when its process crashes, when it has no tests,
  * or when it takes longer than `limitMs` (it is then terminated).
  *
- * @param tell hears of each test as it ends, and what it has measured
+ * @param onProgress called with a line for each finished test and each diagnostic message
  */
 export async function runFile(
   path: string,
   limitMs: number,
-  tell?: (line: string) => void,
+  onProgress?: (line: string) => void,
 ): Promise<FileResult> {
   const began = performance.now();
   const outcomes: Outcome[] = [];
@@ -71,9 +71,9 @@ export async function runFile(
   stream.on('test:complete', ({ name, nesting, skip, details: { error, duration_ms: ms } }) => {
     const why = error ? `: ${String(error.cause).slice(0, 1_500)}` : '';
     if (nesting > 0 && !skip)
-      tell?.(`  ${error ? 'failed' : 'passed'} in ${Math.round(ms / 1_000)} s: ${name}${why}`);
+      onProgress?.(`  ${error ? 'failed' : 'passed'} in ${Math.round(ms / 1_000)} s: ${name}${why}`);
   });
-  stream.on('test:diagnostic', ({ message, nesting }) => nesting > 0 && tell?.(`    ${message}`));
+  stream.on('test:diagnostic', ({ message, nesting }) => nesting > 0 && onProgress?.(`    ${message}`));
   stream.on('test:stdout', ({ message }) => (output += message));
   stream.on('test:stderr', ({ message }) => (output += message));
   // Uncaught errors after the last test arrive as diagnostics of the file; the totals at the end carry no file.
@@ -83,13 +83,13 @@ export async function runFile(
   return { ...count(path, outcomes), ms: performance.now() - began, output };
 }
 
-/** Node reports the file itself as a test of its own, named by its path, unless all went well inside. */
+/** Counts the results. Node also reports the file itself as a test named by its path, unless all its tests passed. */
 function count(path: string, outcomes: readonly Outcome[]): Omit<FileResult, 'ms' | 'output'> {
   const inside = outcomes.filter(({ data }) => data.name !== path);
   const tests = inside.filter(({ data }) => data.details.type !== 'suite');
   // Node does not report the tests of a skipped suite, so the suite stands for them.
   const skipped = inside.filter(({ data }) => data.skip !== undefined || data.todo !== undefined);
-  // A suite or test that failed only because of what is inside it is not counted again; a failed hook is.
+  // A suite that failed only because of its subtests is not counted again, but a failed hook is.
   const broken = inside.filter((outcome) => outcome.failed && !skipped.includes(outcome));
   const failures: Failure[] = broken
     .filter(({ data }) => kindOf(data) !== 'subtestsFailed')
@@ -97,7 +97,7 @@ function count(path: string, outcomes: readonly Outcome[]): Omit<FileResult, 'ms
   const file = outcomes.find(({ data }) => data.name === path);
   if (file?.failed && failures.length === 0) failures.push(crash(file.data, tests.length));
   if (tests.length === 0 && skipped.length === 0 && failures.length === 0) {
-    failures.push({ name: path, error: new FileError('The file holds no test') });
+    failures.push({ name: path, error: new FileError('The file has no tests') });
   }
   const passed = tests.filter((test) => !test.failed && !skipped.includes(test)).length;
   const skips = skipped.map(({ data }) => {
@@ -130,13 +130,13 @@ function crash(data: EventData.TestPass | EventData.TestFail, tests: number): Fa
   };
 }
 
-/** The runner's word for why something failed: `testCodeFailure`, `subtestsFailed`, `hookFailed`, `testAborted` ... */
+/** Returns Node's failure type, such as `testCodeFailure`, `subtestsFailed`, `hookFailed` or `testAborted`. */
 function kindOf(data: EventData.TestPass | EventData.TestFail): unknown {
   const error = 'error' in data.details ? data.details.error : undefined;
   return error !== undefined && 'failureType' in error ? error.failureType : undefined;
 }
 
-/** The runner wraps what the test threw; people want to see what the test threw. */
+/** Unwraps the error that the test threw from Node's wrapper. */
 function causeOf(data: EventData.TestPass | EventData.TestFail): unknown {
   const error = 'error' in data.details ? data.details.error : undefined;
   return error?.cause ?? error;

@@ -13,13 +13,13 @@ export interface RunOptions {
   /** A file that takes longer is stopped and counts as failed. */
   readonly limitMs: number;
   readonly print: (text: string) => void;
-  /** Told of each test as it ends: a gate file takes many minutes. */
+  /** Called as each test finishes, to show progress in gate files, which take many minutes. */
   readonly onTest?: ((line: string) => void) | undefined;
-  /** Told of each file as it ends. */
+  /** Called as each file finishes. */
   readonly onResult?: (path: string, result: FileResult) => void;
 }
 
-/** Runs every file and returns the totals; failures are printed in full where they happen. */
+/** Runs every file and returns the totals. Failures are printed in full as they occur. */
 export async function runFiles(files: readonly TestFile[], options: RunOptions): Promise<Totals> {
   const waiting = [...files];
   let totals = NOTHING;

@@ -1,4 +1,4 @@
-/** Gives the tests on real servers one sandbox home and leaves nothing of it behind. */
+/** Provides one sandbox home for all tests of a run, and removes it afterwards. */
 import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ export async function withSharedSandbox<T>(
   body: (takeDown: () => Promise<void>) => Promise<T>,
 ): Promise<T> {
   if (process.env['ZONEWRIGHT_SANDBOX_HOME'] !== undefined) return body(async () => undefined);
-  // Without root no sandbox starts, but tests still look into its home.
+  // Without root no sandbox starts, but tests still read its home.
   const parent = process.getuid?.() === 0 ? '/var/lib/zonewright' : tmpdir();
   const home = join(parent, `test-${process.pid}`);
   process.env['ZONEWRIGHT_SANDBOX_HOME'] = home;

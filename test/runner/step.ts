@@ -1,4 +1,4 @@
-/** Runs one command of a check: silent while it is good, everything it said when it is not. */
+/** Runs one command of a check, and prints its output only if it fails. */
 import { spawn } from 'node:child_process';
 import { middleCut, stepLine } from './report.ts';
 
@@ -30,7 +30,7 @@ function capture(step: Step): Promise<{ code: number; output: string }> {
     let output = '';
     const child = spawn(step.command, step.args, {
       cwd: step.cwd,
-      // With CI=true some programs colour what nobody sees as colours.
+      // With CI=true, some programs print colour codes even without a terminal.
       env: { ...process.env, NO_COLOR: '1', FORCE_COLOR: undefined },
       stdio: ['ignore', 'pipe', 'pipe'],
     });

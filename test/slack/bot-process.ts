@@ -1,4 +1,4 @@
-/** `zonewright slack serve` as a process of its own. */
+/** Runs `zonewright slack serve` as a child process. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -6,16 +6,16 @@ import { join } from 'node:path';
 import type { SlackStandIn } from './stand-in.ts';
 
 const MAIN = join(import.meta.dirname, '../../clients/cli/main.ts');
-const PATIENCE_MS = 60_000;
+const START_TIMEOUT_MS = 60_000;
 const running = new Set<ChildProcess>();
 
 export interface BotProcess {
   readonly child: ChildProcess;
-  /** All that it has written. */
-  readonly said: () => string;
+  /** Returns everything that the bot has written to stdout and stderr. */
+  readonly output: () => string;
 }
 
-/** Returns once it answers, or once it has ended instead. */
+/** Starts the bot, and returns when it is listening or has exited. */
 export async function startBot(
   slack: SlackStandIn,
   settings: Readonly<Record<string, string>>,
@@ -24,20 +24,20 @@ export async function startBot(
   const child = spawn(process.execPath, [MAIN, 'slack', 'serve'], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   running.add(child);
   child.once('exit', () => running.delete(child));
-  let said = '';
+  let written = '';
   for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (chunk: Buffer) => (said += chunk.toString()));
-  const deadline = Date.now() + PATIENCE_MS;
-  while (!/answers on port (\d+)/.test(said) && child.exitCode === null) {
-    assert.ok(Date.now() < deadline, said);
+    stream.on('data', (chunk: Buffer) => (written += chunk.toString()));
+  const deadline = Date.now() + START_TIMEOUT_MS;
+  while (!/is listening on port (\d+)/.test(written) && child.exitCode === null) {
+    assert.ok(Date.now() < deadline, written);
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
-  const [, port] = /answers on port (\d+)/.exec(said) ?? [];
+  const [, port] = /is listening on port (\d+)/.exec(written) ?? [];
   slack.botUrl = `http://127.0.0.1:${port}`;
-  return { child, said: () => said };
+  return { child, output: () => written };
 }
 
-/** Those that a test has left behind. */
+/** Kills the bots that tests have left running. */
 export function killBots(): void {
   for (const child of running) child.kill('SIGKILL');
 }

@@ -14,12 +14,12 @@ after(() => lab.close());
 
 const text = (message: Pick<Posted, 'blocks'> | Record<string, unknown>): string =>
   JSON.stringify(message['blocks']);
-const asksSomething = (message: Posted): boolean => labelsOf(message).includes('Approve');
+const asksForApproval = (message: Posted): boolean => labelsOf(message).includes('Approve');
 const hasEnded = (message: Posted): boolean => message.metadata?.event_payload['ended'] === true;
 
-test('one message for an operation: its steps, its question, its end, updated in place; the rest in its thread', async () => {
+test('an operation has one message that is updated in place, and its events go to the thread', async () => {
   const run = await lab.toy({ zone: 'zone03.toy', approval: true, reason: 'first <zone>' });
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   assert.deepEqual(labelsOf(message), ['Approve', 'Reject', 'Abort']);
   assert.match(text(message), /Make the toy zone\?/);
   assert.match(text(message), /started by alice .*: first &lt;zone&gt;/);
@@ -52,14 +52,14 @@ test('one message for an operation: its steps, its question, its end, updated in
 
 test('nothing is sent while nothing changes', async () => {
   const run = await lab.toy({ approval: true });
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   await eventually(
     () => lab.slack.threadOf(message).length,
     (count) => count === 1,
   );
   const { length } = lab.slack.calls;
   const { updates } = message;
-  await new Promise((resolve) => setTimeout(resolve, 1_000)); // ten looks
+  await new Promise((resolve) => setTimeout(resolve, 1_000)); // Ten polls.
   assert.deepEqual(lab.slack.calls.slice(length), []);
   assert.equal(message.updates, updates);
   await run.handle.terminate('no more');
@@ -67,7 +67,7 @@ test('nothing is sent while nothing changes', async () => {
   assert.match(lab.slack.threadOf(ended).at(-1)?.text ?? '', /^:x: failed .*no more/s);
 });
 
-test('a failed step is in the thread with its error, whole', async () => {
+test('a failed step is posted to the thread with its full error', async () => {
   const run = await lab.toy({ zone: 'zone05.toy' }, (cloud) =>
     cloud.fail('role.create role', { type: 'CloudRefused', retryable: false }),
   );
@@ -88,7 +88,7 @@ test('a failed step is in the thread with its error, whole', async () => {
   await lab.message(run.workflowId, hasEnded);
 });
 
-test('pause and resume by button', async () => {
+test('buttons pause and resume an operation', async () => {
   const run = await lab.toy({ wait: { giveUpMs: 600_000 } }, (cloud) =>
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 100 }),
   );
@@ -102,8 +102,8 @@ test('pause and resume by button', async () => {
     );
     return (await lab.saidTo(() => lab.slack.submit(reason))).text;
   };
-  const waits = (one: Posted): boolean => /waits for \*the toy to settle\*/.test(text(one));
-  // Paused any earlier, it would not begin to wait.
+  const waits = (one: Posted): boolean => /waiting for \*the toy to settle\*/.test(text(one));
+  // If the operation were paused earlier, the wait would never start.
   await lab.message(run.workflowId, waits);
   assert.equal(await press('Pause', 'lunch'), 'paused before its next step');
   assert.equal((await explain(run)).paused?.byName, 'alice');
@@ -112,10 +112,10 @@ test('pause and resume by button', async () => {
   await run.handle.terminate();
 });
 
-test('abort by button; what makes no sense then is refused to the one who asked', async () => {
+test('a button aborts an operation, and a later decision is refused in a private reply', async () => {
   const run = await lab.toy({ approval: true });
   await asked(run);
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   const [abort, approve] = [buttonOf(message, 'Abort'), buttonOf(message, 'Approve')];
   await lab.slack.click(abort);
   await eventually(
@@ -131,7 +131,7 @@ test('abort by button; what makes no sense then is refused to the one who asked'
     decisions.map(({ choice, reason, actor }) => [choice, reason, actor]),
     [['abort', 'wrong zone', 'slack:U0ALICE']],
   );
-  // The same form once more, and an answer to the question that is closed by now.
+  // Submit the same form again, then answer the question that is now closed.
   assert.equal(await lab.slack.submit('wrong zone', { retry: 1 }, form), 200);
   await lab.slack.click(approve);
   await eventually(
@@ -143,11 +143,11 @@ test('abort by button; what makes no sense then is refused to the one who asked'
   assert.equal((await explain(run)).decisions.length, 1);
 });
 
-test('an answer to a question that another has answered is refused with who did', async () => {
+test('a second answer to a question is refused with the name of the user who answered first', async () => {
   const run = await lab.toy({ approval: true, look: true }, (cloud) =>
     cloud.fail('toy.look', { type: 'CloudRefused', retryable: false }),
   );
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   await lab.slack.click(buttonOf(message, 'Approve'));
   await eventually(
     () => lab.slack.views.at(-1)?.private_metadata ?? '',
@@ -157,42 +157,42 @@ test('an answer to a question that another has answered is refused with who did'
     args: [{ actor: 'carol', reason: '', question: 'approve', choice: 'approve' }],
   });
   const late = await lab.saidTo(() => lab.slack.submit('me too'));
-  assert.match(late.text, /Cannot decide "approve": carol has decided "approve" already/);
+  assert.match(late.text, /Cannot decide "approve": carol has already decided "approve"/);
   await run.handle.terminate();
 });
 
-test('who is not in the policy may neither start nor decide nor look', async () => {
+test('a user who is not in the policy cannot start, control or view operations', async () => {
   const run = await lab.toy({ approval: true });
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   const forms = lab.slack.views.length;
   for (const user of [STRANGER, STARTER]) {
     const answer = await lab.answerTo(() => lab.slack.click(buttonOf(message, 'Approve'), { user }));
     assert.equal(answer['response_type'], 'ephemeral');
     assert.match(
       String(answer['text']),
-      /^:no_entry: You may not decide about ToyZone from Slack\nexpected: a rule .*U0/,
+      /^:no_entry: You may not control ToyZone from Slack\nexpected: a rule .*U0/,
     );
   }
   assert.equal(lab.slack.views.length, forms);
   const start = await lab.answerTo(() => lab.slack.command('toy make zone66', { user: STRANGER }));
   assert.match(String(start['text']), /You may not start ToyZone from Slack/);
   for (const words of ['list', `explain ${run.workflowId}`]) {
-    const look = await lab.answerTo(() => lab.slack.command(words, { user: STRANGER }));
-    assert.match(String(look['text']), /You may not ask zonewright from Slack/);
+    const reply = await lab.answerTo(() => lab.slack.command(words, { user: STRANGER }));
+    assert.match(String(reply['text']), /You may not use zonewright from Slack/);
   }
-  // A form that was opened by somebody who may, sent by somebody who may not.
+  // An authorized user opens the form, and an unauthorized user submits it.
   await lab.slack.click(buttonOf(message, 'Approve'), { user: ALICE });
   await eventually(
     () => lab.slack.views.length,
     (count) => count > forms,
   );
   const sent = await lab.saidTo(() => lab.slack.submit('let me', { user: STRANGER }));
-  assert.match(sent.text, /You may not decide/);
+  assert.match(sent.text, /You may not control/);
   assert.deepEqual((await explain(run)).decisions, []);
   await run.handle.terminate();
 });
 
-test('explain and list say what the command line says', async () => {
+test('explain and list show the same status as the CLI', async () => {
   const run = await lab.toy({ approval: true, zone: 'zone07.toy' });
   await asked(run);
   const answer = await lab.answerTo(() => lab.slack.command(`explain ${run.workflowId}`));
@@ -215,7 +215,7 @@ test('explain and list say what the command line says', async () => {
   await run.handle.terminate();
 });
 
-test('a start: the plan first, then one operation, however often the click arrives', async () => {
+test('a start command shows the plan, and repeated clicks start only one operation', async () => {
   const planned = await lab.answerTo(() => lab.slack.command('toy make zone21 --reason “a new zone”'));
   assert.equal(planned['response_type'], 'ephemeral');
   assert.match(text(planned), /Make zone21\?.*a toy zone/);
@@ -241,7 +241,7 @@ test('a start: the plan first, then one operation, however often the click arriv
       ),
     (status) => status === 'COMPLETED',
   );
-  // Once more when it has ended, and to a bot that knows nothing of the first.
+  // Deliver the click again after the operation has finished, to a restarted bot.
   const { runId } = await handle.describe();
   await lab.stopBot();
   await lab.startBot();
@@ -249,8 +249,11 @@ test('a start: the plan first, then one operation, however often the click arriv
   assert.match(String(again['text']), /^Started `make-zone21`/);
   assert.equal((await handle.describe()).runId, runId);
   assert.deepEqual(lab.starts, ['make-zone21']);
-  const said = await handle.query<Explanation>('explain');
-  assert.deepEqual([said.actor, said.actorName, said.reason], ['slack:U0ALICE', 'alice', 'a new zone']);
+  const explanation = await handle.query<Explanation>('explain');
+  assert.deepEqual(
+    [explanation.actor, explanation.actorName, explanation.reason],
+    ['slack:U0ALICE', 'alice', 'a new zone'],
+  );
   const message = await lab.message('make-zone21', hasEnded);
   assert.match(text(message), /started by <@U0ALICE>/);
 });
@@ -279,9 +282,9 @@ test('a plan that has changed since it was shown is shown again instead of start
   await assert.rejects(lab.frame.env.client.workflow.getHandle('make-zone22').describe());
 });
 
-test('a wrong, missing or old signature is 401, and nothing happens', async () => {
+test('a request with a wrong, missing or expired signature gets 401 and has no effect', async () => {
   const run = await lab.toy({ approval: true });
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   const { responses, views } = lab.slack;
   const seen = [responses.length, views.length];
   const good = '0'.repeat(64);
@@ -304,11 +307,11 @@ test('a wrong, missing or old signature is 401, and nothing happens', async () =
   await run.handle.terminate();
 });
 
-test('after a restart the bot goes on with the messages that there are, also of what ended meanwhile', async () => {
+test('a restarted bot reuses its messages, including those of operations that finished while it was down', async () => {
   const asking = await lab.toy({ approval: true });
   const ending = await lab.toy({ approval: true });
-  await lab.message(asking.workflowId, asksSomething);
-  const open = await lab.message(ending.workflowId, asksSomething);
+  await lab.message(asking.workflowId, asksForApproval);
+  const open = await lab.message(ending.workflowId, asksForApproval);
   await eventually(
     () => lab.slack.threadOf(open).length,
     (count) => count === 1,
@@ -327,10 +330,10 @@ test('after a restart the bot goes on with the messages that there are, also of 
   await asking.handle.terminate();
 });
 
-test('a post whose answer was lost is found again, not repeated', async () => {
+test('a message is not posted twice if the response to the first post is lost', async () => {
   lab.slack.lost.add('chat.postMessage');
   const run = await lab.toy({ approval: true });
-  await lab.message(run.workflowId, asksSomething);
+  await lab.message(run.workflowId, asksForApproval);
   await eventually(
     () => lab.slack.lost.size,
     (size) => size === 0,
@@ -342,9 +345,9 @@ test('a post whose answer was lost is found again, not repeated', async () => {
   await run.handle.terminate();
 });
 
-test('a rate limit is waited out, and what is sent then is the latest', async () => {
+test('the bot waits out a rate limit, then sends the latest state', async () => {
   const run = await lab.toy({ approval: true });
-  const message = await lab.message(run.workflowId, asksSomething);
+  const message = await lab.message(run.workflowId, asksForApproval);
   lab.slack.limits.set('chat.update', 2);
   const began = performance.now();
   await run.handle.executeUpdate('pause', { args: [{ actor: 'carol', reason: 'lunch' }] });
@@ -356,7 +359,7 @@ test('a rate limit is waited out, and what is sent then is the latest', async ()
   assert.equal(lab.slack.board.filter(({ ts }) => ts === message.ts).length, 1);
 });
 
-test('what a schedule started is told of only when it needs somebody', async () => {
+test('a scheduled operation is posted only if it needs attention', async () => {
   const quiet = await lab.toy({ actor: 'schedule:nightly' });
   await quiet.handle.result();
   const loud = await lab.toy({ actor: 'schedule:nightly' }, (cloud) =>

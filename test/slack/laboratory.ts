@@ -1,4 +1,4 @@
-/** The bot between a Slack that stands in and a real Temporal server with toy operations. */
+/** Runs the bot between a Slack stand-in and a real Temporal server with toy operations. */
 import { SlackBot } from '../../clients/slack/bot.ts';
 import type { StartCommand } from '../../clients/slack/commands.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
@@ -32,10 +32,10 @@ export class Laboratory {
   readonly logged: string[] = [];
   /** Starts that reached Temporal, by workflow id. */
   readonly starts: string[] = [];
-  /** What the plan of `toy make` says. */
+  /** The plan text of `toy make`. */
   plan = 'a toy zone';
   bot: SlackBot | undefined;
-  /** Their records stand in for the zone store. */
+  /** The operation records in these clouds stand in for the zone store. */
   readonly #clouds: ToyCloud[] = [];
 
   private constructor(frame: Frame, slack: SlackStandIn) {
@@ -113,20 +113,20 @@ export class Laboratory {
       question: `Make ${zone}?`,
       plan: this.plan,
       hash: this.plan,
-      start: (client, asker, wish) => {
+      start: (client, requester, requestId) => {
         this.starts.push(id);
         return client.workflow.start('ToyZone', {
           taskQueue: QUEUES.aws,
           workflowId: id,
           workflowIdConflictPolicy: 'FAIL',
-          ...(wish === undefined ? {} : { memo: { request: wish } }),
-          args: [{ ...asker, environment: 'toy', zone }],
+          ...(requestId === undefined ? {} : { memo: { request: requestId } }),
+          args: [{ ...requester, environment: 'toy', zone }],
         });
       },
     };
   }
 
-  /** Starts a toy operation elsewhere than in Slack. */
+  /** Starts a toy operation directly, not through Slack. */
   toy(input: Partial<ToyInput> = {}, prepare?: (cloud: ToyCloud) => void): Promise<Run> {
     return this.frame.start('ToyZone', input, (cloud) => {
       this.#clouds.push(cloud);
@@ -141,14 +141,14 @@ export class Laboratory {
     return record?.content['steps'] as readonly StepView[] | undefined;
   }
 
-  /** The message of an operation, once it is as wanted. */
+  /** Waits until the operation's message exists and satisfies `wanted`. */
   message(id: string, wanted: (message: Posted) => boolean = () => true): Promise<Posted> {
     const mine = (): Posted | undefined =>
       this.slack.board.find(({ metadata }) => metadata?.event_payload['id'] === id);
     return eventually(mine, (found) => found !== undefined && wanted(found)) as Promise<Posted>;
   }
 
-  /** The answer that the next request gets over its response URL. */
+  /** Sends a request, and returns the reply that the bot posts to its response URL. */
   async answerTo(request: () => Promise<number>): Promise<Record<string, unknown>> {
     const before = this.slack.responses.length;
     await request();
@@ -159,7 +159,7 @@ export class Laboratory {
     return this.slack.responses[before] ?? {};
   }
 
-  /** What the next request makes the bot say to its person only. */
+  /** Sends a request, and returns the ephemeral message that the bot sends to the user. */
   async saidTo(request: () => Promise<number>): Promise<{ readonly user: string; readonly text: string }> {
     const before = this.slack.ephemeral.length;
     await request();

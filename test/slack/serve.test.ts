@@ -36,7 +36,7 @@ const serve = (more: Record<string, string> = {}): Promise<BotProcess> =>
     ...more,
   });
 
-test('a bot that is killed goes on, when it is started again, with the message that there is', async () => {
+test('a bot that is killed and restarted updates its existing message', async () => {
   const first = await serve();
   const health = await fetch(`${slack.botUrl}/healthz`);
   assert.equal(health.status, 200);
@@ -61,18 +61,18 @@ test('a bot that is killed goes on, when it is started again, with the message t
   second.child.kill('SIGTERM');
   const [code] = (await once(second.child, 'exit')) as [number];
   assert.equal(code, 0);
-  for (const { said } of [first, second]) {
-    assert.ok(!said().includes(slack.token) && !said().includes(slack.signingSecret));
+  for (const { output } of [first, second]) {
+    assert.ok(!output().includes(slack.token) && !output().includes(slack.signingSecret));
   }
 });
 
-test('a token that Slack does not take ends it with 2, and is not repeated', async () => {
-  const { child, said } = await serve({ SLACK_BOT_TOKEN_FILE: '', SLACK_BOT_TOKEN: 'xoxb-wrong-token' });
+test('an invalid token makes the bot exit with 2, and is not printed', async () => {
+  const { child, output } = await serve({ SLACK_BOT_TOKEN_FILE: '', SLACK_BOT_TOKEN: 'xoxb-wrong-token' });
   if (child.exitCode === null) await once(child, 'exit');
-  assert.equal(child.exitCode, 2, said());
+  assert.equal(child.exitCode, 2, output());
   assert.match(
-    said(),
-    /error: Cannot use channel "C0OPERATIONS" of Slack\n {2}expected: a token that Slack takes.*\n {2}because: .*invalid_auth/s,
+    output(),
+    /error: Cannot use Slack channel "C0OPERATIONS"\n {2}expected: a valid bot token.*\n {2}because: .*invalid_auth/s,
   );
-  assert.ok(!said().includes('xoxb-wrong-token'));
+  assert.ok(!output().includes('xoxb-wrong-token'));
 });

@@ -29,7 +29,7 @@ const POLICY = file(
 );
 const good = { SLACK_BOT_TOKEN: 'xoxb-1', SLACK_SIGNING_SECRET: 's3cret', ZONEWRIGHT_SLACK_POLICY: POLICY };
 
-test('secrets come from variables or from files; without a signing secret there is socket mode', () => {
+test('secrets are read from variables or files, and an app token selects socket mode', () => {
   assert.deepEqual(slackSettings(good).delivery, { kind: 'http', port: 3000, signingSecret: 's3cret' });
   const fromFiles = slackSettings({
     SLACK_BOT_TOKEN_FILE: file('token', 'xoxb-2\n'),
@@ -40,7 +40,7 @@ test('secrets come from variables or from files; without a signing secret there 
   assert.deepEqual(fromFiles.delivery, { kind: 'socket', appToken: 'xapp-2' });
 });
 
-test('what is missing or wrong is named; no secret is', () => {
+test('a missing or invalid setting is named in the error', () => {
   const without = (name: string) => ({ ...good, [name]: undefined });
   assert.throws(() => slackSettings(without('SLACK_BOT_TOKEN')), /SLACK_BOT_TOKEN is not set/);
   assert.throws(() => slackSettings(without('SLACK_SIGNING_SECRET')), /SLACK_SIGNING_SECRET is not set/);
@@ -58,7 +58,7 @@ test('what is missing or wrong is named; no secret is', () => {
   );
 });
 
-test('a policy that lets nobody or somebody unknown do something unknown is refused with its path', () => {
+test('an invalid policy is refused with the path of the error', () => {
   const cases: [string, RegExp][] = [
     ['channel: "#operations"\nrules: []', /channel.*id of a Slack channel/s],
     ['channel: C012AB3CD', /rules/],
@@ -79,7 +79,7 @@ test('a policy that lets nobody or somebody unknown do something unknown is refu
   }
 });
 
-test('"slack serve" says what it needs, and ends with 2', async () => {
+test('"slack serve" names a missing setting and exits with 2', async () => {
   const env = { ZONEWRIGHT_HOME: folder, SLACK_BOT_TOKEN: '', SLACK_BOT_TOKEN_FILE: '' };
   const { code, stderr } = await zonewright(['slack', 'serve'], { env });
   assert.equal(code, 2);
@@ -89,7 +89,7 @@ test('"slack serve" says what it needs, and ends with 2', async () => {
   );
 });
 
-test('words are parted as they were meant, whatever Slack makes of quotes and hyphens', () => {
+test("commands are parsed correctly despite Slack's smart quotes and dashes", () => {
   const { words, options } = parseSlashCommand('node remove zone03 worker-2 —reason “it’s old” --force');
   assert.deepEqual(words, ['node', 'remove', 'zone03', 'worker-2']);
   assert.deepEqual(
@@ -112,9 +112,9 @@ test('words are parted as they were meant, whatever Slack makes of quotes and hy
   assert.throws(() => parseSlashCommand('list "never closed'), /its quote is never closed/);
 });
 
-test('what Slack makes of typed text is undone: entities, links, people and channels', () => {
+test("Slack's formatting of entities, links, users and channels is decoded", () => {
   const reason = (text: string) => parseSlashCommand(`op abort x --reason ${text}`).options.get('reason');
-  for (const [delivered, said] of [
+  for (const [delivered, decoded] of [
     ['"R&amp;D needs &lt;5 min"', 'R&D needs <5 min'],
     ['<http://debian-12.example|debian-12.example>', 'debian-12.example'],
     ['<https://example.com/a?b&amp;c>', 'https://example.com/a?b&c'],
@@ -122,14 +122,14 @@ test('what Slack makes of typed text is undone: entities, links, people and chan
     ['"as <@U012AB3CD|alice> says in <#C012AB3CD|ops>"', 'as @alice says in #ops'],
     ['"&amp;lt; stays"', '&lt; stays'],
   ] as const)
-    assert.equal(reason(delivered), said);
+    assert.equal(reason(delivered), decoded);
   const value = { text: 'a <b> & "c"' };
   assert.doesNotMatch(encodePayload(value), /[&<>]/);
   assert.deepEqual(JSON.parse(encodePayload(value)), value);
   assert.equal(truncateEscaped(escapeMrkdwn('abc&'), 6), 'abc…');
 });
 
-test('every command names a type of operation that a person may start, and knows its own options only', () => {
+test('every command starts an operation type that users may start, and accepts only its own options', () => {
   for (const { name, type } of SLACK_COMMANDS) {
     assert.ok(type in operations, name);
     assert.ok(
@@ -139,14 +139,14 @@ test('every command names a type of operation that a person may start, and knows
   }
   const find = (text: string) => findCommand(SLACK_COMMANDS, parseSlashCommand(text));
   assert.deepEqual(find('image bake zone --reason x').args, ['zone']);
-  assert.throws(() => find('image bake'), /0 words follow "image bake"/);
-  assert.throws(() => find('image bake a b'), /2 words follow "image bake"/);
-  assert.throws(() => find('image bake a --source x'), /knows no option "--source"/);
+  assert.throws(() => find('image bake'), /Cannot run "image bake" with 0 arguments/);
+  assert.throws(() => find('image bake a b'), /Cannot run "image bake" with 2 arguments/);
+  assert.throws(() => find('image bake a --source x'), /has no option "--source"/);
 });
 
 const root = join(import.meta.dirname, '../..');
 
-test('the manifest of the app asks for what the bot uses, and the example of a policy is one', () => {
+test('the documented app manifest requests the scopes that the bot uses, and the example policy is valid', () => {
   const page = readFileSync(join(root, 'docs/slack.md'), 'utf8');
   const blocks = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = '']) => parse(text) as unknown);
   const [manifest, policy] = blocks as [
@@ -163,7 +163,7 @@ test('the manifest of the app asks for what the bot uses, and the example of a p
   for (const url of [command?.url, manifest.settings.interactivity.request_url])
     assert.ok(url?.endsWith(SLACK_EVENTS_PATH), url);
   assert.ok(policySchema.parse(policy).rules.length > 0);
-  const code = ['board', 'bot', 'channel', 'handlers', 'memory', 'permissions'].map((name) =>
+  const code = ['board', 'bot', 'channel', 'handlers', 'posted-messages', 'permissions'].map((name) =>
     readFileSync(join(root, `clients/slack/${name}.ts`), 'utf8'),
   );
   const used = new Set(
@@ -172,7 +172,7 @@ test('the manifest of the app asks for what the bot uses, and the example of a p
   for (const method of used) assert.ok(SCOPES.has(method), method);
 });
 
-/** Scopes that Slack asks for, by method; the last is the slash command's. */
+/** The scope that Slack requires for each API method. The last entry is for the slash command. */
 const SCOPES = new Map([
   ['chat.postMessage', 'chat:write'],
   ['chat.update', 'chat:write'],

@@ -1,6 +1,6 @@
 /**
- * Slack as the bot sees it, on this computer: keeps channels, checks the bot's token, refuses what Slack refuses, and
- * signs what it sends to the bot. A person's clicks take what stands in the messages.
+ * A local stand-in for Slack. It stores messages, checks the bot's token, enforces Slack's size limits, and signs the
+ * requests that it sends to the bot. Simulated clicks use the buttons in the stored messages.
  */
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
@@ -44,15 +44,15 @@ export class SlackStandIn {
   /** Messages of the channel and of its threads, in order. */
   readonly messages: Posted[] = [];
   readonly ephemeral: { readonly user: string; readonly text: string }[] = [];
-  /** What came back over the response URLs, latest last. */
+  /** Replies that the bot posted to response URLs, in order. */
   readonly responses: Array<Record<string, unknown>> = [];
   readonly views: View[] = [];
   /** Every call of the Web API, by method, in order. */
   readonly calls: string[] = [];
   readonly groups = new Map<string, readonly string[]>();
-  /** Methods that shall be refused as too many once, with seconds to wait. */
+  /** Methods whose next call is rate limited, with the Retry-After in seconds. */
   readonly limits = new Map<string, number>();
-  /** Methods whose effect happens but whose answer is lost once. */
+  /** Methods whose next call takes effect but loses its response. */
   readonly lost = new Set<string>();
   botUrl = '';
   readonly #server: Server;
@@ -81,7 +81,7 @@ export class SlackStandIn {
     await once(this.#server, 'close');
   }
 
-  /** The messages of operations, without those of threads. */
+  /** The top-level messages, without thread replies. */
   get board(): Posted[] {
     return this.messages.filter(({ thread_ts: thread }) => thread === undefined);
   }
@@ -90,7 +90,7 @@ export class SlackStandIn {
     return this.messages.filter(({ thread_ts: thread }) => thread === ts);
   }
 
-  // A person.
+  // User actions.
 
   /** Types `/zonewright <text>`. */
   command(
@@ -129,7 +129,7 @@ export class SlackStandIn {
     );
   }
 
-  /** Fills in the form that was opened last and sends it. */
+  /** Fills in and submits a modal, by default the most recently opened one. */
   submit(reason: string, { user = 'U0ALICE', ...how }: Sending & Person = {}, view = this.views.at(-1)) {
     assert.ok(view, 'no form was opened');
     return this.#interact(
@@ -269,7 +269,7 @@ export class SlackStandIn {
     return { ok: true, view: this.views.at(-1) };
   }
 
-  /** Newest first, page by page, without threads, metadata only where it is asked for. */
+  /** Returns top-level messages in pages, newest first. Metadata is included only on request. */
   #history(form: Args): object {
     if (form['channel'] !== CHANNEL) return { ok: false, error: 'channel_not_found' };
     const all = this.board.filter(({ ts }) => Number(ts) >= Number(form['oldest'] ?? 0)).toReversed();
@@ -293,7 +293,7 @@ export interface Person {
 export interface Sending {
   readonly secret?: string;
   readonly ageSeconds?: number;
-  /** Instead of the right one; null for none. */
+  /** Overrides the correct signature; null omits the header. */
   readonly signature?: string | null;
   /** Number of the retry. */
   readonly retry?: number;
@@ -301,7 +301,7 @@ export interface Sending {
 
 const shown = ({ updates: _updates, ...message }: Posted) => ({ ...message, type: 'message', bot_id: BOT });
 
-/** Refuses what Slack refuses: too many blocks, too long texts and values. */
+/** Enforces Slack's limits on the number of blocks and the length of texts and values. */
 function contentOf(form: Args) {
   const blocks = JSON.parse(form['blocks'] ?? '[]') as Posted['blocks'];
   assert.ok(blocks.length <= 50);
@@ -314,7 +314,7 @@ function contentOf(form: Args) {
         return id;
       },
     );
-    assert.equal(new Set(ids).size, ids.length, 'action ids of a block differ');
+    assert.equal(new Set(ids).size, ids.length, 'action ids are unique within a block');
   }
   const metadata = form['metadata'];
   return {
@@ -324,7 +324,7 @@ function contentOf(form: Args) {
   };
 }
 
-/** The button of a message whose label is this. */
+/** Returns the message's button with this label. */
 export function buttonOf({ blocks }: Pick<Posted, 'blocks'>, label: string): Button {
   const all = blocks.flatMap(({ type, elements = [] }) => (type === 'actions' ? elements : []));
   const found = all.find(({ text }) => text.text === label);
