@@ -1,10 +1,10 @@
-/** DNS delegation of a zone: the NS records that its parent domain has, those that it needs, and who adds them. */
+/** DNS delegation of a zone: compares the NS records in its parent domain with the ones that the zone needs. */
 import { parentDomain, type ServedDomain } from '../../network/dns.ts';
 import type { InputIssue } from '../../errors.ts';
 import { zoneFileLines, type DnsRecord } from '../../resources/dns-records.ts';
 import { ZONES } from '../layout/addresses.ts';
 
-/** Resolvers cache delegations for days regardless of the TTL, so a short one would gain nothing. */
+/** TTL of a zone's NS records. A shorter one would gain nothing: resolvers cache delegations for days regardless. */
 export const DELEGATION_TTL_SECONDS = 3_600;
 
 export const delegationRecord = (domain: string, nameServers: readonly string[]): DnsRecord => ({
@@ -44,7 +44,7 @@ export function parentDomainIssues({ domain, parent, unseen }: DelegationStatus)
   return [{ path: 'environment.domain', value, expected }];
 }
 
-/** Who adds the zone's NS records to the parent domain. `nobody` means that they already exist. */
+/** Returns who adds the zone's NS records to the parent domain: the `plan`, a `person`, or `nobody` if they exist. */
 export function delegationAddedBy(
   { delegationSet, actual }: DelegationStatus,
   delegates: boolean,
@@ -88,7 +88,7 @@ function differences(actual: readonly string[], expected: readonly string[]): st
   });
 }
 
-/** The zone numbers that an AWS account hosts. With two accounts, one can host the odd and the other the even ones. */
+/** The zone numbers that an AWS account hosts. Two accounts can split an environment into odd and even numbers. */
 export type HostedZones = 'odd' | 'even' | readonly number[];
 
 export const hostedIndices = (hosted: HostedZones | undefined): number[] =>

@@ -5,7 +5,7 @@ import { borderAddressStep } from '../steps/network-steps.ts';
 import { privateZoneSteps } from './private-names.ts';
 import { balancerAlias } from '../steps/load-balancer-steps.ts';
 
-const DELEGATION_SET: StepName<'delegation-set'> = 'dns/delegation-set';
+const DELEGATION_SET_STEP: StepName<'delegation-set'> = 'dns/delegation-set';
 export const HOSTED_ZONE: StepName<'hosted-zone'> = 'dns/hosted-zone';
 export const DELEGATION: StepName<'dns-records'> = 'dns/delegation';
 export const PUBLIC_NAMES: StepName<'dns-records'> = 'dns/public-names';
@@ -14,7 +14,7 @@ export const PUBLIC_NAMES: StepName<'dns-records'> = 'dns/public-names';
 export const managesDelegation = ({ spec, facts }: ZoneLayout): boolean =>
   spec.dns.delegation === 'automatic' && facts.environmentHostedZoneId !== undefined;
 
-/** The steps that must finish before the zone's public names can resolve. */
+/** Returns the ids of the steps that must finish before the zone's public DNS names can resolve. */
 export const publicDnsStepIds = (layout: ZoneLayout): string[] => [
   PUBLIC_NAMES,
   ...(managesDelegation(layout) ? [DELEGATION] : []),
@@ -23,12 +23,12 @@ export const publicDnsStepIds = (layout: ZoneLayout): string[] => [
 /** Creates the zone's hosted zone in the account's delegation set, its public records, and its delegation. */
 export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
-    step: DELEGATION_SET,
+    step: DELEGATION_SET_STEP,
     kind: 'delegation-set',
     name: 'zonewright',
     shared: true,
     summary: 'looking for the delegation set of the account',
-    // There is one per account, found again by this reference.
+    // Each account has one delegation set. Later zones find it by this caller reference.
     plan: { callerReference: delegationSetReference(layout.facts.accountId) },
   },
   {
@@ -36,7 +36,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
     kind: 'hosted-zone',
     name: layout.domain,
     summary: `creating hosted zone ${layout.domain}`,
-    plan: { domain: layout.domain, delegationSetId: output(DELEGATION_SET) },
+    plan: { domain: layout.domain, delegationSetId: output(DELEGATION_SET_STEP) },
   },
   publicNames(layout),
   ...apiName(layout),
@@ -48,7 +48,8 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
   const ttlSeconds = spec.dns.ttlSeconds;
   const borders = machinesOf({ domain, spec, ...layout }, 'border');
   const addressOf = (slot: number) => output(borderAddressStep(slot), 'publicIp');
-  // The ACME CA resolves the service names that it certifies. Records in another domain are the user's to create.
+  // The ACME CA must be able to resolve service host names, so add a wildcard record if they are in the zone's domain.
+  // For any other HTTPS domain, the user creates the records.
   const isOurs = spec.https !== undefined && (spec.https.domain ?? domain) === domain;
   const known = [`border.${domain}`, ...(isOurs ? [`*.${domain}`] : [])];
   return {
@@ -98,7 +99,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
   ];
 }
 
-/** Without a load balancer, each director has its own DNS records, which are created and deleted with it. */
+/** Plans the DNS records that point the API server's name at one director. Only used if `api.by` is `dns`. */
 export function directorRecordSteps(
   { spec, domain }: ZoneLayout,
   { name, role, privateIp }: MachinePlan,

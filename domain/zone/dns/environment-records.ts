@@ -3,7 +3,7 @@ import { normalizeDnsName } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { PlanOf } from '../../resources/index.ts';
 
-/** Record types that resolve a name to an address, directly or by another name. */
+/** The DNS record types that route traffic: they resolve a name to an IP address or to another name. */
 export const TRAFFIC_RECORD_TYPES = ['A', 'AAAA', 'CNAME'] as const;
 
 /** An A, AAAA or CNAME record of an environment. */
@@ -24,7 +24,8 @@ export interface Route53RecordSet {
 }
 
 /**
- * Converts a Route 53 record set. Returns `undefined` for other record types at the apex, such as MX, which can stay.
+ * Converts a Route 53 record set to a traffic record. Returns `undefined` for other record types at the apex, such
+ * as MX, which a promotion leaves unchanged.
  *
  * @throws {ZonewrightError} `Conflict` for records that zonewright cannot replace
  */
@@ -63,7 +64,7 @@ function zoneOfBorder(environment: string, values: readonly string[]): string | 
 export const zoneOfRecord = (environment: string, { weighted, values }: TrafficRecord): string | undefined =>
   weighted?.identifier ?? zoneOfBorder(environment, values);
 
-/** The zones that the environment's wildcard record points at: the one with the most traffic, and any weights. */
+/** Returns the zone that gets most traffic from the environment's wildcard record, and each zone's weight if split. */
 export function wildcardTargets(
   environment: string,
   all: readonly TrafficRecord[],
@@ -85,7 +86,10 @@ interface RecordChange {
   readonly before: readonly TrafficRecord[];
 }
 
-/** The DNS answers to expect after the change. Deleted records have no values; weighted ones list alternatives in `or`. */
+/**
+ * Returns the DNS answers to expect after a record change. A deleted record has no values. For weighted records, `or`
+ * lists the other acceptable answers.
+ */
 export function expectedDnsAnswers({ records, before }: RecordChange) {
   const groups = Map.groupBy(records, ({ name, type }) => `${name} ${type}`);
   const remaining = [...groups.values()].flatMap(([first, ...others]) =>
@@ -104,7 +108,7 @@ export function expectedDnsAnswers({ records, before }: RecordChange) {
   return [...remaining, ...gone.map(({ name, type }) => ({ name, type, values: [] }))];
 }
 
-/** Whether the records are already as planned. */
+/** Whether the planned DNS records equal the current ones. */
 export const recordsUnchanged = ({ records, before }: RecordChange): boolean =>
   textOf(records) === textOf(before);
 const textOf = (records: readonly TrafficRecord[]): string =>

@@ -7,25 +7,26 @@ import { namesPointingAt } from '../operations/promote.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 
 export interface LiveRecords {
-  /** At most the first 20 names. */
+  /** The DNS names that point at the zone, limited to the first 20. */
   readonly names: readonly string[];
-  /** Set if the hosted zone is in another account, so that DNS was queried instead. Tells whether DNS responded. */
+  /** Whether DNS lookups were answered. Set only if the hosted zone is in another account and cannot be listed. */
   readonly elsewhere?: 'answered' | 'silent';
 }
 
 export interface NameSources {
-  /** Returns an empty list if the hosted zone no longer exists. */
+  /** Lists the records of a hosted zone. Returns an empty list if the hosted zone no longer exists. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
   readonly dns: Pick<Dns, 'resolve'>;
   readonly signal: AbortSignal;
 }
 
-/** Keeps messages readable. */
+/** Maximum number of DNS names to report, to keep messages short. */
 const MAX_NAMES = 20;
 
 /**
- * Reads the environment's hosted zone. If that is in another account, resolves the wildcard, the apex and `known` instead.
- * A DNS failure does not block destroying the zone, because the user would have no way to override it.
+ * Finds the DNS names that point at a zone, by listing the environment's hosted zone. If the hosted zone is in another
+ * account, looks up the wildcard, the apex and the `known` names in DNS instead. A failed lookup is not an error: it
+ * would block destroying the zone, and the user could not override that.
  */
 export async function findLiveRecords(
   manifest: ZoneManifest,
@@ -45,7 +46,10 @@ export async function findLiveRecords(
   };
 }
 
-/** Returns `undefined` if DNS does not respond. A wildcard is tested by resolving an arbitrary name under it. */
+/**
+ * Whether a DNS name resolves to the zone's borders, or `undefined` if DNS does not respond. A wildcard is tested by
+ * resolving an arbitrary name under it.
+ */
 async function resolvesTo(
   manifest: ZoneManifest,
   name: string,
@@ -66,7 +70,7 @@ async function resolvesTo(
 export const liveRecordsText = ({ names }: LiveRecords): string | undefined =>
   names.length === 0 ? undefined : `DNS records of its environment point at it: ${names.join(', ')}`;
 
-/** A warning about records that could not be checked, or `undefined` if all were read. */
+/** Returns a warning that some DNS records could not be checked, or `undefined` if all records were read. */
 export function uncheckedRecordsText(zone: string, { elsewhere }: LiveRecords): string | undefined {
   if (elsewhere === undefined) return undefined;
   const why =

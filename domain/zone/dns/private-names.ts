@@ -19,7 +19,10 @@ export function privateZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
   return [{ step: PRIVATE_ZONE, kind: 'hosted-zone', name: domain, summary, plan }];
 }
 
-/** The same names that the border's DNS server gives a machine. Each machine owns its records, so writes never conflict. */
+/**
+ * Plans a machine's records in the private hosted zone, with the same names that the border's DNS server uses. Each
+ * machine has its own record sets, so concurrent writes never conflict.
+ */
 export function privateNameSteps(
   { spec, domain }: ZoneLayout,
   { name, role, slot, privateIp }: MachinePlan,

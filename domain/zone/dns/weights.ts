@@ -15,7 +15,7 @@ export interface ZoneCheck {
 const checkStep = (zone: string): StepName<'health-check'> => `environment/health-of-${zone}`;
 
 /**
- * For each name, one record that gives the zone its share and one that gives the other zone the rest.
+ * Builds two weighted records per DNS name: `share` percent of traffic goes to this zone, the rest to the other zone.
  *
  * @param alone the records that would send all traffic to the zone
  * @param before the current records
@@ -44,7 +44,10 @@ export function weightedRecords(
   });
 }
 
-/** Health checks from an earlier promotion of this zone. Another zone's checks are not reused: they are deleted with it. */
+/**
+ * Returns a lookup of the Route 53 health checks that an earlier promotion of this zone created. Health checks owned by
+ * another zone are not reused, because they are deleted with that zone.
+ */
 function knownChecks({ made }: ZoneManifest) {
   const refs = refsOf(made);
   return (zone: string): { healthCheckId?: string } => {
@@ -54,7 +57,7 @@ function knownChecks({ made }: ZoneManifest) {
 }
 
 /**
- * The health checks that must be created before these records.
+ * Returns the Route 53 health checks that the weighted records need and that do not exist yet.
  *
  * @throws {ZonewrightError} `Conflict` if the zone has no public port
  */
@@ -84,7 +87,7 @@ export const healthCheckSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
     plan: { domain, port },
   }));
 
-/** Adds the ids of the health checks that are yet to be created to weighted records. */
+/** Gives each weighted record that lacks a health check a reference to the step that will create one. */
 export const withHealthChecks = (records: readonly TrafficRecord[]) =>
   records.map(({ weighted, ...record }) =>
     weighted === undefined

@@ -2,7 +2,10 @@
 import { z } from 'zod';
 import type { KubernetesObject } from './initial-resources.ts';
 
-/** `helm template` knows no kinds. test/activities/resources-parity.test.ts compares this table with a real API server. */
+/**
+ * The built-in Kubernetes kinds, keyed by API version. They are listed here because `helm template` does not know them.
+ * test/activities/resources-parity.test.ts compares this table with a real API server.
+ */
 const KINDS: Readonly<Record<string, string>> = {
   v1: `Binding ComponentStatus ConfigMap Endpoints Event LimitRange Namespace Node PersistentVolume PersistentVolumeClaim Pod
     PodTemplate ReplicationController ResourceQuota Secret Service ServiceAccount`,

@@ -1,18 +1,21 @@
-/** AWS resources that in-cluster controllers created. The manifest does not list them, and they outlive the machines. */
+/**
+ * EBS volumes and load balancers that in-cluster controllers created. The zone manifest does not list them, and they
+ * are not deleted with the zone's machines.
+ */
 import { ZonewrightError } from '../../errors.ts';
 
-/** Set to `true` on a PersistentVolume or its claim to declare that its data can be recreated. */
+/** Annotation that users set to `true` on a PersistentVolume or its claim to declare that its data can be recreated. */
 export const RECREATABLE_ANNOTATION = 'zonewright.dev/recreatable';
 
 export interface PersistentVolume {
   readonly volume: string;
-  /** Namespace and name of the claim that uses it: `default/data-db-0`. */
+  /** Namespace and name of the PersistentVolumeClaim bound to the volume, e.g. `default/data-db-0`. */
   readonly claim?: string;
   /** Whether the volume or its claim is annotated as recreatable. */
   readonly recreatable: boolean;
 }
 
-/** A summary whose size does not grow with the cluster. */
+/** A fixed-size summary of a cluster's persistent volumes and cloud load balancers. */
 export interface ClusterResources {
   readonly volumes: number;
   /** Names of the volumes that are not annotated as recreatable, for display. Absent if there are none. */
@@ -21,7 +24,7 @@ export interface ClusterResources {
   readonly loadBalancers: number;
 }
 
-/** Keeps messages readable. */
+/** Maximum number of volume names to list, to keep messages short. */
 const SHOWN = 20;
 
 export function summarizeClusterResources(
@@ -39,6 +42,8 @@ export function summarizeClusterResources(
 }
 
 /**
+ * Throws unless every persistent volume of the zone is annotated as recreatable.
+ *
  * @param resources `undefined` if the zone's Temporal worker is not responding
  * @throws {ZonewrightError} `Conflict` listing the volumes whose data would be lost
  */

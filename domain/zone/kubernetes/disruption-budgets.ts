@@ -23,9 +23,9 @@ export interface BudgetView {
   readonly desired: number;
   /** True for `unhealthyPodEvictionPolicy: AlwaysAllow`: unready pods can always be evicted. */
   readonly freesUnready: boolean;
-  /** False until the controller has updated the status for the current spec. */
+  /** Whether the PodDisruptionBudget's status is up to date with its current spec. */
   readonly counted: boolean;
-  /** Why the controller failed to compute the status. */
+  /** The error that the disruption controller reported, if it failed to compute the budget's status. */
   readonly failure?: string;
 }
 
@@ -46,7 +46,7 @@ export function evictionRefusal(pod: PodView, budgets: readonly BudgetView[]): s
   if (hasEnded(pod) || pod.phase === 'Pending' || pod.endsBy !== undefined) return undefined;
   const [budget, ...others] = budgetsOf(pod, budgets);
   if (budget === undefined) return undefined;
-  if (others.length > 0) return tooMany([budget, ...others]);
+  if (others.length > 0) return multipleBudgetsText([budget, ...others]);
   const { desired, healthy, allowed, freesUnready, counted } = budget;
   if (!pod.ready && (freesUnready || (healthy >= desired && desired > 0))) return undefined;
   if (!counted)
@@ -54,8 +54,8 @@ export function evictionRefusal(pod: PodView, budgets: readonly BudgetView[]): s
   return allowed > 0 ? undefined : budgetRefusalText(budget);
 }
 
-/** The API server always refuses this case, and its own message does not name the budgets. */
-const tooMany = (budgets: readonly BudgetView[]): string =>
+/** The message for a pod with several budgets. The API server refuses to evict it, but does not name the budgets. */
+const multipleBudgetsText = (budgets: readonly BudgetView[]): string =>
   `It has more than one disruption budget, so it cannot be evicted: ${budgets.map(({ budget }) => nameOf(budget)).join(', ')}`;
 
 export const budgetRefusalText = ({

@@ -7,11 +7,11 @@ export interface BlockedPod {
   /** `<namespace>/<name>` */
   readonly pod: string;
   /**
-   * What blocks it. `eviction`: a disruption budget forbids evicting it, though it could be deleted. `routers`: routers
-   * still send requests to it. `end`: it is still terminating after its grace period.
+   * What blocks the pod. `eviction`: a disruption budget forbids evicting it, though it could be deleted. `routers`:
+   * routers still send requests to it. `end`: it is still terminating after its grace period.
    */
   readonly by: 'eviction' | 'routers' | 'end';
-  /** "The disruption budget web needs 2 healthy pods and has 2 currently" */
+  /** The reason, e.g. "The disruption budget web needs 2 healthy pods and has 2 currently". */
   readonly because: string;
 }
 
@@ -55,7 +55,7 @@ const CONFIRMED_MS = 10_000;
 export const terminationDeadline = (endsBy: string): string =>
   new Date(Date.parse(endsBy) + CONFIRMED_MS).toISOString();
 
-/** Reports a pod that is stuck terminating, with the finalizers that hold it. */
+/** Returns the pod as a blocker if it is still terminating after its deadline, naming any finalizers it has. */
 export function stuckTerminating({ pod, endsBy, finalizers }: PodView, now: number): BlockedPod | undefined {
   if (endsBy === undefined || Date.parse(terminationDeadline(endsBy)) > now) return undefined;
   const held = finalizers.length > 0 ? `; finalizer ${finalizers.join(', ')} holds it` : '';
@@ -73,7 +73,7 @@ export const blockedKey = (blocked: readonly BlockedPod[]): string =>
     .toSorted()
     .join('\n');
 
-/** Lists at most `most` pods: "default/web-1: The disruption budget web needs 2 healthy pods and has 2 currently". */
+/** Formats at most `most` blocked pods with their reasons, e.g. "default/web-1: The disruption budget web needs …". */
 export function blockedText(blocked: readonly BlockedPod[], most = 5): string {
   const lines = blocked.slice(0, most).map(({ pod, because }) => `${pod}: ${because}`);
   const more = blocked.length - lines.length;
@@ -84,12 +84,13 @@ export function blockedText(blocked: readonly BlockedPod[], most = 5): string {
 export type NextStep = 'withdraw' | 'evict' | BlockedPod;
 
 /**
- * Decides which service instances can be deregistered together. A deregistered instance is no longer ready, so its budget
- * would no longer protect it; budgets are therefore checked here first. Their status lags, so instances are counted too.
+ * Decides which service instances on a draining node can be deregistered from the routers together. Disruption budgets
+ * are checked first, because a deregistered pod is no longer ready and its budget stops protecting it. A budget's status
+ * can be stale, so the serving pods are also counted directly.
  *
  * @param going registered instances that must leave the node
  * @param instances all service instances of the zone, including `going`
- * @param skipBudgets ignore budgets, and keep only the last serving instance while replacements are starting
+ * @param skipBudgets ignore disruption budgets; a service's last serving instance still waits for its replacement
  */
 export function planDeregistrations(
   going: readonly PodView[],
@@ -124,7 +125,10 @@ function budgetRefusal(
   return counted >= budget.desired ? undefined : budgetRefusalText({ ...budget, healthy: counted + 1 });
 }
 
-/** Routers never drop the last instance of a service. If no replacement is coming, waiting gains nothing. */
+/**
+ * Chooses the next step for one service instance. Routers never drop a service's last instance, so that one waits for
+ * a replacement, or is evicted at once if no other pod could replace it.
+ */
 function nextStep(pod: PodView, serving: readonly PodView[], others: readonly PodView[]): NextStep {
   if (!isServing(pod) || serving.length > 0) return 'withdraw';
   const coming = others.find((other) => !hasEnded(other));

@@ -1,4 +1,7 @@
-/** A zone's initial Kubernetes resources. They are applied once the cluster works, and must be ready before it is active. */
+/**
+ * A zone's initial Kubernetes resources (manifests and Helm charts). They are applied once the cluster is up, and must
+ * be ready before the zone becomes active.
+ */
 import { z } from 'zod';
 import { text } from '../spec/fields.ts';
 import { CLOUD_ROLES, type CloudRole } from '../spec/cloud-roles.ts';
@@ -61,13 +64,16 @@ export const resourcesSchema = z
       'Manifests and Helm charts to apply, in this order, when the zone is created: for example network policies, metrics or storage drivers. Default: none.',
   });
 
-/** A rendered entry of `resources`. Its objects are in the zone store under `digest`. */
+/** Summary of one rendered manifest or chart of the zone file. The zone store holds its objects, keyed by `digest`. */
 export const renderedSchema = z.strictObject({
   name: z.string().min(1),
   digest: z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256'),
   /** Number of objects of each kind. */
   kinds: z.record(z.string(), z.int().min(1)),
-  /** Number of stages that the border reads from the zone store. Absent if the objects are sent inline, as for 0.2.0. */
+  /**
+   * Number of apply stages that the border reads from the zone store. Absent if the objects are passed in the activity
+   * input instead, which borders of release 0.2.0 require.
+   */
   stages: z.int().min(0).optional(),
 });
 export type RenderedResources = z.output<typeof renderedSchema>;
@@ -90,14 +96,20 @@ export const objectSchema = z.looseObject({
 });
 export type KubernetesObject = z.output<typeof objectSchema>;
 
-/** The workloads that call AWS. The EBS driver's node pods do not, and they use the same ports as its controller. */
+/**
+ * The workload kinds that call AWS, keyed by controller role. The EBS driver's DaemonSet is left out: it does not call
+ * AWS, and on the host network its ports would clash with the driver's controller.
+ */
 const AWS_CALLERS: Readonly<Record<CloudRole, readonly string[]>> = {
   'cloud-controller': ['DaemonSet', 'Deployment'],
   'ebs-csi': ['Deployment'],
 };
 const workload = z.looseObject({ template: z.looseObject({ spec: z.looseObject({}) }) });
 
-/** Sets `hostNetwork`, which pods need to reach the node's AWS credentials. The EBS driver's chart has no value for it. */
+/**
+ * Sets `hostNetwork` on a workload that calls AWS, so that its pods can reach the node's AWS credentials. The EBS
+ * driver's chart has no Helm value for this.
+ */
 export function withHostNetworkForRole(
   object: KubernetesObject,
   role: CloudRole | undefined,
@@ -116,7 +128,7 @@ export interface ObjectRef {
   readonly namespace?: string | undefined;
 }
 
-/** @param namespace the default for an object that sets none */
+/** Returns a reference to a Kubernetes object, using `namespace` if the object sets none. */
 export const refOf = ({ apiVersion, kind, metadata }: KubernetesObject, namespace: string): ObjectRef => ({
   apiVersion,
   kind,
@@ -124,7 +136,7 @@ export const refOf = ({ apiVersion, kind, metadata }: KubernetesObject, namespac
   namespace: metadata.namespace ?? namespace,
 });
 
-/** `1 Deployment, 2 ConfigMap` */
+/** Formats object counts by kind, e.g. `1 Deployment, 2 ConfigMap`. */
 export const kindsText = ({ kinds }: Pick<RenderedResources, 'kinds'>): string =>
   Object.entries(kinds)
     .map(([kind, count]) => `${count} ${kind}`)

@@ -14,19 +14,19 @@ export interface PodView {
   /** End of the termination grace period, ISO 8601. Absent unless the pod is being deleted. */
   readonly endsBy?: string;
   readonly finalizers: readonly string[];
-  /** True if it has emptyDir volumes. */
+  /** True if the pod has emptyDir volumes, whose data an eviction deletes. */
   readonly emptied: boolean;
-  /** ISO 8601 */
+  /** When the pod was created, ISO 8601. */
   readonly createdAt: string;
   /** The service that the pod is an instance of. */
   readonly service?: string;
-  /** True if it has been marked for removal from the routers. */
+  /** True if the pod has been marked for deregistration from the routers. */
   readonly withdrawn: boolean;
 }
 
 export const hasEnded = ({ phase }: PodView): boolean => phase === 'Succeeded' || phase === 'Failed';
 
-/** Whether the pod may receive requests. */
+/** Whether the pod can receive requests: it is ready, not deregistered and not terminating. */
 export const isServing = ({ ready, withdrawn, endsBy }: PodView): boolean =>
   ready && !withdrawn && endsBy === undefined;
 
@@ -38,8 +38,8 @@ export const needsEviction = (pod: PodView): boolean =>
 const CLOCK_SKEW_MS = 10_000;
 
 /**
- * Whether the pod was scheduled after the node was cordoned. It must tolerate the cordon, so it would return after every
- * eviction. Like a DaemonSet pod, it stays until the machine is terminated.
+ * Whether the pod was created after its node was cordoned. Such a pod tolerates the cordon and would return after
+ * every eviction, so a drain leaves it running until the machine is terminated, like a DaemonSet pod.
  */
 export const createdAfterCordon = ({ createdAt }: PodView, cordonedAt: string): boolean =>
   Date.parse(createdAt) > Date.parse(cordonedAt) + CLOCK_SKEW_MS;

@@ -43,7 +43,10 @@ const condition =
       : `it is not ${type}${found?.message ? `: ${found.message}` : ''}`;
   };
 
-/** Keyed by API group and kind, because a custom resource can also be called `Job` or `Deployment`. */
+/**
+ * Readiness checks, each returning why an object is not ready. They are keyed by API group and kind, because a custom
+ * resource can also be called `Job` or `Deployment`.
+ */
 const UNREADY: Readonly<Record<string, (state: ObjectState) => string | undefined>> = {
   'apps/Deployment': (state) => (state.spec.paused ? undefined : replicas(state)),
   'apps/StatefulSet': replicas,
@@ -67,11 +70,11 @@ const OBSERVED = ['apps/Deployment', 'apps/StatefulSet', 'apps/DaemonSet'];
 /** Whether objects of this kind must be waited for after they are applied. */
 export const becomesReady = (type: Typed): boolean => Object.hasOwn(UNREADY, groupKind(type));
 
-/** The kinds of hooks that Helm waits for. No other pod is waited for. */
+/** Whether the object is a Job or a Pod, the only kinds of hook that Helm waits for until they complete. */
 export const runsToCompletion = (type: Typed): boolean => ['batch/Job', 'Pod'].includes(groupKind(type));
 
 /**
- * The objects that can become unhealthy after they were ready.
+ * Returns the workloads and APIServices among the objects. These can become unhealthy after they were ready.
  *
  * @param namespace the default for objects that set none
  */
@@ -80,7 +83,10 @@ export const longRunningObjects = (objects: readonly KubernetesObject[], namespa
     .filter((object) => [...OBSERVED, 'apiregistration.k8s.io/APIService'].includes(groupKind(object)))
     .map((object) => refOf(object, namespace));
 
-/** Why an object is not ready, or `undefined` if it is. A missing Job counts as done, due to `ttlSecondsAfterFinished`. */
+/**
+ * Returns why an object is not ready, or `undefined` if it is. A missing Job counts as complete, because
+ * `ttlSecondsAfterFinished` deletes finished Jobs.
+ */
 export function notReadyReason(type: Typed, object: unknown): string | undefined {
   if (object === undefined) return groupKind(type) === 'batch/Job' ? undefined : 'it does not exist';
   const state = objectStateSchema.parse(object);

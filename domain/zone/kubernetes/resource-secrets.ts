@@ -1,24 +1,28 @@
 /**
- * Secrets among a zone's initial resources. The stored document, whose hash is in the plan, has only a placeholder for each. The
- * client seals the real objects with KMS, and the signer hands them to the zone's border like the secrets of a service.
+ * Handling of Kubernetes Secrets among a zone's initial resources. The stored document, whose hash is in the plan, has
+ * only a placeholder for each Secret. The client encrypts ("seals") the real objects with KMS, and the signer delivers
+ * them to the zone's border in the same way as the secrets of a service.
  */
 import { z } from 'zod';
 import type { KubernetesObject, ResourceSource } from './initial-resources.ts';
 
-/** The id under which a border asks the signer for them. No service can have this name. */
+/** The id that a border sends to the signer to get the initial resources' Secrets. It is not a valid service name. */
 export const RESOURCE_SECRETS = 'initial_resources';
 
-/** Under `secrets/`, which the signer may read. No service's secret name can map to this folder. */
+/**
+ * The store folder for the encrypted Secrets of a zone's initial resources. It is under `secrets/`, which the signer is
+ * allowed to read, and cannot collide with the key of a service's secret.
+ */
 export const resourceSecretsFolder = (zone: string): string => `secrets/resources/${zone}/`;
 export const resourceSecretsKey = (zone: string): string => `${resourceSecretsFolder(zone)}objects.sealed`;
 
-/** The decrypted content: for each entry's digest, a JSON list of its sealed objects. */
+/** The decrypted Secrets file: JSON lists of Kubernetes objects, keyed by the digest of their manifest or chart. */
 export const resourceSecretsSchema = z.record(z.string(), z.string());
 
-/** Limit on the JSON size of the sealed objects of all entries together. */
+/** Maximum total JSON size of all encrypted objects in a zone's initial resources. */
 export const MAX_SEALED_BYTES = 16 * 2 ** 20;
 
-/** An empty service account token holds nothing secret: Kubernetes fills it. */
+/** Whether the object is a Secret that must be encrypted. An empty service account token is not: Kubernetes fills it. */
 export const isSecret = ({ apiVersion, kind, type, data, stringData }: KubernetesObject): boolean =>
   kind === 'Secret' &&
   !apiVersion.includes('/') &&
@@ -28,8 +32,9 @@ const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /**
- * The placeholder to store for an object of an entry that has Secrets, or `undefined` if it needs no sealing. A Secret keeps
- * only its name, type and keys. Its annotations are dropped, because the one from `kubectl apply` repeats the content.
+ * Returns the redacted copy to store in place of an object, or `undefined` if the object has nothing to redact. Called
+ * for every object of a manifest or chart that has Secrets. A Secret keeps only its name, type and keys. Its annotations
+ * are dropped, because the last-applied annotation of `kubectl apply` repeats the content.
  */
 export function placeholderFor(object: KubernetesObject): KubernetesObject | undefined {
   if (!isSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;
@@ -45,10 +50,10 @@ export function placeholderFor(object: KubernetesObject): KubernetesObject | und
 }
 
 /**
- * Charts derive two things from their Secrets: checksums in annotations and labels, against which a guess could be tested, and
- * the `caBundle` of a generated CA. Both change with each rendering if the Secret is random.
+ * Redacts the values that charts derive from their Secrets: checksums in annotations and labels, which could be used to
+ * test guesses, and the `caBundle` of a generated CA. Both also change with each rendering if the Secret is random.
  *
- * @returns `undefined` if the value has neither
+ * @returns `undefined` if there is nothing to redact
  */
 function withoutDerived(value: unknown, field = '', parent = ''): unknown {
   if (typeof value === 'string') {
@@ -66,7 +71,7 @@ function withoutDerived(value: unknown, field = '', parent = ''): unknown {
 
 const WITHHELD = 'zonewright.dev/withheld';
 
-/** Hides a chart's values. They can contain secrets, and the zone spec is saved in histories and in the manifest. */
+/** Replaces a chart's Helm values with a marker. They can contain secrets, and the zone spec is stored unencrypted. */
 export const withValuesWithheld = (source: ResourceSource): ResourceSource =>
   source.values === undefined ? source : { ...source, values: { [WITHHELD]: true } };
 

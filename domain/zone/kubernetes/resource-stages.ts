@@ -1,43 +1,46 @@
-/** The order in which one entry of `resources` is applied, waited for and cleaned up: that of `kubectl apply` or `helm install`. */
+/** Splits a manifest or chart into stages that apply its objects in the same order as `kubectl apply` or `helm install`. */
 import type { KubernetesObject } from './initial-resources.ts';
 import { definedApis, isCrd } from './apis.ts';
 import { becomesReady, runsToCompletion } from './readiness.ts';
 
 export interface Hook<T> {
-  /** Has several objects if the hook is a `List`. */
+  /** The Helm hook's Kubernetes objects: one, or several if the hook is a `List`. */
   readonly objects: readonly T[];
   readonly deleteBefore: boolean;
   readonly deleteAfter: boolean;
 }
 
-/** Plain manifests have only `objects`. */
+/** The objects of a manifest or chart, grouped by Helm install phase. A plain manifest has only `objects`. */
 export interface Installation<T> {
-  /** A chart's `crds/`. */
+  /** The CustomResourceDefinitions in a chart's `crds/` folder. */
   readonly definitions?: readonly T[];
   readonly preInstall?: readonly Hook<T>[];
   readonly objects: readonly T[];
   readonly postInstall?: readonly Hook<T>[];
 }
 
-/** One idempotent activity followed by one wait. The numbers are indices into the document's objects. */
+/** A batch of objects that one idempotent activity handles, followed by a wait. Objects are given by index. */
 export interface Stage {
   /** `create` leaves an existing object as it is. `delete` returns when the objects are gone. */
   readonly action: 'apply' | 'create' | 'delete';
   readonly objects: readonly number[];
-  /** Must be ready before the next stage. */
+  /** Indices of the objects that must be ready before the next stage starts. */
   readonly awaited: readonly number[];
 }
 
-/** The stored form of a rendered entry. 0.2.0 wrote only the first two fields. */
+/** A rendered manifest or chart as saved in the zone store. Release 0.2.0 wrote only `namespace` and `objects`. */
 export interface RenderedDocument {
-  /** The default for objects that set no namespace. */
+  /** The default namespace for objects that set none. */
   readonly namespace: string;
-  /** In the order in which they are applied. */
+  /** The Kubernetes objects, in the order in which they are applied. */
   readonly objects: readonly KubernetesObject[];
-  /** The file of each object. */
+  /** The source file of each object, in the same order as `objects`. */
   readonly origins?: readonly string[];
   readonly stages?: readonly Stage[];
-  /** The positions of placeholders (`resource-secrets.ts`). The entry's name gives entries that differ only in secrets different digests. */
+  /**
+   * The indices of the objects that are redacted copies of encrypted ones. `entry` is the name of the manifest or chart,
+   * included so that two charts that differ only in their secrets get different digests.
+   */
   readonly sealed?: { readonly entry: string; readonly objects: readonly number[] };
 }
 
@@ -48,10 +51,10 @@ interface SourcedObject {
   readonly origin: string;
 }
 
-/** The origin of the namespace that an entry names and no manifest creates. */
+/** The source shown for a Namespace that zonewright adds because the zone file names it and no manifest creates it. */
 export const IMPLIED_ORIGIN = 'the zone file';
 
-/** The number of requests that fit into one activity attempt. */
+/** Maximum number of objects per stage, so that their API requests fit into one activity attempt. */
 const STAGE_OBJECTS = 100;
 
 const isNamespace = ({ apiVersion, kind }: KubernetesObject): boolean =>
@@ -66,7 +69,7 @@ const neededBy = (object: KubernetesObject, namespace: string): string[] =>
     ? []
     : [`namespace ${object.metadata.namespace ?? namespace}`, `${object.apiVersion}/${object.kind}`];
 
-/** Keeps the order, except that a namespace or definition moves ahead of the first object that needs it, where kubectl would fail. */
+/** Moves each Namespace and CRD ahead of the first object that needs it. All other objects keep their order. */
 function inOrder(all: readonly SourcedObject[], namespace: string): SourcedObject[] {
   const providers = new Map(
     all.toReversed().flatMap((found) => providedBy(found.object).map((what) => [what, found] as const)),
@@ -104,10 +107,10 @@ class StageList {
     if (last !== undefined) last.awaited = [...new Set([...last.awaited, ...positions])];
   }
 
-  /** Runs hooks one after another. When all have succeeded, deletes those with `deleteAfter` in reverse order. */
+  /** Adds stages that run Helm hooks one by one, and then delete the hooks marked `deleteAfter` in reverse order. */
   hooks(hooks: readonly Hook<SourcedObject>[]): void {
     const placed = hooks.map((hook) => ({ ...hook, positions: this.add(hook.objects) }));
-    // Helm never deletes a CRD. A namespace may contain objects of earlier entries.
+    // Never delete CRDs (Helm does not) or Namespaces (they might hold objects of earlier manifests or charts).
     const deleted = (when: 'deleteBefore' | 'deleteAfter'): number[] =>
       this.select(
         placed.flatMap((hook) => (hook[when] ? hook.positions : [])),
@@ -122,7 +125,11 @@ class StageList {
   }
 }
 
-/** @param existing the namespaces and APIs that the cluster will already have, in the format of `providedBy` */
+/**
+ * Splits the objects of a manifest or chart into the stages in which they are applied.
+ *
+ * @param existing the namespaces and APIs that the cluster will already have, in the format of `providedBy`
+ */
 export function planStages(
   { definitions = [], preInstall = [], objects, postInstall = [] }: Installation<SourcedObject>,
   namespace: string,
@@ -145,7 +152,7 @@ export function planStages(
   list.hooks(preInstall);
   const ordinary = list.add(inOrder(objects, namespace));
   list.run('apply', ordinary);
-  // As without Helm's --wait: some workloads become ready only after a post-install hook.
+  // Run post-install hooks before waiting, like Helm without --wait: some workloads need a hook to become ready.
   list.hooks(postInstall);
   list.wait(list.select([...early, ...ordinary], becomesReady));
   return {

@@ -40,19 +40,19 @@ export interface ZoneAddresses {
 export interface AddressInput {
   readonly environmentIndex: number;
   readonly zoneIndex: number;
-  /** Overrides the range derived from the two indices. */
+  /** Overrides the VPC range that is derived from the environment index and the zone index. */
   readonly vpcCidr?: string | undefined;
   readonly availabilityZones: readonly string[];
   readonly podCidr: string;
   readonly serviceCidr: string;
 }
 
-/** @throws {RangeError} when an index is out of range */
+/** Returns the default VPC range (a /23) of a zone. Throws a `RangeError` if an index is out of range. */
 export function zoneCidr(environmentIndex: number, zoneIndex: number): string {
   return formatCidr(subnetOf(subnetOf(parseCidr(ADDRESS_SPACE), 7, environmentIndex), 4, zoneIndex));
 }
 
-/** @throws {RangeError} when an index is out of range */
+/** Computes a zone's VPC range, subnets and cluster IPs. Throws a `RangeError` if an index is out of range. */
 export function zoneAddresses(input: AddressInput): ZoneAddresses {
   const vpcCidr = input.vpcCidr ?? zoneCidr(input.environmentIndex, input.zoneIndex);
   const vpc = parseCidr(vpcCidr);
@@ -86,7 +86,7 @@ const ROLE_OFFSETS: Readonly<
 };
 
 /**
- * The number of slots, and therefore addresses, that a role has.
+ * Returns how many machines of a role fit into the VPC. Each takes one slot: a number with a fixed IP address.
  *
  * @param vpcCidr default: a /23
  */
@@ -97,7 +97,7 @@ export function slotCount(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
   );
 }
 
-/** The border addresses of a public subnet. They are reserved, or AWS could assign them to a load balancer. */
+/** Returns the ranges of a public subnet to reserve for borders, so that AWS does not assign them to a load balancer. */
 export const borderRanges = (subnetCidr: string): string[] => {
   const at = (index: number) => formatAddress(addressOf(parseCidr(subnetCidr), index));
   return [`${at(8)}/29`, `${at(16)}/30`];
@@ -114,7 +114,8 @@ export interface SlotAddress {
 }
 
 /**
- * The subnet and address of a slot. Slots are assigned to the availability zones round-robin.
+ * Returns the subnet and IP address of a role's machine number `slot`. Machines are spread over the availability zones
+ * round-robin.
  *
  * @throws {RangeError} when the role has no such slot
  */
@@ -130,7 +131,7 @@ export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: n
   return { subnet: name, availabilityZone, privateIp: formatAddress(address) };
 }
 
-/** The addresses of all director slots in order, including empty slots. */
+/** Returns every IP address that is reserved for a director, in order, whether or not that director exists. */
 export const directorAddresses = (addresses: ZoneAddresses, slots: number): string[] =>
   Array.from({ length: slots }, (_, slot) => slotAddress(addresses, 'director', slot).privateIp);
 
@@ -140,7 +141,7 @@ const NODE_POD_PREFIX = 24;
 export const nodePodRanges = (podCidr: string): number => 2 ** (NODE_POD_PREFIX - parseCidr(podCidr).prefix);
 
 /**
- * The /24 of a worker's pods.
+ * Returns the pod CIDR (a /24) of the worker node with number `slot`.
  *
  * @throws {RangeError} if the pod range is too small for the slot
  */

@@ -4,7 +4,7 @@ const SERVERS = { 'k8s-app': 'kube-dns' };
 /** An unprivileged port, so CoreDNS needs no capabilities. */
 const targetPort = 1053;
 
-/** The Service that pods use for DNS. The CoreDNS on a pod's own node answers it. */
+/** Builds the `kube-dns` Service. Each pod's DNS queries go to the CoreDNS instance on its own node. */
 export const dnsService = (clusterIP: string): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'Service',

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { renderedSchema } from '../kubernetes/initial-resources.ts';
 
-/** The inputs of a plan that are not in the spec. They are looked up once, before planning. */
+/** The inputs of a zone's plan that do not come from the zone file. They are looked up once, before planning. */
 export const zoneFactsSchema = z.strictObject({
   accountId: z.string().regex(/^\d{12}$/, 'an AWS account: 12 digits'),
-  /** The zone store. `storePrefix` is empty or ends with a slash. */
+  /** The S3 bucket of the zone store. */
   bucket: z.string().regex(/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/, 'the name of an S3 bucket'),
   storePrefix: z
     .string()

@@ -8,15 +8,18 @@ import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
 import { HOST_PLACEHOLDERS, type Host } from '../../hosts.ts';
 
-/** Default root volume sizes. A director also stores etcd there, and a worker node its container images. */
+/** Default root volume sizes in GiB. The volume also holds etcd data on directors, and container images on worker nodes. */
 const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };
-/** etcd holds at most 8 GiB, and twice that during defragmentation: https://etcd.io/docs/v3.6/dev-guide/limit/ */
+/**
+ * Default size of a separate etcd volume. etcd holds at most 8 GiB, and twice that during defragmentation:
+ * https://etcd.io/docs/v3.6/dev-guide/limit/
+ */
 const ETCD_GIB = 20;
 const DATA_GIB = 100;
 
 /** One machine of a zone, with its subnet and addresses assigned. */
 export interface MachinePlan extends InstanceOptions {
-  /** For example `director-0`. Its step ids start with `machines/<name>/`. */
+  /** The machine's name, e.g. `director-0`. The ids of its steps start with `machines/<name>/`. */
   readonly name: string;
   readonly role: MachineRole;
   readonly slot: number;
@@ -33,7 +36,7 @@ export interface MachinePlan extends InstanceOptions {
   readonly privateIp: string;
   /** The pod CIDR of a worker node. */
   readonly podCidr?: string;
-  /** Labels of its Node object. Absent for borders and directors, which run no kubelet. */
+  /** Labels of the machine's Kubernetes Node. Absent for borders and directors, which run no kubelet. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
@@ -41,9 +44,9 @@ export interface MachinePlan extends InstanceOptions {
 export interface ZoneLayout {
   readonly spec: ZoneSpec;
   readonly facts: ZoneFacts;
-  /** `zone03` */
+  /** The zone's name, e.g. `zone03`. */
   readonly zone: string;
-  /** `zone03.prod.example.com` */
+  /** The zone's DNS domain, e.g. `zone03.prod.example.com`. */
   readonly domain: string;
   readonly addresses: ZoneAddresses;
   readonly machines: readonly MachinePlan[];
@@ -87,7 +90,7 @@ export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
   });
 
 /**
- * Plans the machine of one slot: its size, subnet, addresses and labels.
+ * Plans the machine with the given role and number (`slot`): its size, subnet, addresses and labels.
  *
  * @param pool for a worker node, the index of its pool in `spec.workers`
  * @throws {RangeError} when there is no such slot or pool
@@ -121,7 +124,7 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
   return { ...machine, podCidr, labels: nodeLabels(spec, machine, poolLabels) };
 }
 
-/** Plans a host outside EC2. It takes the name and pod CIDR of a worker slot, and belongs to no pool. */
+/** Plans a worker node outside EC2. It gets its name and pod CIDR from its number (`slot`), and is in no node pool. */
 export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan {
   const { name, role, subnet } = placeMachine(spec, 'worker', slot);
   const machine = {
@@ -152,7 +155,7 @@ function roleSettings(spec: ZoneSpec, role: MachineRole, pool: number) {
 
 const indices = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
-// The first three are well-known labels: https://kubernetes.io/docs/reference/labels-annotations-taints/
+// The region, zone and instance-type labels are standard: https://kubernetes.io/docs/reference/labels-annotations-taints/
 const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<Record<string, string>>) => ({
   ...spec.labels,
   ...poolLabels,

@@ -5,7 +5,7 @@ import { borderAddressStep } from '../steps/network-steps.ts';
 /** The prefix of a machine's step ids. */
 export const machineStepPrefix = (machine: string): string => `machines/${machine}/`;
 
-/** Splits a name such as `worker-2` into role and slot. Returns `undefined` for an invalid name. */
+/** Splits a machine name such as `worker-2` into its role and number (`slot`). Returns `undefined` if it is invalid. */
 export function parseMachineName(
   name: string,
 ): { readonly role: MachineRole; readonly slot: number } | undefined {

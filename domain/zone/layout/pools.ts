@@ -10,11 +10,14 @@ import { runsPods, groupLabels } from '../spec/node-labels.ts';
 import { dataVolumeMatchesPool, labelsOf } from '../operations/replace.ts';
 import { isHost } from '../../hosts.ts';
 
-/** Finds the worker nodes that must leave (surplus or outdated), and the pools that lack nodes (one entry per node). */
+/**
+ * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
+ * `lacking` has the index of a pool once for each node that the pool is missing.
+ */
 export function compareWorkers(next: ZoneManifest): {
   readonly leaving: string[];
   readonly lacking: number[];
-  /** The pool index of each worker node that stays. */
+  /** For each worker node that stays, the index of its node pool in `spec.workers`, keyed by machine name. */
   readonly pools: ReadonlyMap<string, number>;
 } {
   const { workers } = next.spec;

@@ -8,7 +8,7 @@ import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
 import type { StoredWatch } from './watch.ts';
 
-/** Resource kinds that can be listed by tag, with the same ids as in the manifest. */
+/** The resource kinds that AWS can list by tag and that have the same ids there as in the zone manifest. */
 export const LISTED_KINDS: readonly Kind[] = kinds.filter((kind) => resources[kind].identity !== 'name');
 
 /** An AWS resource that has the zone's tags. */
@@ -38,12 +38,12 @@ export interface AdoptionPlan {
   readonly missing: readonly AdoptionProblem[];
   /** Resources that have the zone's tags but are not in the manifest. */
   readonly strays: readonly ListedResource[];
-  /** True if the stray resources will be deleted. */
+  /** True if the adoption will delete the tagged resources that are not in the manifest. */
   readonly removes: boolean;
-  /** The watch to start again, if any. */
+  /** The stored settings of the ZoneWatch workflow to restart, or null if there is none. */
   readonly watch: StoredWatch | null;
   readonly schedules: readonly Pick<StoredSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
-  /** One error for each stored schedule that cannot be read, and so is not created again. */
+  /** One error message for each stored schedule that is unreadable and therefore will not be recreated. */
   readonly unreadable?: readonly string[];
   readonly hash: string;
 }
@@ -57,9 +57,9 @@ export interface AdoptionInput {
   readonly unreadable?: readonly string[];
 }
 
-/** Limit on each list, so that the plan fits into a workflow history. */
+/** Maximum length of each list in the adoption plan, so that the plan fits into a workflow history. */
 const SHOWN = 50;
-/** An error can have 2,000 characters. */
+/** Maximum number of error messages in the adoption plan. It is low because each can have 2,000 characters. */
 const SHOWN_ERRORS = 5;
 
 export function planAdoption(
@@ -68,10 +68,10 @@ export function planAdoption(
 ): AdoptionPlan {
   const { zone, state, createdAt } = manifest;
   const known = new Set([...refsOf(manifest.made).values()].map(({ id }) => id));
-  // Unfinished resources are not strays: removing the machine or the zone finds and deletes them.
+  // Do not report half-created resources as untracked: removing their machine or the zone finds and deletes them.
   const begun = new Set(manifest.made.filter(({ ref }) => !ref).map(({ owner }) => keyOf(owner)));
   const strays = listed.filter((one) => !known.has(one.id) && !begun.has(keyOf(one))).slice(0, SHOWN);
-  // Ignore the watch of an earlier zone with the same name.
+  // Ignore ZoneWatch settings that belong to an earlier zone with the same name.
   const watched = watch?.createdAt === createdAt && state === 'active' ? watch : null;
   const again = schedules.map(({ id, type, everyMs, paused }) => ({ id, type, everyMs, paused }));
   const removed = removes ? strays.map(({ id }) => id) : [];
@@ -133,7 +133,7 @@ function missingOf(manifest: ZoneManifest, listed: readonly ListedResource[]): A
   const existing = new Set(listed.map(({ id }) => id));
   return machineNames(manifest).flatMap((name) => {
     const id = refs.get(instanceStep(name))?.id;
-    // EC2 does not list hosts.
+    // Skip worker nodes outside EC2, which never appear in the EC2 listing.
     if (id === undefined || isHost(id) || existing.has(id)) return [];
     return [{ what: `${name} (${id})`, remedy: `zonewright node replace ${zone} ${name}` }];
   });

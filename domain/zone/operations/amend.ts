@@ -4,10 +4,13 @@ import { resolveOutputs, type PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { refsOf, type ManifestEntry, type ResourceRef } from '../state/manifest.ts';
 
-/** A resource with its new plan. It is written to the manifest before AWS is called, so a later operation can finish it. */
+/**
+ * An in-place update of a resource: its manifest entry with the new settings in `plan` and the old ones in `former`. It
+ * is written to the manifest before AWS is called, so that a later operation can finish an interrupted update.
+ */
 export type Amendment = ManifestEntry & { readonly ref: ResourceRef; readonly former: unknown[] };
 
-/** @returns `undefined` if the resource already has this plan or does not exist */
+/** Returns the in-place update that gives a resource the settings `plan`, or `undefined` if it has them or is missing. */
 export function amendmentFor(entry: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
   if (entry?.ref === undefined) return undefined;
   const { ref, former = [] } = entry;
@@ -15,7 +18,7 @@ export function amendmentFor(entry: ManifestEntry | undefined, plan: unknown): A
   return others.length === 0 ? undefined : { ...entry, ref, plan, former: others };
 }
 
-/** The amendments that bring existing resources in line with these steps. */
+/** Returns the in-place updates that make existing resources match the planned steps. */
 export const amendmentsOf = (made: readonly ManifestEntry[], steps: readonly PlannedStep[]): Amendment[] =>
   steps.flatMap(({ step, plan }) => {
     const entry = made.find((one) => one.step === step);
@@ -37,7 +40,7 @@ const portLines = (plan: unknown): string[] =>
 
 type Rules = PlanOf<'security-group-rules'>;
 
-/** `in tcp 443 from 0.0.0.0/0 (public)` */
+/** Formats each rule of a security group as one line, e.g. `in tcp 443 from 0.0.0.0/0 (public)`. */
 export function ruleLines(plan: unknown): string[] {
   const { ingress, egress } = plan as Rules;
   const line = (way: string, side: string) => (rule: Rules['ingress'][number]) => {

@@ -17,11 +17,11 @@ import { joinsLater, withJoins } from './waves.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
-  /** `zone03` */
+  /** The zone's name, e.g. `zone03`. */
   readonly zone: string;
   /** The environment's domain, which is also the value of the `environment` tag. */
   readonly environment: string;
-  /** `zone03.prod.example.com` */
+  /** The zone's DNS domain, e.g. `zone03.prod.example.com`. */
   readonly domain: string;
   readonly region: string;
   readonly accountId: string;
@@ -33,9 +33,9 @@ export interface ZonePlan {
   readonly gates: readonly ZoneGate[];
   /** Initial Kubernetes resources. Absent if there are none. */
   readonly resources?: readonly RenderedResources[];
-  /** Rules for replacing machines automatically. Absent if that is off. */
+  /** Rules for replacing unhealthy machines automatically. Absent if automatic replacement is disabled. */
   readonly selfReplace?: NonNullable<ZoneSpec['selfReplace']>;
-  /** Identifies the plan for approval. The same spec and facts always give the same hash. */
+  /** SHA-256 of the plan, which the user approves. The same inputs always give the same hash. */
   readonly hash: string;
 }
 
@@ -85,7 +85,7 @@ export interface DelegationGate {
   readonly domain: string;
   /** The parent domain, which must hold the NS records. */
   readonly parent: string;
-  /** The step whose `nameServers` the NS records must list. */
+  /** Id of the step that creates the hosted zone, whose name servers the NS records must list. */
   readonly nameServersOf: StepName<'hosted-zone'>;
   /** True if the user must add the NS records. */
   readonly byHand: boolean;
@@ -97,9 +97,9 @@ export interface HealthGate {
   readonly gate: 'health';
   readonly etcdEndpoints: readonly string[];
   readonly apiEndpoint: string;
-  /** Steps whose instances must be Ready nodes. */
+  /** Ids of the steps that launch worker nodes. Each of those instances must become a Ready node. */
   readonly nodes: readonly StepName<'instance'>[];
-  /** For each public DNS name, the step whose Elastic IP it must resolve to. */
+  /** Ids of the steps that allocate Elastic IPs, keyed by the public DNS name that must resolve to each. */
   readonly publicNames: Readonly<Record<string, StepName<'elastic-ip'>>>;
   readonly after: readonly string[];
 }

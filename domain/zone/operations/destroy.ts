@@ -9,7 +9,10 @@ export interface DestroyStep extends ManifestEntry {
   readonly summary: string;
 }
 
-/** These take about a minute to delete, however many there are, and can be deleted while other resources refer to them. */
+/**
+ * Resource kinds that are deleted first and in parallel. They take about a minute to delete, and AWS allows deleting
+ * them while other resources still refer to them.
+ */
 export const SLOW_TO_DELETE: readonly Kind[] = ['instance', 'nat-gateway'];
 
 /**
@@ -24,7 +27,7 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
     const unneeded = rest.filter(({ step }) => !needed.has(step));
     const slow = rest.filter(({ kind }) => SLOW_TO_DELETE.includes(kind));
-    // Resources that need no delete call come next, so that they do not hold up their dependencies.
+    // Next come resources that are deleted implicitly with their parent, so that they do not delay the parent.
     const free = [slow, unneeded.filter(isDeletedImplicitly)].find((some) => some.length > 0) ?? unneeded;
     // A plan cannot produce a dependency cycle. If there is one anyway, delete in reverse order of creation.
     const layer = free.length > 0 ? free : rest.slice(-1);
@@ -35,11 +38,11 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   return layers;
 }
 
-/** The next resources to delete, all in parallel. Empty if the remaining ones need no delete call. */
+/** Returns the next resources to delete, in parallel. Empty if all that remain are deleted implicitly with a parent. */
 export const nextToDelete = (manifest: ZoneManifest): DestroyStep[] =>
   planDestroy(manifest).find((layer) => !layer.some(isDeletedImplicitly)) ?? [];
 
-/** The steps that this one depends on. If the manifest records none, assume all steps that came before it. */
+/** Returns the ids of the steps that an entry depends on. If the manifest does not say, returns all earlier steps. */
 const neededBy = (
   entry: ManifestEntry,
   rest: readonly ManifestEntry[],

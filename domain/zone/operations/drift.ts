@@ -8,7 +8,7 @@ export interface Difference {
   readonly step?: string | undefined;
   /** Absent if the creation of the resource never finished. */
   readonly id?: string | undefined;
-  /** One sentence per difference. */
+  /** How the resource differs from the manifest, one sentence per difference. */
   readonly how: readonly string[];
 }
 

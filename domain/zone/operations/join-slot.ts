@@ -1,4 +1,4 @@
-/** Chooses the slot and the pool of a joining machine. */
+/** Chooses the slot (the number in its name, which fixes its IP address) and the node pool of a joining machine. */
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotCount } from '../layout/addresses.ts';
@@ -10,7 +10,7 @@ import type { ZoneSpec } from '../spec/spec.ts';
 export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
   Math.min(slotCount('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
 
-/** @param machine the requested name; default: the lowest free slot */
+/** Returns the number (slot) for a joining machine: the one in the requested name, or else the lowest unused one. */
 export function slotFor({ zone, spec, machines }: ZoneOverview, role: MachineRole, machine?: string): number {
   const slots = { director: directorSlots(spec), border: slotCount('border'), worker: workerSlots(spec) }[
     role
@@ -32,7 +32,7 @@ export function slotFor({ zone, spec, machines }: ZoneOverview, role: MachineRol
   throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
 }
 
-/** Free slots in ascending order. */
+/** Returns the unused machine numbers of a role, in ascending order. */
 function freeSlots(role: MachineRole, slots: number, machines: readonly string[]): number[] {
   const taken = new Set(machines);
   return Array.from({ length: slots }, (_, slot) => slot).filter((slot) => !taken.has(`${role}-${slot}`));
@@ -47,8 +47,8 @@ export const availabilityZoneIndex = (machine: string): number =>
   (parseMachineName(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
 
 /**
- * Chooses the slot for a worker node's replacement. If the zone runs the EBS CSI driver, prefers the same availability zone,
- * because pods cannot take their EBS volumes to another one.
+ * Chooses the name of a worker node's replacement from the free names. If the zone runs the EBS CSI driver, prefers one
+ * in the same availability zone, because pods cannot take their EBS volumes to another availability zone.
  */
 export function replacementSlot(
   { resources }: ZoneSpec,

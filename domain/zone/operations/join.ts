@@ -31,15 +31,15 @@ import { withNodeStep } from '../steps/node-step.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
 import { requiredRefs } from '../state/used-by.ts';
 
-/** Roles that a machine can join an existing zone in. */
+/** The roles of machines that can be added to an existing zone. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
 export type JoiningRole = (typeof JOINING_ROLES)[number];
 
 export interface JoinRequest {
   readonly role: JoiningRole;
-  /** For example `worker-2`. Default: the lowest free slot. */
+  /** The new machine's name, e.g. `worker-2`. Default: the lowest unused number for its role. */
   readonly machine?: string | undefined;
-  /** Index of the pool in `spec.workers`. Required if there are several pools. */
+  /** Index of the node pool in `spec.workers`. Required if the zone has several pools. */
   readonly pool?: number | undefined;
   /** Set if the machine is outside EC2. */
   readonly host?: Host | undefined;
@@ -57,7 +57,7 @@ export interface JoinPlan {
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
   readonly uses: Readonly<Record<string, ResourceRef>>;
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
@@ -66,7 +66,7 @@ export interface JoinSteps {
   readonly layout: ZoneLayout;
   readonly machine: MachinePlan;
   readonly steps: readonly PlannedStep[];
-  /** Steps of the zone whose outputs or existence the join needs. */
+  /** Ids of the steps that created the existing resources on which the join depends. */
   readonly needs: readonly string[];
 }
 
@@ -114,10 +114,10 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
 }
 
 /**
- * Completes the plan with the existing resources that its steps use.
+ * Builds the final join plan by adding references to the existing resources that its steps use.
  *
  * @param parts manifest entries, including at least those in `needs`
- * @throws {ZonewrightError} `Conflict` when the zone lacks one of them
+ * @throws {ZonewrightError} `Conflict` if the zone lacks a needed resource
  */
 export function joinPlan(
   { layout, machine, steps, needs }: JoinSteps,
@@ -140,7 +140,7 @@ export function joinPlan(
 /**
  * Plans the join of one machine. Pure, so the CLI and the workflow compute the same plan.
  *
- * @param first machines that join before it
+ * @param first names of machines that will join earlier and are therefore taken
  */
 export function planJoin(
   manifest: ZoneManifest,
@@ -159,7 +159,10 @@ const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly P
   ...steps,
 ];
 
-/** Adapts a worker node's steps to a host outside EC2: an invitation replaces the instance, and routes use its gateway. */
+/**
+ * Adapts a worker node's steps to a host outside EC2. Instead of launching an instance, they wait for the host to
+ * present its join token, and route its traffic through its gateway.
+ */
 function asHost(
   layout: ZoneLayout,
   { name, host }: MachinePlan,

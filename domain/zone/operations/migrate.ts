@@ -20,11 +20,11 @@ export interface MigrateRequest {
   readonly temporal: ZoneFacts['temporal'];
   /** Ids of the schedules to rewrite. */
   readonly schedules: readonly string[];
-  /** New borders are not registered in service discovery, which runs on the directors. */
+  /** True if the directors are down. They run service discovery, so new borders are then not registered in it. */
   readonly directorsDown: boolean;
 }
 
-/** Plain JSON. */
+/** The changes that bring a zone of an earlier release up to date. Plain JSON. */
 export interface MigratePlan {
   readonly zone: string;
   readonly domain: string;
@@ -35,13 +35,13 @@ export interface MigratePlan {
   readonly borders: readonly SlotMove[];
   /** Borders that were replaced while the directors were down, and must still be registered in discovery. */
   readonly register: readonly ManifestEntry[];
-  /** Present if cluster DNS and the roles of users are still to be installed. */
+  /** Set if the migration must still install cluster DNS and the RBAC roles for users. */
   readonly bootstrap?: { readonly dnsIp: string } | undefined;
   readonly hash: string;
 }
 
 /**
- * Plans from what the manifest lists, so that a migration that was interrupted is finished by the next one.
+ * Plans a zone's migration from the current state in its manifest, so that a rerun finishes an interrupted migration.
  *
  * @throws {ZonewrightError} `Conflict` if the zone is not active
  */
@@ -97,7 +97,7 @@ export function planMigration(
   };
 }
 
-/** A director of a later release installs these when it first boots. */
+/** Whether the zone lacks cluster DNS and the RBAC roles for users, which directors of release 0.1.0 did not install. */
 const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
   bootstrapped === undefined &&
   made.some(
@@ -105,11 +105,11 @@ const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
       entry.kind === 'instance' && entry.owner.role === 'director' && releaseInManifest(entry) === '0.1.0',
   );
 
-/** The entry names the new machine, and under `former` the replaced ones that discovery may still list. */
+/** Whether the entry is for a replaced machine whose successor is not yet registered in service discovery. */
 const awaitsRegistration = ({ kind, former }: ManifestEntry): boolean =>
   kind === 'discovery-member' && former !== undefined;
 
-/** A join waits for the certificate authorities and uses none of their outputs. */
+/** Builds a dummy manifest entry for a CA that is not created yet. Planning a join only needs the entry to exist. */
 const placeholder = ({ environment }: ZoneManifest, { step, kind, name }: PlannedStep): ManifestEntry => ({
   step,
   kind,

@@ -95,7 +95,7 @@ const machineColumns = ({
   ...(machine.ephemeral ? ['/srv/scratch'] : []),
 ];
 
-/** `ephemeral` is left out, because it is printed as its mount point. */
+/** Formats a machine's instance options as table cells, except `ephemeral`, which is printed as its mount point. */
 function optionColumns(machine: InstanceOptions): string[] {
   const { ephemeral: _, ...options } = pickInstanceOptions(machine);
   return Object.entries(options).map((option) => option.join(' '));

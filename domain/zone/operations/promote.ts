@@ -16,11 +16,11 @@ import { missingHealthChecks, weightedRecords, withHealthChecks, type ZoneCheck 
 export interface PromoteRequest {
   /** Names to point at the zone in addition to the wildcard: the environment's domain or its subdomains. */
   readonly names: readonly string[];
-  /** Deletes the records instead. */
+  /** If true, deletes the environment's DNS records instead of pointing them at the zone. */
   readonly withdraw: boolean;
   /** Percentage of DNS traffic to send to this zone. The rest stays with the current zone. */
   readonly share?: number | undefined;
-  /** If set, the promotion is refused unless the records point at this zone or already at the target. */
+  /** If set, the promotion is refused unless the DNS records point at the zone named here or at the promoted zone. */
   readonly onlyFrom?: string | undefined;
 }
 
@@ -28,21 +28,25 @@ export interface PromoteRequest {
 export interface PromotePlan {
   readonly zone: string;
   readonly environment: string;
-  /** The zone that the wildcard points at now. Absent if it points at no zone. */
+  /** The zone that the environment's wildcard DNS record currently points at. Absent if it points at no zone. */
   readonly from?: string;
   readonly to?: string;
-  /** Percentage of DNS traffic to send to `to`. Default: 100. */
+  /** Percentage of DNS traffic to send to the promoted zone. Default: 100. */
   readonly share?: number;
   /** Route 53 health checks to create. */
   readonly checks?: readonly ZoneCheck[];
   readonly hostedZoneId: string;
   readonly records: readonly TrafficRecord[];
   readonly before: readonly TrafficRecord[];
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
-/** @throws {ZonewrightError} `Conflict` if the environment's hosted zone is not in the zone's account */
+/**
+ * Returns the id of the environment's Route 53 hosted zone.
+ *
+ * @throws {ZonewrightError} `Conflict` if the hosted zone is not in the zone's account
+ */
 export function hostedZoneOf({ zone, environment, facts }: ZoneManifest): string {
   if (facts?.environmentHostedZoneId !== undefined) return facts.environmentHostedZoneId;
   throw cannot(zone, `the hosted zone of "${environment}" was not in its account when it was created`);
@@ -111,7 +115,7 @@ export function planPromotion(
   return { ...plan, hash: sha256Hex(canonicalJson({ promote: plan })) };
 }
 
-/** The apex gets A records, because a CNAME cannot coexist with its other records. */
+/** Builds the record that points a DNS name at the zone: a CNAME, or an A record at the apex, where CNAME is not allowed. */
 function recordTo(manifest: ZoneManifest, name: string): TrafficRecord {
   const { ttlSeconds } = manifest.spec.dns;
   const { name: border, publicIps } = zoneEndpoints(manifest);
@@ -130,7 +134,7 @@ function mustBeInDomain(environment: string, names: readonly string[]): readonly
   );
 }
 
-/** The names whose records point at a zone, by its border name or by its Elastic IPs, which AWS can reassign later. */
+/** Returns the DNS names whose records point at a zone's border host name or at one of its Elastic IPs. */
 export function namesPointingAt(manifest: ZoneManifest, sets: readonly Route53RecordSet[]): string[] {
   const { name, publicIps } = zoneEndpoints(manifest);
   const own = [name, ...publicIps];
@@ -141,7 +145,7 @@ export function namesPointingAt(manifest: ZoneManifest, sets: readonly Route53Re
   );
 }
 
-/** The step that changes all records in one batch. */
+/** Builds the step that changes all of the environment's DNS records in one Route 53 batch. */
 export const promotionStep = (plan: PromotePlan): PlannedStep => ({
   step: 'environment/names',
   kind: 'environment-names',
@@ -154,12 +158,12 @@ export const promotionStep = (plan: PromotePlan): PlannedStep => ({
   },
 });
 
-/** For example `routing *.prod.example.com from zone02 to zone03` */
+/** Describes a promotion in one line, e.g. `routing *.prod.example.com from zone02 to zone03`. */
 export const promotionText = ({ environment, from, to = 'nowhere', share }: PromotePlan): string =>
   share === undefined
     ? `routing *.${environment}${from === undefined ? '' : ` from ${from}`} to ${to}`
     : `routing ${share} % of the traffic for *.${environment} to ${to}, and the rest to ${from}`;
 
-/** How long resolvers may still cache the old records. */
+/** Returns how long resolvers might still cache the old DNS records, in seconds. */
 export const oldRecordsTtlSeconds = ({ before }: PromotePlan): number =>
   Math.max(0, ...before.map(({ ttlSeconds }) => ttlSeconds));

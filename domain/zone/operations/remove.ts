@@ -10,11 +10,11 @@ import { instanceStep } from '../steps/machine-steps.ts';
 import { mustBeActive, refsOf, type ManifestEntry, type ZoneOverview } from '../state/manifest.ts';
 
 export interface RemoveRequest {
-  /** `worker-2` */
+  /** The machine's name, e.g. `worker-2`. */
   readonly machine: string;
   /**
-   * The instance to remove. It guards against removing a machine that has taken the slot since. Absent if the machine's
-   * creation never produced an instance.
+   * The instance to remove. It guards against removing a newer machine that has been given the same name. Absent if the
+   * machine's creation never produced an instance.
    */
   readonly instanceId?: string | undefined;
   /** Also deletes pods that have no controller. */
@@ -30,16 +30,16 @@ export interface RemovePlan {
   readonly domain: string;
   readonly machine: string;
   readonly role: MachineRole;
-  /** Empty if the machine has no instance. */
+  /** The machine's EC2 instance id, or an empty string if it has no instance. */
   readonly instanceId: string;
-  /** Name of its Node object. Only for worker nodes that have an instance. */
+  /** Name of the machine's Kubernetes Node. Only set for worker nodes that have an instance. */
   readonly node?: string;
-  /** Its etcd memberships. Only for directors. */
+  /** The machine's etcd memberships. Only set for directors. */
   readonly members?: readonly EtcdMembership[];
   readonly force: boolean;
   readonly last: boolean;
   readonly parts: readonly { readonly step: string; readonly kind: string; readonly id: string }[];
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
@@ -51,7 +51,7 @@ export const REMOVAL_COMMIT_REASON = 'its machine is being terminated, which can
  *
  * @param parts all manifest entries of the machine
  * @param going the entries to delete; default: all of them
- * @throws {ZonewrightError} `Conflict` when the zone is not active, has no such instance, or would lose the last of a role
+ * @throws {ZonewrightError} `Conflict` if the zone is not active, has no such instance, or would lose a role's last machine
  */
 export function planRemove(
   about: ZoneOverview,
@@ -72,7 +72,7 @@ export function planRemove(
     (other) => other !== machine && parseMachineName(other)?.role === role,
   );
   if (others.length === 0 && !last) throw refuse(`it is the last ${role}`);
-  // Machines get their DNS server addresses once, at boot.
+  // border-0 must stay: it is every machine's first DNS server, and machines read that setting only at boot.
   if (role === 'border' && slot === 0 && !last)
     throw refuse(
       'all machines use its address as their first DNS server; use "zonewright node replace" instead',
