@@ -446,7 +446,7 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
       };
       await assert.rejects(
         withRestoredEtcd(etcd.scratch, own, join(own, 'snapshot'), signal, killEtcd),
-        /ended by SIGKILL/,
+        /was killed by SIGKILL/,
       );
     });
   });

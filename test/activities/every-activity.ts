@@ -17,7 +17,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 
 export type Activity = (input: object) => Promise<unknown>;
 
-/** Returns all activities by name: `looks` are read-only, `changing` are mutations and resource handlers. */
+/** Returns all activities by name: `queries` are read-only, `mutations` are mutations and resource handlers. */
 export function everyActivity(clients: Clients, settings: ActivitySettings) {
   const files = { caFile: 'ca.crt', certFile: 'a.crt', keyFile: 'a.key' };
   const access = {
@@ -33,16 +33,16 @@ export function everyActivity(clients: Clients, settings: ActivitySettings) {
     ...createTemporalActivities(clients, {} as Client, settings),
     ...createZoneActivities(access, { ...settings, permits }),
   };
-  const looks = { ...createQueries(clients, {}, settings), ...createZoneQueries(access) };
-  const isQuery = ([name]: [string, unknown]) => name in looks || /\.(describe|ready)$/.test(name);
+  const queries = { ...createQueries(clients, {}, settings), ...createZoneQueries(access) };
+  const isQuery = ([name]: [string, unknown]) => name in queries || /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {
-    looks: Object.fromEntries(entries.filter(isQuery)),
-    changing: Object.fromEntries(entries.filter((entry) => !isQuery(entry))),
+    queries: Object.fromEntries(entries.filter(isQuery)),
+    mutations: Object.fromEntries(entries.filter((entry) => !isQuery(entry))),
   };
 }
 
-/** Runs `change` at the start of an activity, aborts the activity, and returns the change's error or "it may". */
+/** Runs `change` at the start of an activity, aborts the activity, and returns the change's error or "allowed". */
 export async function changeWithin(
   [activityType, activity]: readonly [string, Activity],
   lease: Lease,
@@ -53,7 +53,7 @@ export async function changeWithin(
   const current = mock.method(Context, 'current', () => {
     if (hasStarted) return { info: { activityType } };
     hasStarted = true;
-    outcome = change().then(() => 'it may', String);
+    outcome = change().then(() => 'allowed', String);
     throw new Error('enough');
   });
   const ended = activity({ lease });

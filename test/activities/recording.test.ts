@@ -87,5 +87,5 @@ test('records AWS calls without secrets, and replays them with the same results'
 
   assert.deepEqual(await replay(calls, clients), []);
   const incomplete = calls.filter(({ operation }) => operation !== 'DeleteSubnet');
-  assert.deepEqual(await replay(incomplete, clients), ['DeleteVpc: got DependencyViolation, recorded done']);
+  assert.deepEqual(await replay(incomplete, clients), ['DeleteVpc: DependencyViolation, recorded was done']);
 });

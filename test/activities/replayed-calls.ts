@@ -44,7 +44,7 @@ export async function replay(
         await pause(100);
         continue;
       }
-      if (was !== is) differences.push(`${call.operation}: got ${is}, recorded ${was}`);
+      if (was !== is) differences.push(`${call.operation}: ${is}, recorded was ${was}`);
       mapIds(call.output, answer.output, ids);
       break;
     }

@@ -1,6 +1,6 @@
 /**
- * Gives the same input to the real kubectl or Helm and to `resources`, each in a namespace of its own on a real API server, and
- * compares what they write and in which order.
+ * Gives the same input to `resources` and to the real kubectl or Helm, in separate namespaces of a real API server,
+ * and compares the objects that they write and the order of the writes.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -38,13 +38,13 @@ const store = createServer(({ url = '' }, response) => response.end(stored.get(u
 let plane: ControlPlane;
 let clients: Clients;
 
-interface Seen {
+interface WatchedObject {
   readonly kind: string;
   readonly metadata: { name: string; namespace?: string; resourceVersion: string; generateName?: string };
   readonly status?: { conditions?: unknown[]; phase?: string };
 }
-/** What the API server has reported, of all namespaces. */
-const events: { readonly type: string; readonly object: Seen }[] = [];
+/** Watch events from all namespaces. */
+const events: { readonly type: string; readonly object: WatchedObject }[] = [];
 
 async function run(tool: 'kubectl' | 'helm', ...args: string[]): Promise<string> {
   const env = { HOME: folder, KUBECONFIG: kubeconfig };
@@ -59,8 +59,8 @@ function write(files: Readonly<Record<string, string | Buffer>>): void {
   }
 }
 
-/** In place of controllers and kubelets: ends a job or a pod a moment after it was created. */
-async function finish({ kind, metadata: { name, namespace = '' } }: Seen): Promise<void> {
+/** Completes a Job or Pod shortly after its creation, because no controller or kubelet runs here. */
+async function finish({ kind, metadata: { name, namespace = '' } }: WatchedObject): Promise<void> {
   await sleep(200);
   const now = new Date().toISOString();
   const fails = name === 'failing';
@@ -116,7 +116,7 @@ async function watch(path: string): Promise<void> {
   const answer = await fetch(`${kubernetes.server}${path}?watch=true`, {
     dispatcher: apiServerPool(kubernetes),
   });
-  // The cache of a new kind takes a moment.
+  // The watch cache of a new kind is not ready immediately.
   if (answer.status === 429)
     return answer
       .text()
@@ -124,7 +124,7 @@ async function watch(path: string): Promise<void> {
       .then(() => watch(path));
   assert.ok(answer.ok && answer.body !== null, path);
   createInterface(Readable.fromWeb(answer.body))
-    // It breaks off when the API server is stopped.
+    // The stream fails when the API server is stopped.
     .on('error', () => undefined)
     .on('line', (line) => {
       const event = JSON.parse(line) as (typeof events)[number];
@@ -156,26 +156,26 @@ function definition(kind: string, properties: object = {}): string {
   });
 }
 
-/** Runs the activities in the order of the workflow. @param repeats how often each is run */
+/** Runs the activities in the workflow's order. @param repeats how many times each apply activity runs */
 async function applyAll(sources: readonly object[], repeats = 1): Promise<void> {
   const named = sources.map((source, at) => ({ name: at === 0 ? 'release' : `release${at}`, ...source }));
   const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS['kube-apiserver'].version };
   const rendered = await readResources(parse(resourcesSchema, named, 'the test') ?? [], folder, helm);
-  const acts = storedResourceMutations(plane.access.kubernetes, clients.s3);
-  const looks = storedResourceQueries(plane.access.kubernetes, clients.s3);
+  const mutations = storedResourceMutations(plane.access.kubernetes, clients.s3);
+  const queries = storedResourceQueries(plane.access.kubernetes, clients.s3);
   for (const { digest, text, stages = 0 } of rendered) {
     stored.set(`/store/${renderedKey(digest)}`, text);
     for (let stage = 0; stage < stages; stage++) {
       const ref = { bucket: 'store', digest, stage };
       for (let count = 0; count < repeats; count++)
-        await untilSettled(() => inActivity(() => acts['resources.apply'](ref)));
-      await untilSettled(() => inActivity(() => looks['resources.ready'](ref)));
+        await untilSettled(() => inActivity(() => mutations['resources.apply'](ref)));
+      await untilSettled(() => inActivity(() => queries['resources.ready'](ref)));
     }
   }
 }
 const apply = (source: object): Promise<void> => applyAll([source]);
 
-/** Each write to a namespace, in order. All kinds share one etcd, and so one sequence of resource versions. */
+/** Lists the writes to a namespace in order. All kinds share one etcd, so their resource versions are comparable. */
 async function writesTo(namespace: string): Promise<string[]> {
   for (let count = -1; count !== events.length; await sleep(300)) count = events.length;
   const lines = events
@@ -189,7 +189,7 @@ async function writesTo(namespace: string): Promise<string[]> {
   return lines.filter((line, at) => line !== lines[at - 1]);
 }
 
-/** As kubectl prints it, so that no JavaScript number rounds anything. */
+/** Returns the objects as kubectl prints them, so that JavaScript does not round large numbers. */
 const contentOf = (namespace: string): Promise<string> =>
   run(
     'kubectl',
@@ -201,8 +201,8 @@ const contentOf = (namespace: string): Promise<string> =>
     `jsonpath={range .items[*]}{.metadata.name} {.data} {.spec}{"\\n"}{end}`,
   );
 
-/** @returns the writes, which are the same for both */
-async function sameAsKubectl(path: string): Promise<string[]> {
+/** Applies `path` with kubectl and with zonewright, asserts that the results are equal, and returns the writes. */
+async function assertSameAsKubectl(path: string): Promise<string[]> {
   const [theirs, ours] = ['kubectl', 'ours'].map((who) => `${who}-${hash('sha256', path).slice(0, 8)}`) as [
     string,
     string,
@@ -224,7 +224,7 @@ const jsonThing = (name: string, spec = '{}'): string =>
   `{"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "${name}"}, "spec": ${spec}}`;
 const added = (...names: string[]): string[] => names.map((name) => `ADDED Thing ${name}`);
 
-test('scalars, keys, merges and loose indentation mean what they mean to kubectl', async () => {
+test('parses YAML scalars, keys, merges and loose indentation as kubectl does', async () => {
   const scalars = `y n Yes NO oN ON off ~ Null 0644 -0644 0o17 08 0x1F 0X1f -0x1f 0b11 1_000 1e3 1E-2 1.e3 .5 +.5 1. 1.10 1e999 12:30 1:2:3
     2001-01-01 2001-12-14T21:59:43Z 9007199254740993 -9223372036854775808 9223372036854775808 1_0.5 ._5 _1 0_8 = << 1.2.3 e3 . +`;
   const spec = String.raw`spec:
@@ -256,10 +256,10 @@ two
   last: |
     no line break at the end`;
   write({ 'scalars.yaml': thing('scalars', spec) });
-  assert.deepEqual(await sameAsKubectl('scalars.yaml'), added('scalars'));
+  assert.deepEqual(await assertSameAsKubectl('scalars.yaml'), added('scalars'));
 });
 
-test('a folder is read in the order of kubectl, in every encoding and form of stream', async () => {
+test("reads a folder in kubectl's order, with every encoding and document separator", async () => {
   const block = 'spec:\n  text: |\n    é\n    two\n';
   write({
     'folder/10.yaml': `# only a comment\n---\n---\n${thing('a')}--- # next\n${thing('b')}...\n---\nnull\n---\n`,
@@ -274,11 +274,11 @@ test('a folder is read in the order of kubectl, in every encoding and form of st
     'linked.txt': thing('linked'),
   });
   symlinkSync('../linked.txt', join(folder, 'folder/link.yaml'));
-  assert.deepEqual(await sameAsKubectl('folder'), added('hidden', ...'abcdefghij'.split(''), 'linked'));
-  assert.deepEqual(await sameAsKubectl('folder/[12]*'), added('a', 'b', 'c', 'd'));
+  assert.deepEqual(await assertSameAsKubectl('folder'), added('hidden', ...'abcdefghij'.split(''), 'linked'));
+  assert.deepEqual(await assertSameAsKubectl('folder/[12]*'), added('a', 'b', 'c', 'd'));
 });
 
-test('lists are their items, and an export from another cluster is accepted', async () => {
+test('expands lists into their items, and accepts an export from another cluster', async () => {
   const exported = `  uid: 7c1f5b3e-0000-4000-8000-000000000000\n  resourceVersion: "77"\n  creationTimestamp: "2020-01-01T00:00:00Z"
   managedFields: [{manager: old, operation: Update, apiVersion: example.com/v1, fieldsType: FieldsV1, fieldsV1: {"f:spec": {}}}]\n`;
   write({
@@ -289,10 +289,10 @@ test('lists are their items, and an export from another cluster is accepted', as
       thing('exported', exported),
     ].join('---\n'),
   });
-  assert.deepEqual(await sameAsKubectl('lists.yaml'), added('typed', 'bare', 'plain', 'exported'));
+  assert.deepEqual(await assertSameAsKubectl('lists.yaml'), added('typed', 'bare', 'plain', 'exported'));
 });
 
-test('what only client-side apply accepts is applied too, however often', async () => {
+test('repeatedly applies objects that only client-side apply accepts', async () => {
   const container =
     '{name: a, image: a, env: [{name: A, value: one}, {name: A, value: two}], ports: [{containerPort: 80}, {containerPort: 80}]}';
   write({
@@ -307,7 +307,7 @@ test('what only client-side apply accepts is applied too, however often', async 
   assert.equal(await read('twice'), await read('default'));
 });
 
-test('what the API server refuses fails at once, naming the file and the object', async () => {
+test('fails immediately if the API server rejects an object, naming the file and the object', async () => {
   const configMap = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: wrong}\n';
   for (const [rest, reason] of [
     ['date: {}', /unknown field/],
@@ -324,7 +324,7 @@ test('what the API server refuses fails at once, naming the file and the object'
   }
 });
 
-test('a definition of over a megabyte is followed by its objects, which may be called like built-in kinds', async () => {
+test('applies a CRD larger than a megabyte and then its objects, even if a built-in kind has the same name', async () => {
   const field = (at: number) => [`field${at}`, { type: 'string', description: hash('sha512', `${at}`) }];
   const properties = Object.fromEntries(Array.from({ length: 7_000 }, (_, at) => field(at))) as object;
   const large = definition('Job', { spec: { type: 'object', properties } });
@@ -337,7 +337,7 @@ test('a definition of over a megabyte is followed by its objects, which may be c
   });
 });
 
-test('an entry leaves the labels of a namespace that an earlier entry has created', async () => {
+test('keeps the labels of a namespace that an earlier entry created', async () => {
   write({
     'team.yaml': 'apiVersion: v1\nkind: Namespace\nmetadata: {name: team, labels: {owner: web}}',
     'one.yaml': thing('one'),
@@ -373,7 +373,7 @@ metadata:
 `;
 const chart = (name: string, rest = ''): string => `apiVersion: v2\nname: ${name}\nversion: 1.0.0\n${rest}`;
 
-test('a chart is installed in the order of Helm: definitions, hooks by weight and name, objects by kind', async () => {
+test("installs a chart in Helm's order: CRDs, hooks by weight and name, then objects by kind", async () => {
   write({
     'my chart/Chart.yaml': chart(
       'shop',
@@ -443,7 +443,7 @@ apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: shop}\n`,
   assert.equal(writes.at(-1), 'DELETED Job last');
 });
 
-test('a hook with generateName is created once; a failed hook stops the installation', async () => {
+test('creates a hook with generateName once, and stops the installation if a hook fails', async () => {
   write({
     'failing/Chart.yaml': chart('failing'),
     'failing/templates/all.yaml':
@@ -461,7 +461,7 @@ test('a hook with generateName is created once; a failed hook stops the installa
   ]);
 });
 
-test("a chart's crds/ treat the definition of an earlier chart as Helm does", async () => {
+test('handles a CRD in crds/ that an earlier chart installed as Helm does', async () => {
   const read = (plural: string) =>
     run('kubectl', 'get', 'crd', `${plural}.example.com`, '-o=jsonpath={.spec.versions}');
   for (const kind of ['Our', 'Their']) {
@@ -478,13 +478,13 @@ test("a chart's crds/ treat the definition of an earlier chart as Helm does", as
   assert.equal(await read('ours'), await read('theirs'));
 });
 
-test('charts are told of the kinds that the API server has', async () => {
+test("includes every kind that the API server serves in a chart's capabilities", async () => {
   const table = await run('kubectl', 'api-resources', '--no-headers');
   const served = [...table.matchAll(/(\S+) +(?:true|false) +(\S+)$/gm)].map(
     ([, version, kind]) => `${version}/${kind}`,
   );
   assert.ok(served.includes('apps/v1/Deployment'));
-  // Not every supported version has this one.
+  // MutatingAdmissionPolicy does not exist in every supported Kubernetes version.
   const isOptional = (api: string) => /^example\.com\/|MutatingAdmissionPolicy/.test(api);
   assert.deepEqual(
     served.filter((api) => !isOptional(api) && !BUILT_IN_APIS.includes(api)),

@@ -17,15 +17,15 @@ before(async () => {
 });
 after(() => etcd.stop());
 
-const checks = () => restoreMutations(etcd.access);
-const mark = (name: string) => inActivity(() => checks()['etcd.mark']({ mark: name }));
+const mutations = () => restoreMutations(etcd.access);
+const mark = (name: string) => inActivity(() => mutations()['etcd.mark']({ mark: name }));
 
 async function nonce(value: string) {
   const { header } = await etcd.client.put(NONCE_KEY).value(value);
   return { key: NONCE_KEY, value, revision: header.revision };
 }
 
-test('a mark is left once, whatever else is written in between; that of another operation replaces it', async () => {
+test("writes a restore marker once per operation, replacing another operation's marker", async () => {
   const first = await mark('restore-1');
   const { header } = await etcd.client.put('/registry/pods/a').value('something');
   assert.deepEqual(await mark('restore-1'), first);
@@ -34,27 +34,37 @@ test('a mark is left once, whatever else is written in between; that of another 
   assert.deepEqual(await mark('restore-2'), second);
 });
 
-test('an etcd that holds what was written after the backup, or not what the backup holds, is refused', async () => {
+test("refuses a restored etcd that has newer data or lacks the backup's data", async () => {
   const written = await nonce('value');
   await mark('restore-3');
-  const look = (input: object) =>
-    inActivity(() => checks()['etcd.restored']({ nonce: written, servers: [], ...input }));
-  await assert.rejects(look({ mark: 'restore-3' }), /holds what was written after the backup/);
-  await assert.rejects(look({ nonce: { ...written, value: 'other' } }), /does not hold what the backup does/);
-  await assert.rejects(look({ nonce: { ...written, revision: '1' } }), /does not hold what the backup does/);
-  assert.deepEqual((await look({ mark: 'restore-4' })).stale, []);
+  const verify = (input: object) =>
+    inActivity(() => mutations()['etcd.restored']({ nonce: written, servers: [], ...input }));
+  await assert.rejects(
+    verify({ mark: 'restore-3' }),
+    /still contains data that was written after the backup/,
+  );
+  await assert.rejects(
+    verify({ nonce: { ...written, value: 'other' } }),
+    /does not contain the backup's data/,
+  );
+  await assert.rejects(
+    verify({ nonce: { ...written, revision: '1' } }),
+    /does not contain the backup's data/,
+  );
+  assert.deepEqual((await verify({ mark: 'restore-4' })).stale, []);
 });
 
-test('API servers that are gone are taken from those that serve', async () => {
+test('deletes the leases of API servers that no longer exist', async () => {
   const written = await nonce('value');
   for (const address of ['10.0.0.1', '10.0.0.2']) await etcd.client.put(SERVERS + address).value('it');
-  const look = () => inActivity(() => checks()['etcd.restored']({ nonce: written, servers: ['10.0.0.2'] }));
-  assert.deepEqual((await look()).stale, ['10.0.0.1']);
-  assert.deepEqual((await look()).stale, []);
+  const verify = () =>
+    inActivity(() => mutations()['etcd.restored']({ nonce: written, servers: ['10.0.0.2'] }));
+  assert.deepEqual((await verify()).stale, ['10.0.0.1']);
+  assert.deepEqual((await verify()).stale, []);
   assert.deepEqual(await etcd.client.getAll().prefix(SERVERS).keys(), [`${SERVERS}10.0.0.2`]);
 });
 
-test('an etcd that was full when it was backed up takes writes once it is restored', async () => {
+test('makes a restored etcd writable even if it was full when it was backed up', async () => {
   const quota = '--quota-backend-bytes=4194304';
   const full = await startEtcd(quota);
   try {

@@ -15,7 +15,7 @@ import type { Owner } from '../../domain/resources/resource.ts';
 
 export interface Attempt {
   readonly attempt?: number;
-  /** What the attempt before this one said last. */
+  /** The details of the previous attempt's last heartbeat. */
   readonly heartbeatDetails?: unknown;
   /** Milliseconds since the activity was first scheduled. */
   readonly age?: number;
@@ -24,7 +24,7 @@ export interface Attempt {
 
 export const SETTINGS = { consistencyWindowMs: 300, pollMs: 50, dns: new DnsLookup() };
 
-/** Runs a function as an activity's attempt. */
+/** Runs a function as one activity attempt. */
 export function inActivity<R>(run: () => Promise<R>, attempt: Attempt = {}): Promise<R> {
   const scheduled = Date.now() - (attempt.age ?? 0);
   const environment = new MockActivityEnvironment(
@@ -34,24 +34,24 @@ export function inActivity<R>(run: () => Promise<R>, attempt: Attempt = {}): Pro
       scheduledTimestampMs: scheduled,
       currentAttemptScheduledTimestampMs: Date.now(),
     },
-    // Failures are what many tests ask for.
+    // Many tests expect failures, so do not log them.
     { logger: new DefaultLogger('ERROR') },
   );
   if (attempt.onHeartbeat) environment.on('heartbeat', attempt.onHeartbeat);
   return environment.run(run);
 }
 
-/** Who may do what is tested elsewhere. */
-const whatever = () => () => Promise.resolve();
+/** Allows every mutation. Lease checks have their own tests. */
+const allowAll = () => () => Promise.resolve();
 
-/** The four activities of a kind, each called as one attempt. */
+/** Wraps the four activities of a resource kind so that each call runs one attempt. */
 export function effectRunner<K extends Kind>(
   kind: K,
   effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings = SETTINGS,
 ) {
   type Input = HandlerInput<K> & Partial<Leased>;
-  const activities = handlerActivities(kind, effect, { permits: whatever, ...settings }) as Record<
+  const activities = handlerActivities(kind, effect, { permits: allowAll, ...settings }) as Record<
     string,
     (input: HandlerInput<K> & Leased) => Promise<unknown>
   >;
@@ -65,14 +65,14 @@ export function effectRunner<K extends Kind>(
       attempt?: Attempt,
     ) => Promise<readonly FoundResource<RefOf<K>>[]>,
     ready: call('ready') as (input: Input, attempt?: Attempt) => Promise<void>,
-    /** The effect itself, without adoption: what a lost answer leaves behind. */
+    /** The raw handler, without adoption. Tests call it to simulate a request whose response was lost. */
     effect,
   };
 }
 
 let steps = 0;
 
-/** The owner of a step that no other test uses. */
+/** Returns a step owner with a unique operation id. */
 export const someOwner = (step = 'step'): Owner => {
   steps += 1;
   return {
@@ -85,7 +85,7 @@ export const someOwner = (step = 'step'): Owner => {
   };
 };
 
-/** Calls again until it succeeds or fails for good, as Temporal would. */
+/** Retries a call until it succeeds or fails with a non-retryable error, as Temporal would. */
 export async function untilSettled<R>(call: (attempt: number) => Promise<R>): Promise<R> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -103,14 +103,14 @@ export const deleteUntilGone = <I>(
   input: I,
 ): Promise<void> => untilSettled((attempt) => remove(input, { attempt }));
 
-/** The activities of some kind. */
+/** The activities of any resource kind. */
 export interface Runner {
   readonly create: (input: HandlerInput, attempt: unknown) => Promise<{ readonly id: string }>;
   readonly delete: (input: HandlerInput) => Promise<void>;
   readonly describe: (input: HandlerInput) => Promise<readonly { readonly ref: { readonly id: string } }[]>;
 }
 
-/** Tries again as Temporal does: with the details of the last heartbeat, and knowing how long it has tried. */
+/** Retries `create` as Temporal does, passing each attempt the last heartbeat's details and the activity's age. */
 export function persist(runner: Runner, input: HandlerInput): Promise<{ readonly id: string }> {
   const began = Date.now();
   let heartbeatDetails: unknown;

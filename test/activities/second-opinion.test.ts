@@ -1,6 +1,6 @@
 /**
- * Another AWS emulator, which shares no code with ours, is asked the same: all that a zone's network and roles are made with, and
- * unmade. Where it answers otherwise, AWS's pages say who is right; a difference that is not settled yet fails.
+ * Replays the calls that create and delete a zone's network and roles against an independent AWS emulator. Any
+ * difference fails the test until it has been checked against the AWS documentation and listed as known.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -32,14 +32,14 @@ type AnyRunner = Runner & { readonly ready: (input: HandlerInput) => Promise<voi
 const skip = await skipWithout('ministack');
 
 test(
-  'a zone is made and unmade, and another emulator answers the same, but for what is settled',
+  'an independent emulator gives the same responses for creating and deleting a zone, except for known differences',
   { skip },
   async () => {
     process.env['ZONEWRIGHT_RECORD'] = file;
     const cloud = await startCloud();
     delete process.env['ZONEWRIGHT_RECORD'];
     try {
-      await makeAndUnmake(createAwsHandlers(cloud.clients, { bucket: 'store' }) as never);
+      await createAndDelete(createAwsHandlers(cloud.clients, { bucket: 'store' }) as never);
     } finally {
       await cloud.stop();
     }
@@ -56,16 +56,16 @@ test(
     });
     try {
       const differences = [...new Set(await replay(readCalls(file), clients, 500))];
-      const isSettled = (found: string): boolean =>
+      const isKnown = (found: string): boolean =>
         SETTLED.some(({ difference }) =>
           difference instanceof RegExp ? difference.test(found) : difference === found,
         );
       assert.deepEqual(
-        differences.filter((one) => !isSettled(one)),
+        differences.filter((one) => !isKnown(one)),
         [],
       );
-      // Some of them show only when a call comes at the right moment.
-      assert.ok(differences.some(isSettled));
+      // Some known differences depend on timing, so not all of them must occur.
+      assert.ok(differences.some(isKnown));
     } finally {
       for (const client of Object.values(clients)) client.destroy();
       await end(other);
@@ -73,13 +73,13 @@ test(
   },
 );
 
-async function makeAndUnmake(effects: Record<string, never>): Promise<void> {
+async function createAndDelete(handlers: Record<string, never>): Promise<void> {
   const refs = new Map<string, { readonly id: string }>();
   const undo: (() => Promise<void>)[] = [];
   const steps = planOf().steps.filter(({ step }) => !MACHINES.test(step));
   for (const planned of layersOf(steps).flat()) {
     const { step, kind, plan } = planned;
-    const runner = effectRunner(kind as Kind, effects[kind] as never) as unknown as AnyRunner;
+    const runner = effectRunner(kind as Kind, handlers[kind] as never) as unknown as AnyRunner;
     const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs as Refs) } as HandlerInput;
     const known = await persist(runner, input);
     await untilSettled(() => runner.ready({ ...input, known } as HandlerInput));

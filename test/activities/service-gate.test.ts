@@ -1,4 +1,4 @@
-/** Gates of rolls ask a real Prometheus. */
+/** Metric gates of a roll, against a real Prometheus. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
@@ -12,7 +12,7 @@ import { withoutNaN, type Gate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 
-suite('what must hold before a roll goes on', () => {
+suite('a metric gate', () => {
   let prometheus: TestPrometheus;
   before(async () => {
     prometheus = await TestPrometheus.start();
@@ -25,7 +25,7 @@ suite('what must hold before a roll goes on', () => {
     token: 't0ken',
     lines: 'one\ntwo',
   };
-  const looks = asQueries(metricGateQueries({ gateSecret: async (name) => SECRETS[name] }));
+  const queries = asQueries(metricGateQueries({ gateSecret: async (name) => SECRETS[name] }));
 
   async function serve(t: TestContext, listener: RequestListener): Promise<string> {
     const server = createServer(listener).listen(0, '127.0.0.1');
@@ -34,8 +34,8 @@ suite('what must hold before a roll goes on', () => {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   }
 
-  /** A proxy in front of Prometheus that requires this header, as hosted ones do. */
-  const locked = (t: TestContext, authorization: string): Promise<string> =>
+  /** Starts a proxy in front of Prometheus that requires this Authorization header, as hosted services do. */
+  const startAuthProxy = (t: TestContext, authorization: string): Promise<string> =>
     serve(t, (request, response) => {
       if (request.headers.authorization !== authorization) return void response.writeHead(401).end();
       void text(request)
@@ -43,96 +43,115 @@ suite('what must hold before a roll goes on', () => {
         .then(async (answer) => response.end(await answer.text()));
     });
 
-  const ask = (gate: Partial<Gate>) => {
-    const asked = { prometheus: prometheus.url, query: 'errors', below: 2, ...gate };
-    return inActivity(() => looks['service.gate'](asked));
+  const evaluate = (gate: Partial<Gate>) => {
+    const input = { prometheus: prometheus.url, query: 'errors', below: 2, ...gate };
+    return inActivity(() => queries['service.gate'](input));
   };
 
-  test('what nobody has measured is waited for; then each value has to keep to the bound', async () => {
-    await assert.rejects(ask({}), { type: 'NotYet', message: 'nothing is measured of errors' });
+  test('waits while there is no data, then requires every value to be within the threshold', async () => {
+    await assert.rejects(evaluate({}), { type: 'NotYet', message: 'no data for errors' });
     prometheus.errors = 1;
-    await untilSettled(() => ask({}));
+    await untilSettled(() => evaluate({}));
     const unequal = { type: 'GateFailed', message: 'errors is 0, expected above 0' };
-    await assert.rejects(ask({ below: undefined, above: 0 }), unequal);
+    await assert.rejects(evaluate({ below: undefined, above: 0 }), unequal);
     prometheus.errors = 7;
     await prometheus.has('errors > 2');
-    await assert.rejects(ask({}), { type: 'GateFailed', message: 'errors is 7, expected below 2' });
+    await assert.rejects(evaluate({}), { type: 'GateFailed', message: 'errors is 7, expected below 2' });
   });
 
-  test('a scalar is a value, and a query with an error is told what it is', async () => {
-    await ask({ query: 'scalar(vector(1))' });
-    const wrong = { type: 'GateFailed', message: /^Prometheus cannot answer errors\{: .*parse error/ };
-    await assert.rejects(ask({ query: 'errors{' }), wrong);
+  test("accepts a scalar result, and reports Prometheus's error for an invalid query", async () => {
+    await evaluate({ query: 'scalar(vector(1))' });
+    const wrong = { type: 'GateFailed', message: /^Prometheus cannot evaluate errors\{: .*parse error/ };
+    await assert.rejects(evaluate({ query: 'errors{' }), wrong);
   });
 
   const series = (...values: string[]): string =>
     values.map((value, at) => `label_replace(vector(${value}), "at", "${at}", "", "")`).join(' or ');
 
-  test('NaN is no data: it is waited for, and ignored beside other series', async () => {
+  test('treats NaN as no data: waits for it, or ignores it if other series have values', async () => {
     for (const query of ['vector(0) / 0', '0 / 0', 'scalar(absent_metric)', series('NaN', 'NaN')])
-      await assert.rejects(ask({ query }), { type: 'NotYet', message: /: it is NaN$/ });
-    await ask({ query: series('NaN', '1') });
-    await assert.rejects(ask({ query: series('NaN', '1', '3') }), { type: 'GateFailed', message: / is 3, / });
+      await assert.rejects(evaluate({ query }), { type: 'NotYet', message: /: it is NaN$/ });
+    await evaluate({ query: series('NaN', '1') });
+    await assert.rejects(evaluate({ query: series('NaN', '1', '3') }), {
+      type: 'GateFailed',
+      message: / is 3, /,
+    });
   });
 
-  test('infinity is a value', async () => {
+  test('treats infinity as a value', async () => {
     const above = { below: undefined, above: 0 };
-    await ask({ query: 'vector(1) / 0', ...above });
-    await ask({ query: '-Inf' });
-    await assert.rejects(ask({ query: 'vector(1) / 0' }), { type: 'GateFailed', message: / is Infinity/ });
-    await assert.rejects(ask({ query: '-Inf', ...above }), { type: 'GateFailed', message: / is -Infinity/ });
+    await evaluate({ query: 'vector(1) / 0', ...above });
+    await evaluate({ query: '-Inf' });
+    await assert.rejects(evaluate({ query: 'vector(1) / 0' }), {
+      type: 'GateFailed',
+      message: / is Infinity/,
+    });
+    await assert.rejects(evaluate({ query: '-Inf', ...above }), {
+      type: 'GateFailed',
+      message: / is -Infinity/,
+    });
   });
 
-  test('the queries for a border of 0.2.0 drop NaN and keep every other value', async () => {
+  test('drops NaN and keeps every other value in the queries for a 0.2.0 border', async () => {
     const empty = { type: 'NotYet', message: /-Inf$/ };
-    await assert.rejects(ask({ query: withoutNaN('vector(0) / 0 # ratio').ofVector }), empty);
-    await assert.rejects(ask({ query: withoutNaN('0 / 0').ofVector }), /Prometheus cannot answer/);
-    await assert.rejects(ask({ query: withoutNaN('0 / 0').ofScalar }), empty);
-    await assert.rejects(ask({ query: withoutNaN(series('NaN', '3')).ofVector }), / is 3, /);
-    await assert.rejects(ask({ query: withoutNaN('1 + 2').ofScalar }), / is 3, /);
+    await assert.rejects(evaluate({ query: withoutNaN('vector(0) / 0 # ratio').ofVector }), empty);
+    await assert.rejects(evaluate({ query: withoutNaN('0 / 0').ofVector }), /Prometheus cannot evaluate/);
+    await assert.rejects(evaluate({ query: withoutNaN('0 / 0').ofScalar }), empty);
+    await assert.rejects(evaluate({ query: withoutNaN(series('NaN', '3')).ofVector }), / is 3, /);
+    await assert.rejects(evaluate({ query: withoutNaN('1 + 2').ofScalar }), / is 3, /);
   });
 
-  test('a query that returns no numbers fails the gate and says why', async () => {
-    await assert.rejects(ask({ query: 'up[1m]' }), {
+  test('fails with the reason if the query returns no numbers', async () => {
+    await assert.rejects(evaluate({ query: 'up[1m]' }), {
       type: 'GateFailed',
       message: /a range vector; wrap it/,
     });
-    await assert.rejects(ask({ query: '"text"' }), { type: 'GateFailed', message: /returns no number/ });
+    await assert.rejects(evaluate({ query: '"text"' }), { type: 'GateFailed', message: /returns no number/ });
   });
 
-  test('a gate logs in with a password or a token from a secret', async (t) => {
-    const basic = { query: '1', prometheus: await locked(t, 'Basic cmVhZGVyOnDDpDpzc0B3b3Jk') };
-    await ask({ ...basic, auth: { username: 'reader', secret: 'password' } });
-    await ask({ query: '1', prometheus: await locked(t, 'Bearer t0ken'), auth: { secret: 'token' } });
-    await assert.rejects(ask(basic), { type: 'NotYet', message: /answers 401: the gate has no "auth"$/ });
-    await assert.rejects(ask({ ...basic, auth: { secret: 'token' } }), /401: it refuses secret "token"$/);
+  test('authenticates with a password or a token from a secret', async (t) => {
+    const basic = { query: '1', prometheus: await startAuthProxy(t, 'Basic cmVhZGVyOnDDpDpzc0B3b3Jk') };
+    await evaluate({ ...basic, auth: { username: 'reader', secret: 'password' } });
+    await evaluate({
+      query: '1',
+      prometheus: await startAuthProxy(t, 'Bearer t0ken'),
+      auth: { secret: 'token' },
+    });
+    await assert.rejects(evaluate(basic), {
+      type: 'NotYet',
+      message: /returned HTTP 401: the metric gate has no "auth"$/,
+    });
+    await assert.rejects(
+      evaluate({ ...basic, auth: { secret: 'token' } }),
+      /401: it rejects secret "token"$/,
+    );
     const missing = { type: 'NotYet', message: 'the border has not received secret "later" yet' };
-    await assert.rejects(ask({ ...basic, auth: { secret: 'later' } }), missing);
+    await assert.rejects(evaluate({ ...basic, auth: { secret: 'later' } }), missing);
   });
 
-  test('no failure quotes the secret', async (t) => {
+  test('never quotes the secret in a failure', async (t) => {
     const echo = await serve(t, ({ headers }, response) =>
       response.writeHead(400).end(headers.authorization),
     );
-    const message = 'Prometheus cannot answer errors: Bearer ***';
-    await assert.rejects(ask({ prometheus: echo, auth: { secret: 'token' } }), { message });
-    await assert.rejects(ask({ prometheus: echo, auth: { secret: 'lines' } }), {
+    const message = 'Prometheus cannot evaluate errors: Bearer ***';
+    await assert.rejects(evaluate({ prometheus: echo, auth: { secret: 'token' } }), { message });
+    await assert.rejects(evaluate({ prometheus: echo, auth: { secret: 'lines' } }), {
       message:
         'Cannot authenticate with secret "lines": expected a password, or a token in one line of ASCII',
     });
   });
 
-  test('a login page in place of an answer is waited for', async (t) => {
+  test('keeps waiting if the server returns a login page', async (t) => {
     const page = await serve(t, (_, response) => response.end('<html>'));
-    await assert.rejects(ask({ prometheus: page }), {
+    await assert.rejects(evaluate({ prometheus: page }), {
       type: 'NotYet',
-      message: /not answer like Prometheus/,
+      message: /did not return a Prometheus query result/,
     });
   });
 
-  test('a server that does not answer is waited for', async () => {
-    const nobody = `http://127.0.0.1:${await freePort()}`;
-    const silent = { type: 'NotYet', message: /^no answer from http:\/\/127/ };
-    await assert.rejects(ask({ prometheus: nobody }), silent);
+  test('keeps waiting if the server does not respond', async () => {
+    const closedUrl = `http://127.0.0.1:${await freePort()}`;
+    const silent = { type: 'NotYet', message: /^no response from http:\/\/127/ };
+    await assert.rejects(evaluate({ prometheus: closedUrl }), silent);
   });
 });

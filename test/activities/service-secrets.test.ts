@@ -1,4 +1,4 @@
-/** A secret on its way: sealed by the command line, kept in the store, given to the one machine that runs who needs it. */
+/** Follows a secret from the CLI, which seals it, through the zone store to the machine that runs its service. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -50,7 +50,7 @@ const place = { region: REGION, accountId: ACCOUNT, bucket: 'secrets-store' };
 const { bucket } = place;
 const { signal } = new AbortController();
 
-suite('secrets of services', () => {
+suite('service secrets', () => {
   let cloud: Cloud;
   let worker: Awaited<ReturnType<typeof knownMachines>>[number];
   const roles: Partial<Record<'aws' | 'pki', Clients>> = {};
@@ -74,8 +74,8 @@ suite('secrets of services', () => {
     cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body }));
   const read = async (key: string) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text;
 
-  /** Somebody who may do anything. */
-  function person(t: TestContext) {
+  /** Returns CLI helpers for a user with administrator credentials. */
+  function adminUser(t: TestContext) {
     const { folder, env } = freshPerson(t);
     const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
     mkdirSync(contexts, { recursive: true });
@@ -97,7 +97,7 @@ suite('secrets of services', () => {
         return join(folder, name);
       },
       run: (...args: string[]) => ranAs(env, ...args),
-      /** With something on stdin, in a process of its own. */
+      /** Runs the CLI in a child process with `value` on stdin. */
       pipe: async (value: string, ...args: string[]) => {
         const main = join(import.meta.dirname, '../../clients/cli/main.ts');
         const running = promisify(execFile)(process.execPath, [main, ...args], {
@@ -109,15 +109,15 @@ suite('secrets of services', () => {
     };
   }
 
-  /** A zone with one machine, which has its certificates. */
-  async function makeZone(number: number, role: 'worker' | 'border'): Promise<typeof worker> {
+  /** Creates a zone with one machine and signs its certificates. */
+  async function createZone(number: number, role: 'worker' | 'border'): Promise<typeof worker> {
     const zone = `zone0${number}`;
     const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
-    const made = AUTHORITY_IDS.map((profile) =>
+    const created = AUTHORITY_IDS.map((profile) =>
       authorities.create({ owner: someOwner(`pki/${profile}`), plan: { ...about, profile } }),
     );
-    await Promise.all(made);
+    await Promise.all(created);
     const machine = (await knownMachines(cloud, bucket, number, role, 1))[0] ?? assert.fail();
     const { roleId, instanceId } = machine.plan;
     const files = makeRoot(machineConfig(role));
@@ -125,22 +125,22 @@ suite('secrets of services', () => {
     files.remove();
     for (const id of profileIds(role))
       await put(machineKeys(`${roleId}:${instanceId}`).request(id), signingRequest(key, id));
-    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
     await noteCertificates(
       cloud,
       machine,
-      await effectRunner('machine-certificates', effect).create(machine),
+      await effectRunner('machine-certificates', handler).create(machine),
     );
     return machine;
   }
 
-  /** Services as the zone's record has them: `web` runs on the worker, `db` elsewhere. */
+  /** Records that `web` runs on the worker node and `db` on another machine. */
   const record = (secrets: readonly object[], formerSecrets: readonly object[] = []): Promise<void> => {
     const nodes = { web: worker.plan.instanceId, db: 'i-0' };
     return recordServices(cloud, bucket, ZONE, nodes, { secrets }, { formerSecrets });
   };
 
-  /** Lets services be planned onto the worker. */
+  /** Records the worker node as admitted, so that plans can place services on it. */
   async function admit(): Promise<void> {
     const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(ZONE) }, signal);
     const labels = { 'topology.kubernetes.io/zone': cloud.zoneA };
@@ -158,42 +158,42 @@ suite('secrets of services', () => {
     keys: machineKeys(`${roleId}:${instanceId}`),
     get: read,
     put: async (key, text) => void (await put(key, text)),
-    putSealed: () => assert.fail('it writes no secret'),
-    fetch: () => assert.fail('nothing large is asked for'),
+    putSealed: () => assert.fail('unexpected putSealed'),
+    fetch: () => assert.fail('unexpected fetch'),
   });
 
   const versionsOf = async (name: string) =>
     storedSecretSchema.parse(JSON.parse((await read(secretKey(name))) ?? '')).values;
 
-  test('before there is a key nothing is kept; then a value is, and nobody can read it back', async (t) => {
-    const { run, pipe, file } = person(t);
+  test('stores a secret only once the KMS key exists, and neither shows it nor lets aws workers decrypt it', async (t) => {
+    const { run, pipe, file } = adminUser(t);
     const early = await run('secret', 'set', 'db-password', '--file', file('value', VALUE));
     assert.equal(early.code, 3, early.stderr);
     assert.match(early.stderr, /the account has no key "alias\/zonewright" yet/);
-    worker = await makeZone(6, 'worker');
+    worker = await createZone(6, 'worker');
     await record([]);
-    const said = await pipe(`${VALUE}\n`, 'secret', 'set', 'db-password', '--json');
-    const { version } = JSON.parse(said) as { version: string };
+    const output = await pipe(`${VALUE}\n`, 'secret', 'set', 'db-password', '--json');
+    const { version } = JSON.parse(output) as { version: string };
     assert.match(version, /^[0-9a-f]{12}$/);
-    assert.doesNotMatch(said, new RegExp(VALUE));
+    assert.doesNotMatch(output, new RegExp(VALUE));
     const listed = await run('secret', 'list');
     assert.match(listed.stdout, new RegExp(`^db-password +${version} .* alice *$`, 'm'));
     assert.deepEqual(await completePlaceholder('secret', {}), ['db-password']);
     const [value] = await versionsOf('db-password');
     const CiphertextBlob = Buffer.from(value?.sealed ?? '', 'base64');
-    const asked = {
+    const decryptInput = {
       CiphertextBlob,
       EncryptionContext: { place: secretEncryptionContext(bucket, 'db-password') },
     };
     await assert.rejects(
-      roles.aws?.kms.send(new DecryptCommand(asked)) ?? assert.fail(),
+      roles.aws?.kms.send(new DecryptCommand(decryptInput)) ?? assert.fail(),
       { name: 'AccessDeniedException' },
-      'only who signs for machines opens it',
+      'only pki workers may decrypt it',
     );
   });
 
-  test('what is no value of a secret is refused', async (t) => {
-    const { run, file } = person(t);
+  test('refuses an empty or oversized value and an invalid name', async (t) => {
+    const { run, file } = adminUser(t);
     for (const [name, value, message] of [
       ['db-password', '', /value: "0 bytes" — expected a value/],
       ['db-password', 'x'.repeat(4_097), /value: "4097 bytes" — expected at most 4096 bytes/],
@@ -206,8 +206,8 @@ suite('secrets of services', () => {
     assert.equal((await versionsOf('db-password')).length, 1);
   });
 
-  test('a plan says which value it means, and refuses what there is not', async (t) => {
-    const { run, file } = person(t);
+  test("pins the secret's version in a plan, and refuses an unknown secret", async (t) => {
+    const { run, file } = adminUser(t);
     await admit();
     const services = (secret: string) =>
       file('s.yml', `api: {secrets: [${secret}], containers: [{name: app, image: "app:1", port: 80}]}\n`);
@@ -231,14 +231,14 @@ suite('secrets of services', () => {
       new RegExp(`secret {5}db-password, version ${first?.version}, in /run/secrets/`),
     );
     await run('secret', 'set', 'db-password', '--file', file('value', VALUE));
-    assert.notEqual(await hashOf(), before, 'another value is another plan');
+    assert.notEqual(await hashOf(), before, 'a new version changes the plan');
   });
 
-  test('the machine that runs a service gets its secrets, sealed; those of others it asks for in vain', async (t) => {
+  test('delivers sealed secrets to a machine only for the services that it runs', async (t) => {
     const [older, { version = '' } = {}] = await versionsOf('db-password');
     const given = { name: 'db-password', version, mode: '0400' };
     const former = { ...given, version: older?.version };
-    // While a roll is on its way: `web` is to have another value, and who has this one may have to move here.
+    // During a roll, `web` gets a new version, but instances with the previous one may still move to this node.
     await record([former], [given, { ...given, version: '0'.repeat(12) }]);
     const { plan } = worker;
     const root = makeRoot(machineConfig('worker'));
@@ -254,20 +254,20 @@ suite('secrets of services', () => {
     const store = storeOf(plan);
     const pods = { all: () => runs.map(({ pod }) => pod), hasSynced: true };
     const secrets = new ServiceSecrets({ files: root.files, store, pods });
-    await sleep(1_000); // S3 knows whole seconds
+    await sleep(1_000); // S3 timestamps have a resolution of one second
     await secrets.round();
     const renewed = await signRenewals(roles.pki ?? assert.fail(), bucket, signal);
     assert.match(
       renewed.problems.join(),
-      /Cannot give "web" its secrets: "db-password" of version "0+" is not kept/,
+      /Cannot deliver the secrets of "web": "db-password" of version "0+" is not in the zone store/,
     );
     await secrets.round();
     assert.equal(readFileSync(runs[0]?.seen ?? '', 'utf8'), VALUE);
     assert.throws(() => readFileSync(runs[1]?.seen ?? ''), { code: 'ENOENT' });
   });
 
-  test('a border gets the latest secret by which the provider knows its zone, where people can sign in', async (t) => {
-    const { run, file } = person(t);
+  test('delivers the latest OpenID client secret to a border if sign-in is configured', async (t) => {
+    const { run, file } = adminUser(t);
     for (const value of ['an older one', VALUE])
       await run('secret', 'set', 'zone07-sign-in', '--file', file('value', value));
     const signIn = { issuer: 'https://id.example.com', clientId: 'zone07', emailDomains: ['example.com'] };
@@ -296,8 +296,8 @@ suite('secrets of services', () => {
 
   const gate = { query: 'errors', below: 1, prometheus: 'https://metrics.example.com' };
 
-  test('a plan refuses a gate with a password in its URL, or with a secret that does not exist', async (t) => {
-    const { run, file } = person(t);
+  test('refuses to plan a metric gate with a password in its URL or with an unknown secret', async (t) => {
+    const { run, file } = adminUser(t);
     const plan = (more: object) => {
       const api = {
         containers: [{ name: 'app', image: 'app:1', port: 80 }],
@@ -317,9 +317,9 @@ suite('secrets of services', () => {
     assert.match(stderr, /gate\.auth\.secret: "db-pasword" — .*did you mean "db-password"\?/);
   });
 
-  test("a border gets the secrets of its zone's gates and no others, and a worker node gets none", async (t) => {
-    const { run, file } = person(t);
-    const border = await makeZone(8, 'border');
+  test("delivers only the secrets of its zone's metric gates to a border, and none to a worker node", async (t) => {
+    const { run, file } = adminUser(t);
+    const border = await createZone(8, 'border');
     const strategy = { gate: { ...gate, auth: { secret: 'metrics' } } };
     await recordServices(cloud, bucket, 'zone08', { web: 'i-0' }, { strategy, secrets: ['db-password'] }, {});
     const secrets = new GateSecrets(async () => storeOf(border.plan));
@@ -328,7 +328,7 @@ suite('secrets of services', () => {
       [61_000, VALUE],
     ] as const) {
       await run('secret', 'set', 'metrics', '--file', file('value', value));
-      await sleep(1_000); // S3 knows whole seconds
+      await sleep(1_000); // S3 timestamps have a resolution of one second
       assert.equal(await secrets.read('metrics', now), undefined);
       assert.deepEqual(await signRenewals(roles.pki ?? assert.fail(), bucket, signal), {
         signed: 1,
@@ -346,7 +346,7 @@ suite('secrets of services', () => {
     assert.equal((await run('secret', 'rm', 'metrics', '--yes')).code, 0);
   });
 
-  test('its value lies nowhere else: in no object of the store, whatever its version, and in no log of calls', async () => {
+  test('never exposes the value in any object version of the zone store or in the AWS call log', async () => {
     const { Versions = [] } = await cloud.clients.s3.send(new ListObjectVersionsCommand({ Bucket: bucket }));
     assert.ok(Versions.some(({ Key }) => Key?.includes('/secrets/web.json')));
     for (const { Key, VersionId } of Versions) {
@@ -357,18 +357,18 @@ suite('secrets of services', () => {
     assert.doesNotMatch(JSON.stringify(await cloud.front.get('calls')), new RegExp(VALUE));
   });
 
-  test('however often it is set again, what a service runs with is kept', async (t) => {
-    const { run, file } = person(t);
+  test('keeps the versions that a service uses, however often the secret is set', async (t) => {
+    const { run, file } = adminUser(t);
     const before = (await versionsOf('db-password')).map(({ version }) => version);
     const again = file('value', VALUE);
     for (let n = 0; n < 10; n++) await run('secret', 'set', 'db-password', '--file', again);
     const after = (await versionsOf('db-password')).map(({ version }) => version);
-    // `web` has one and had the other.
+    // `web` uses one of these versions, and its previous generation used the other.
     assert.deepEqual([after.length, after.slice(0, 2)], [12, before.slice(0, 2)]);
   });
 
-  test('one that a service has stays; one that nobody has goes with all of its values', async (t) => {
-    const { run } = person(t);
+  test('refuses to remove a secret that is in use, and removes an unused one with all its versions', async (t) => {
+    const { run } = adminUser(t);
     const used = await run('secret', 'rm', 'db-password', '--yes');
     assert.equal(used.code, 3);
     assert.match(used.stderr, /Cannot remove secret "db-password": web of zone06, db of zone06 need/);

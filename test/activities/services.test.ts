@@ -55,10 +55,10 @@ suite('services on a real API server and etcd', () => {
   after(() => plane.stop());
 
   const api = () => connectKubernetes(plane.access.kubernetes, signal);
-  /** Each attempt looks once. */
-  const briefly = () => ({ ...plane.access, attemptMs: 0 });
-  const checks = () => asQueries(serviceQueries(briefly()));
-  const acts = () => serviceMutations(briefly());
+  /** Makes each attempt poll only once. */
+  const singlePoll = () => ({ ...plane.access, attemptMs: 0 });
+  const queries = () => asQueries(serviceQueries(singlePoll()));
+  const mutations = () => serviceMutations(singlePoll());
   const planOf = (service: string, generation: number, first: number, keep = 0) => ({
     service,
     generation,
@@ -75,7 +75,7 @@ suite('services on a real API server and etcd', () => {
     effectRunner('service-withdrawal', serviceWithdrawalHandler(plane.access, SETTINGS));
   const shrinks = () => effectRunner('service-shrink', serviceShrinkHandler(plane.access, SETTINGS));
 
-  /** What projector and router would write. */
+  /** Writes what the projector and a router would write. */
   async function route(
     service: string,
     numbers: readonly number[],
@@ -103,8 +103,8 @@ suite('services on a real API server and etcd', () => {
     client.close();
   }
 
-  /** What the controller would make. */
-  async function makePods(service: string, generation: number, numbers: readonly number[], isUp = true) {
+  /** Creates the pods that the StatefulSet controller would create. */
+  async function createPods(service: string, generation: number, numbers: readonly number[], isUp = true) {
     for (const number of numbers) {
       const name = `${statefulSetName(service, generation)}-${number}`;
       const labels = { ...generationLabels(service, { generation }), [NUMBER_LABEL]: String(number) };
@@ -122,15 +122,15 @@ suite('services on a real API server and etcd', () => {
       await api().core.patchNamespacedPodStatus({ name, namespace: NAMESPACE, body: { status } });
     }
   }
-  /** The controller says that it knows a generation as it is now. */
+  /** Sets `observedGeneration`, as the StatefulSet controller would. */
   async function observe(service: string, generation: number) {
     const name = { name: statefulSetName(service, generation), namespace: NAMESPACE };
     const { metadata } = await api().apps.readNamespacedStatefulSet(name);
     const status = { observedGeneration: metadata?.generation ?? 0 };
     await api().apps.patchNamespacedStatefulSetStatus({ ...name, body: { status } });
   }
-  /** What a kubelet would note. */
-  async function noteEvent(pod: string, reason: string, message: string) {
+  /** Creates a warning event for a pod, as a kubelet would. */
+  async function createEvent(pod: string, reason: string, message: string) {
     const { metadata } = await api().core.readNamespacedPod({ name: pod, namespace: NAMESPACE });
     const involvedObject = { kind: 'Pod', name: pod, namespace: NAMESPACE, uid: metadata?.uid ?? '' };
     await api().core.createNamespacedEvent({
@@ -142,18 +142,18 @@ suite('services on a real API server and etcd', () => {
     for (const { name } of await listPods(api(), service, generation))
       await api().core.deleteNamespacedPod({ name, namespace: NAMESPACE, gracePeriodSeconds: 0 });
   };
-  /** Lets a generation grow; nobody makes its pods here. */
+  /** Scales a generation up. The activity keeps waiting, because no controller creates the pods. */
   const grow = async (service: string, generation: number, first: number, count: number) => {
     const instances = { service, generation, first, count, health: shape.health };
     await assert.rejects(
-      inActivity(() => acts()['service.grow'](instances)),
+      inActivity(() => mutations()['service.grow'](instances)),
       { type: 'NotYet' },
     );
   };
   const isWithdrawn = async (service: string, generation: number) =>
     (await listPods(api(), service, generation)).map((pod) => pod.isWithdrawn);
 
-  test('a generation is made once, grows and never shrinks by growing; one of another operation is not touched', async () => {
+  test("creates a generation once, never shrinks it when growing, and leaves another operation's alone", async () => {
     const input = { owner: someOwner('services/a/g1'), plan: planOf('a', 1, 1) };
     const ref = await generations().create(input);
     assert.deepEqual(await generations().create(input, { attempt: 2 }), ref);
@@ -167,15 +167,15 @@ suite('services on a real API server and etcd', () => {
     assert.ok(await readStatefulSet(api(), 'a', 1));
   });
 
-  test('a generation goes only once others are announced, it is unknown to routers, and drained', async () => {
+  test('deletes a generation only after others are registered and its own instances are unrouted and drained', async () => {
     const input = { owner: someOwner('services/b/g2'), plan: planOf('b', 2, 3, 2) };
     await generations().create(input);
     await grow('b', 2, 3, 2);
-    await makePods('b', 2, [3, 4]);
+    await createPods('b', 2, [3, 4]);
     await route('b', [1, 3, 4]);
     await assert.rejects(
       generations().delete(input),
-      /waiting until 2 other instances of "b" are announced: 1 are/,
+      /waiting until 2 other instances of "b" are registered: 1 are/,
     );
     assert.deepEqual(await isWithdrawn('b', 2), [false, false]);
     await route('b', [1, 2, 3, 4], { revision: 1 });
@@ -186,22 +186,25 @@ suite('services on a real API server and etcd', () => {
     assert.deepEqual(await isWithdrawn('b', 2), [false, false]);
     await route('b', [1, 2, 3, 4]);
     await write('/projector/frozen/b', '{"since":"2026-01-01T00:00:00Z"}');
-    await assert.rejects(generations().delete(input), /nothing changes while all presence of "b" is lost/);
+    await assert.rejects(generations().delete(input), /paused: "b" has lost all its registrations/);
     await write('/projector/frozen/b', undefined);
-    await assert.rejects(generations().delete(input), /withdrawing b-g2/);
+    await assert.rejects(generations().delete(input), /deregistering b-g2/);
     assert.deepEqual(await isWithdrawn('b', 2), [true, true]);
-    const isAnnounced = /b-g2: still announced to routers/;
-    await assert.rejects(generations().delete(input), isAnnounced);
-    // A pod that the controller makes now is born withdrawn.
-    const { spec: made } = await api().apps.readNamespacedStatefulSet({ name: 'b-g2', namespace: NAMESPACE });
-    assert.ok(made?.template.metadata?.annotations?.[WITHDRAWN_ANNOTATION]);
+    const stillRegistered = /b-g2: still registered with routers/;
+    await assert.rejects(generations().delete(input), stillRegistered);
+    // Pods that the controller creates from now on start out deregistered.
+    const { spec: setSpec } = await api().apps.readNamespacedStatefulSet({
+      name: 'b-g2',
+      namespace: NAMESPACE,
+    });
+    assert.ok(setSpec?.template.metadata?.annotations?.[WITHDRAWN_ANNOTATION]);
     await route('b', [1, 2], { revision: 1, drained: 1 });
     await assert.rejects(generations().delete(input), /waiting for routers/);
     await route('b', [1, 2], { drained: 1 });
     await assert.rejects(generations().delete(input), /b-g2: draining until/);
-    // An agent that was late has one announced once more: all begins again.
+    // A lagging agent registers an instance again, so draining starts over.
     await route('b', [1, 2, 3]);
-    await assert.rejects(generations().delete(input), isAnnounced);
+    await assert.rejects(generations().delete(input), stillRegistered);
     await route('b', [1, 2], { drained: 1 });
     await assert.rejects(generations().delete(input), /b-g2: draining until \S+$/);
     await assert.rejects(
@@ -215,34 +218,34 @@ suite('services on a real API server and etcd', () => {
     await deletePods('b', 2);
   });
 
-  test('presence is waited for while an instance is up; where none is, the service is dead, and nothing is announced', async () => {
+  test('waits for lost registrations while an instance is up, and reports none registered if all are down', async () => {
     await generations().create({ owner: someOwner('services/dead/g1'), plan: planOf('dead', 1, 1) });
     await grow('dead', 1, 1, 2);
-    await makePods('dead', 1, [1], false);
+    await createPods('dead', 1, [1], false);
     await route('dead', [1, 2]);
     await write('/projector/frozen/dead', '{"since":"2026-01-01T00:00:00Z"}');
-    const thawed = () => inActivity(() => checks()['service.thawed']({ service: 'dead' }));
+    const thawed = () => inActivity(() => queries()['service.thawed']({ service: 'dead' }));
     assert.equal((await thawed()).generations[0]?.announced, 0);
-    await makePods('dead', 1, [2]);
-    await assert.rejects(thawed(), /all presence of "dead" is lost/);
+    await createPods('dead', 1, [2]);
+    await assert.rejects(thawed(), /"dead" has lost all its registrations/);
     await deletePods('dead', 1);
   });
 
-  test('an instance that a node announces without running it is not announced', async () => {
-    await makePods('stolen', 1, [1, 2]);
+  test("ignores a registration whose address is not the pod's", async () => {
+    await createPods('stolen', 1, [1, 2]);
     const instances = { service: 'stolen', generation: 1, first: 1, count: 2, atLeast: 2 };
     await route('stolen', [1, 2]);
     await write(definitionKey('stolen'), '{"scheme":"http","port":80}');
-    const announced = () => inActivity(() => checks()['service.announced'](instances));
+    const announced = () => inActivity(() => queries()['service.announced'](instances));
     await announced();
     await write('/services/stolen/hosts/2', '10.0.9.2:80');
-    await assert.rejects(announced(), /waiting until 2 of stolen@1…2 are announced: 1 are/);
+    await assert.rejects(announced(), /waiting until 2 of stolen@1…2 are registered: 1 are/);
     await deletePods('stolen', 1);
   });
 
-  test('old instances are withdrawn only when enough others are routed, and come back the same way', async () => {
+  test('deregisters old instances only if enough others are routed, and the undo registers them again', async () => {
     await generations().create({ owner: someOwner('services/c/g1'), plan: planOf('c', 1, 1) });
-    await makePods('c', 1, [1, 2]);
+    await createPods('c', 1, [1, 2]);
     const plan = { service: 'c', generation: 1, first: 1, count: 2, keep: 2, announced: 2 };
     const input = { owner: someOwner('services/c/g1/withdrawal'), plan };
     await route('c', [1, 2, 3]);
@@ -251,15 +254,18 @@ suite('services on a real API server and etcd', () => {
     await withdrawals().create(input);
     await withdrawals().create(input);
     assert.deepEqual(await isWithdrawn('c', 1), [true, true]);
-    // One that was made meanwhile by hand, without the mark, is marked by a repeat.
-    await makePods('c', 1, [9]);
+    // A retry also marks a pod that was created manually in the meantime.
+    await createPods('c', 1, [9]);
     await withdrawals().create(input, { attempt: 2 });
     assert.deepEqual(await isWithdrawn('c', 1), [true, true, true]);
-    // Their nodes have not heard yet that they go: who stays now would go a moment later.
-    await assert.rejects(withdrawals().delete(input), /waiting until c@1, c@2 left routers, to come back/);
+    // Their nodes have not seen the mark yet. Clearing it now would race with the pending deregistration.
+    await assert.rejects(
+      withdrawals().delete(input),
+      /waiting for routers to drop c@1, c@2 before registering them again/,
+    );
     assert.deepEqual(await isWithdrawn('c', 1), [true, true, false]);
     await route('c', [3, 4]);
-    await assert.rejects(withdrawals().delete(input), /waiting until 2 of c@1…2 are announced again: 0 are/);
+    await assert.rejects(withdrawals().delete(input), /waiting until 2 of c@1…2 are registered again: 0 are/);
     assert.deepEqual(await isWithdrawn('c', 1), [false, false, false]);
     await route('c', [1, 2, 3, 4], { revision: 1 });
     await assert.rejects(withdrawals().delete(input), /waiting for routers/);
@@ -269,43 +275,43 @@ suite('services on a real API server and etcd', () => {
     await withdrawals().delete(input);
   });
 
-  test('what is still announced is not stopped; what was stopped starts again before its undo is done', async () => {
+  test('refuses to stop registered instances, and the undo waits until stopped ones run again', async () => {
     await generations().create({ owner: someOwner('services/d/g1'), plan: planOf('d', 1, 1) });
     await grow('d', 1, 1, 2);
-    await makePods('d', 1, [1, 2]);
+    await createPods('d', 1, [1, 2]);
     await route('d', [1, 2, 3, 4]);
     const input = {
       owner: someOwner('services/d/g1/stop'),
       plan: { service: 'd', generation: 1, first: 1, count: 2, up: 2 },
     };
-    await assert.rejects(shrinks().create(input), /Cannot stop d@1, d@2: still announced/);
+    await assert.rejects(shrinks().create(input), /Cannot stop d@1, d@2: still registered/);
     const withdrawal = { service: 'd', generation: 1, first: 1, count: 2, keep: 2, announced: 2 };
     await withdrawals().create({ owner: someOwner('services/d/g1/withdrawal'), plan: withdrawal });
-    await assert.rejects(shrinks().create(input), /still announced/);
+    await assert.rejects(shrinks().create(input), /still registered/);
     await route('d', [3, 4]);
-    await assert.rejects(shrinks().create(input), /waiting until d-g1-1, d-g1-2 are told to end/);
+    await assert.rejects(shrinks().create(input), /waiting until d-g1-1, d-g1-2 start terminating/);
     assert.equal((await readStatefulSet(api(), 'd', 1))?.replicas, 0);
     await deletePods('d', 1);
     await shrinks().create(input, { attempt: 2 });
-    await inActivity(() => checks()['service.stopped']({ service: 'd', generation: 1, first: 1, count: 2 }));
+    await inActivity(() => queries()['service.stopped']({ service: 'd', generation: 1, first: 1, count: 2 }));
     await assert.rejects(shrinks().delete(input), /waiting until 2 of d@1…2 run again: 0 do/);
     assert.equal((await readStatefulSet(api(), 'd', 1))?.replicas, 2);
-    await makePods('d', 1, [1, 2]);
-    // The controller may still end them: it has not said that it knows how many there shall be.
+    await createPods('d', 1, [1, 2]);
+    // The controller has not observed the new replica count yet, so it may still delete these pods.
     await assert.rejects(shrinks().delete(input), /run again: 0 do/);
     await observe('d', 1);
     await shrinks().delete(input);
     assert.deepEqual(await shrinks().describe(input), []);
   });
 
-  test('a budget is undone to what it was; somebody else’s is not touched', async () => {
+  test('restores the previous disruption budget on undo, and refuses to change a foreign one', async () => {
     const budgets = effectRunner('disruption-budget', disruptionBudgetHandler(plane.access));
     const read = async () =>
       (await api().policy.readNamespacedPodDisruptionBudget({ name: 'e', namespace: NAMESPACE })).spec
         ?.minAvailable;
     const first = { owner: someOwner('services/e/budget'), plan: { service: 'e', minAvailable: 5 } };
     await budgets.create(first);
-    await inActivity(() => acts()['service.settle']({ service: 'e', stopped: [], minAvailable: 5 }));
+    await inActivity(() => mutations()['service.settle']({ service: 'e', stopped: [], minAvailable: 5 }));
     const second = { owner: someOwner('services/e/budget'), plan: { service: 'e', minAvailable: 3 } };
     await budgets.create(second);
     await budgets.create(second);
@@ -322,15 +328,15 @@ suite('services on a real API server and etcd', () => {
     await assert.rejects(budgets.create(foreign), { type: 'ForeignResource' });
   });
 
-  test('a definition that cannot be read is not as if there were none', async () => {
+  test('does not treat an unreadable service definition as a missing one', async () => {
     await withDiscovery(plane.access.discovery, async (client) => {
       await client.put(definitionKey('torn')).value('{"scheme":');
     });
-    const look = inActivity(() => checks()['service.look']({ service: 'torn' }));
-    await assert.rejects(look, { type: 'InvalidInput', message: /definition ".*torn"/ });
+    const describe = inActivity(() => queries()['service.look']({ service: 'torn' }));
+    await assert.rejects(describe, { type: 'InvalidInput', message: /definition ".*torn"/ });
   });
 
-  test('a name or port of another service is not taken, and is known once routers are told of it', async () => {
+  test("refuses another service's name or port, and waits until routers have loaded the definition", async () => {
     const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const define = (service: string, publicNames: string[], hostPort?: number) =>
       definitions.create({
@@ -346,7 +352,7 @@ suite('services on a real API server and etcd', () => {
           },
         },
       });
-    const reached = () => inActivity(() => checks()['service.reached']({ service: 'shop' }));
+    const reached = () => inActivity(() => queries()['service.reached']({ service: 'shop' }));
     await define('shop', ['all.example.com'], 5432);
     for (const [service, names, port, message] of [
       [
@@ -363,17 +369,17 @@ suite('services on a real API server and etcd', () => {
     await route('shop', [1]);
     await assert.rejects(
       reached(),
-      /until routers reach "shop" as it is defined: the projector has not written/,
+      /until routers load the definition of "shop": the projector has not written/,
     );
     const reason = 'port 5432 is that of service "old"';
     await write('/projector/problems', JSON.stringify([{ key: definitionKey('shop'), reason }]));
     await write('/services/shop/names/0', 'all.example.com');
-    await assert.rejects(reached(), /as it is defined: port 5432 is that of service "old"/);
+    await assert.rejects(reached(), /the definition of "shop": port 5432 is that of service "old"/);
     await write('/services/shop/host_port', '5432');
     await reached();
   });
 
-  test('of services that ask for one name at the same time one has it', async () => {
+  test('gives a name to only one of several services that claim it concurrently', async () => {
     const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const names = Array.from({ length: 8 }, (_, n) => `claims-${n}`);
     const claims = names.map((service) => ({
@@ -390,24 +396,25 @@ suite('services on a real API server and etcd', () => {
     for (const claim of claims) await definitions.delete(claim);
   });
 
-  test('a definition is undone to what it was', async () => {
+  test('restores the previous service definition on undo', async () => {
     const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
-    const look = async () => (await inActivity(() => checks()['service.look']({ service: 'g' }))).definition;
+    const describe = async () =>
+      (await inActivity(() => queries()['service.look']({ service: 'g' }))).definition;
     const before = { scheme: 'http' as const, publicNames: [], port: 80, drainSeconds: 60 };
     const plan = { service: 'g', definition: { ...before, publicNames: ['www.example.com'] }, before };
     const first = { owner: someOwner('services/g/definition'), plan: { service: 'g', definition: before } };
     await definitions.create(first);
-    assert.deepEqual(await look(), before);
+    assert.deepEqual(await describe(), before);
     const change = { owner: someOwner('services/g/definition'), plan };
     await definitions.create(change);
-    assert.deepEqual((await look())?.publicNames, ['www.example.com']);
+    assert.deepEqual((await describe())?.publicNames, ['www.example.com']);
     await definitions.delete(change);
-    assert.deepEqual(await look(), before);
+    assert.deepEqual(await describe(), before);
     await definitions.delete(first);
-    assert.equal(await look(), undefined);
+    assert.equal(await describe(), undefined);
   });
 
-  test('a port of a service is open on all workers while it is defined so, also on one that comes later', async () => {
+  test("opens a service's worker port on all worker nodes, including ones that join later", async () => {
     const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const addWorker = (name: string, address: string) =>
       api().core.createNode({
@@ -452,9 +459,9 @@ suite('services on a real API server and etcd', () => {
     for (const name of ['early', 'late']) await api().core.deleteNode({ name });
   });
 
-  test('an image that nobody has, a container that keeps ending and autoscalers are named', async () => {
+  test('reports an image that cannot be pulled, a crashing container, and autoscalers', async () => {
     await generations().create({ owner: someOwner('services/h/g1'), plan: planOf('h', 1, 1) });
-    await makePods('h', 1, [1, 2], false);
+    await createPods('h', 1, [1, 2], false);
     const waits = async (state: object, restartCount: number, lastState = {}) => {
       const containerStatuses = [
         { name: 'web', image: 'web:1', imageID: '', ready: false, restartCount, state, lastState },
@@ -467,17 +474,17 @@ suite('services on a real API server and etcd', () => {
     };
     const instancesOfH = { service: 'h', generation: 1, first: 1, count: 2 };
     const running = (age = 0) =>
-      inActivity(() => acts()['service.grow']({ ...instancesOfH, health: shape.health }), { age });
+      inActivity(() => mutations()['service.grow']({ ...instancesOfH, health: shape.health }), { age });
     await waits({ waiting: { reason: 'ImagePullBackOff', message: 'Back-off pulling image "web:1"' } }, 0);
     const refused = `${'x'.repeat(300)}: not found`;
-    await noteEvent('h-g1-1', 'Failed', `Failed to pull image "web:1": ${refused}`);
+    await createEvent('h-g1-1', 'Failed', `Failed to pull image "web:1": ${refused}`);
     await assert.rejects(running(), {
       type: 'NotYet',
-      message: `waiting for 2 of 2 instances to run: h@1: image "web:1" cannot be had: ${refused}`,
+      message: `waiting for 2 of 2 instances to run: h@1: image "web:1" cannot be pulled: ${refused}`,
     });
     await assert.rejects(running(60_000), {
       type: 'GateFailed',
-      message: `h@1 cannot run: image "web:1" cannot be had: ${refused}`,
+      message: `h@1 cannot run: image "web:1" cannot be pulled: ${refused}`,
     });
     const lastState = { terminated: { exitCode: 127, reason: 'Error', message: 'sh: tcpsvd: not found' } };
     await waits({ waiting: { reason: 'CrashLoopBackOff', message: 'back-off' } }, 3, lastState);
@@ -490,7 +497,7 @@ suite('services on a real API server and etcd', () => {
       spec: { maxReplicas: 9, scaleTargetRef: { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'h-g1' } },
     };
     await api().autoscaling.createNamespacedHorizontalPodAutoscaler({ namespace: NAMESPACE, body: scaler });
-    const found = await inActivity(() => checks()['service.look']({ service: 'h' }));
+    const found = await inActivity(() => queries()['service.look']({ service: 'h' }));
     assert.deepEqual([found.autoscalers, found.generations[0]?.count], [['h'], 2]);
   });
 });

@@ -1,11 +1,11 @@
-/** Where another emulator answers otherwise than ours, and the page of AWS that says who is right. */
+/** A known difference between our emulator and an independent one, with the AWS page that shows which is correct. */
 export interface Settled {
-  /** As `replay` says it. */
+  /** The line that the replay reports. */
   readonly difference: string | RegExp;
   readonly right: 'ours' | 'the other';
   /** What AWS does. */
   readonly because: string;
-  /** Of https://docs.aws.amazon.com/AWSEC2/latest/APIReference. */
+  /** A page under https://docs.aws.amazon.com/AWSEC2/latest/APIReference. */
   readonly page: string;
 }
 
@@ -13,25 +13,25 @@ const deleting = '1 NatGateways, NatGateways.0.State deleting';
 const revoked = (rules: number): Settled => ({
   difference: `RevokeSecurityGroupIngress: done, recorded was ${rules} RevokedSecurityGroupRules`,
   right: 'ours',
-  because: 'The answer has the rules that were taken away, as that about egress does',
+  because: 'The response lists the revoked rules, as it does for egress',
   page: 'API_RevokeSecurityGroupIngress.html',
 });
 
 /**
- * Settled against ours, and since then put right by a rule of the front: a call that adds rules to a group answered the last of them
- * only, and one that takes some away none.
+ * Our emulator is correct in all of these. Where it was wrong, the AWS API proxy now corrects the response: authorizing
+ * security group rules used to return only the last rule, and revoking them returned none.
  */
 export const SETTLED: readonly Settled[] = [
   {
     difference: /^DescribeRouteTables: 1 RouteTables, .*, recorded was 0 RouteTables$/,
     right: 'ours',
-    because: 'The filter route.destination-cidr-block leaves out a table without such a route',
+    because: 'The filter route.destination-cidr-block excludes a table without a matching route',
     page: 'API_DescribeRouteTables.html',
   },
   {
     difference: 'AssociateRouteTable: done, recorded was AssociationState.State associated',
     right: 'ours',
-    because: 'The answer has the state of the association beside its id',
+    because: "The response includes the association's state as well as its id",
     page: 'API_AssociateRouteTable.html',
   },
   {
@@ -50,20 +50,20 @@ export const SETTLED: readonly Settled[] = [
   {
     difference: `DescribeNatGateways: 0 NatGateways, recorded was ${deleting}`,
     right: 'ours',
-    because: 'It is deleting while it is being terminated, and may carry traffic until then',
+    because: 'A gateway is "deleting" while it is being terminated, and may still carry traffic',
     page: 'API_NatGateway.html',
   },
   {
     difference:
       'DescribeVpcEndpoints: 0 VpcEndpoints, recorded was 1 VpcEndpoints, VpcEndpoints.0.State deleted',
     right: 'ours',
-    because: 'One that was deleted is described for some time, in that state',
+    because: 'A deleted endpoint is still listed for some time, in the state "deleted"',
     page: 'API_VpcEndpoint.html',
   },
-  ...[0, 1].map((there): Settled => ({
-    difference: `DescribeAddresses: ${there + 1} Addresses, recorded was ${there} Addresses`,
+  ...[0, 1].map((count): Settled => ({
+    difference: `DescribeAddresses: ${count + 1} Addresses, recorded was ${count} Addresses`,
     right: 'ours',
-    because: 'Filters by tags hold for addresses, too',
+    because: 'Tag filters also apply to addresses',
     page: 'API_DescribeAddresses.html',
   })),
   ...[4, 5, 8, 12].map(revoked),

@@ -1,4 +1,4 @@
-/** `node standing-worker.ts <endpoint> <bucket>`: does the activities that its parent names, all at once, as workers do. */
+/** A child process that concurrently runs the activities that its parent sends. Arguments: `<endpoint> <bucket>`. */
 import { CreateVpcCommand } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
@@ -10,7 +10,7 @@ import { SETTINGS } from './run-effect.ts';
 
 export interface Order {
   readonly activity: string;
-  /** Without it the activity makes a VPC, and does nothing else. */
+  /** If omitted, the activity only tries to create a VPC. */
   readonly input?: object;
 }
 export interface Orders {
@@ -21,25 +21,25 @@ export interface Orders {
 const [endpoint = '', bucket = ''] = process.argv.slice(2);
 const requestTimeoutMs = 20_000;
 const clients = createAwsClients({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs });
-const { changing } = everyActivity(clients, { ...SETTINGS, bucket, requestTimeoutMs });
-const makeVpc = () => clients.ec2.send(new CreateVpcCommand({ CidrBlock: '10.0.0.0/16' }));
+const { mutations } = everyActivity(clients, { ...SETTINGS, bucket, requestTimeoutMs });
+const createVpc = () => clients.ec2.send(new CreateVpcCommand({ CidrBlock: '10.0.0.0/16' }));
 
-/** Answers `it may`, or why not. */
+/** Runs one activity and returns "allowed" or the error. */
 async function perform(lease: Fence, { activity: name, input }: Order): Promise<string> {
-  const activity = changing[name];
+  const activity = mutations[name];
   if (activity === undefined) return `there is no "${name}"`;
-  if (input === undefined) return changeWithin([name, activity], lease, makeVpc);
+  if (input === undefined) return changeWithin([name, activity], lease, createVpc);
   const environment = new MockActivityEnvironment({}, { logger: new DefaultLogger('ERROR') });
   return environment
     .run(async () => activity({ ...input, lease }))
     .then(
-      () => 'it may',
+      () => 'allowed',
       (error: Error & { readonly type?: string }) => `${error.type}: ${error.message}`,
     );
 }
 
 process.on('message', ({ lease, orders }: Orders) => {
   const all = Promise.all(orders.map((order) => perform(lease, order)));
-  void all.then((heard) => process.send?.(heard));
+  void all.then((outcomes) => process.send?.(outcomes));
 });
-process.send?.(Object.keys(changing));
+process.send?.(Object.keys(mutations));

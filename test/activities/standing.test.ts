@@ -1,4 +1,4 @@
-/** A worker stands still right after it has seen that it may act, and goes on when the zone is another's. */
+/** A Temporal worker is paused right after it reads a valid fence, and resumes after another operation took the lock. */
 import assert from 'node:assert/strict';
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,8 +22,8 @@ const { signal } = new AbortController();
 const fence: Fence = { zone: 'zone03', epoch: 1, number: 1, operation: 'roll.1' };
 const document = { bucket: 'standing', key: 'zones/zone03/claim.json' };
 
-/** Each would change something at once. */
-const ORDERS: readonly Order[] = [
+/** Activities that send a mutating request immediately. */
+const CALLS: readonly Order[] = [
   { activity: 'vpc.create', input: { owner: someOwner('vpc'), plan: { cidr: '172.16.0.0/23' } } },
   { activity: 'role.create', input: { owner: someOwner('role'), plan: { roleName: 'r', statements: [] } } },
   { activity: 'store-document.create', input: { owner: someOwner('a'), plan: { ...document, content: {} } } },
@@ -34,16 +34,16 @@ const ORDERS: readonly Order[] = [
   },
   { activity: 'instances.reboot', input: { instanceIds: ['i-0123456789abcdef0'] } },
 ];
-/** So many requests to one server are under way at a time. */
-const AT_ONCE = 40;
+/** The number of activities that run concurrently. */
+const BATCH_SIZE = 40;
 
-suite('a worker that stood still', () => {
+suite('a paused Temporal worker', () => {
   let cloud: Cloud;
-  let way: Server;
+  let proxy: Server;
   let worker: ChildProcess;
-  /** Acts and effects of all workers. */
-  let changing: readonly string[];
-  /** Answers to looks at the fence, held back until each of the activities has looked. */
+  /** The names of all mutations and resource handler activities. */
+  let mutations: readonly string[];
+  /** Responses to fence reads, held back until every activity has sent its read. */
   const held: (() => void)[] = [];
   let isHeld = false;
 
@@ -55,19 +55,19 @@ suite('a worker that stood still', () => {
     });
     const manifest = { bucket: 'standing', key: manifestKey('zone03') };
     await putObject(cloud.clients.s3, manifest, JSON.stringify(activeZone()), undefined, { signal });
-    way = await throughUs(new URL(cloud.front.url), (path, answer) => {
+    proxy = await startProxy(new URL(cloud.front.url), (path, answer) => {
       if (isHeld && path.includes(fenceKey(fence.zone))) held.push(answer);
       else answer();
     });
-    const { port } = way.address() as AddressInfo;
+    const { port } = proxy.address() as AddressInfo;
     const program = join(import.meta.dirname, 'standing-worker.ts');
     worker = fork(program, [`http://127.0.0.1:${port}`, 'standing']);
-    [changing] = (await once(worker, 'message')) as [string[]];
+    [mutations] = (await once(worker, 'message')) as [string[]];
   });
   after(async () => {
     worker.kill('SIGKILL');
-    way.closeAllConnections();
-    way.close();
+    proxy.closeAllConnections();
+    proxy.close();
     await cloud.stop();
   });
 
@@ -76,22 +76,22 @@ suite('a worker that stood still', () => {
     await writeLockRecord(cloud.clients.s3, 'standing', { ...seen.holding, ...holder }, seen, signal);
   };
   const perform = async (orders: readonly Order[]): Promise<readonly string[]> => {
-    const heard = once(worker, 'message');
+    const outcome = once(worker, 'message');
     worker.send({ lease: fence, orders } satisfies Orders);
-    return ((await heard) as [string[]])[0];
+    return ((await outcome) as [string[]])[0];
   };
-  const everything = async () => {
+  const snapshotState = async () => {
     const objects = await listObjectVersions(cloud.clients.s3, 'standing', '', signal);
     const things = (await cloud.front.get('inventory')) as readonly object[];
     return JSON.stringify([objects.filter(({ key }) => key !== fenceKey(fence.zone)), things]);
   };
 
-  /** Each of them is told that it may act, and before it hears of it the worker stands still until it may no more. */
-  const changesNothing = async (orders: readonly Order[]) => {
+  /** Pauses the worker while its valid fence reads are in flight, takes its lock away, and asserts that nothing changes. */
+  const assertFenced = async (orders: readonly Order[]) => {
     await hold(fence);
-    // What it has seen before counts no more.
+    // Let cached fence reads expire.
     await sleep(FENCE_CHECK_TTL_MS + 100);
-    const before = await everything();
+    const before = await snapshotState();
     isHeld = true;
     let hasEnded = false;
     const performed = perform(orders).finally(() => (hasEnded = true));
@@ -102,38 +102,38 @@ suite('a worker that stood still', () => {
     await hold({ ...fence, number: 2, operation: 'join.1' });
     await sleep(FENCE_CHECK_TTL_MS + 100);
     worker.kill('SIGCONT');
-    for (const [at, heard] of (await performed).entries())
-      assert.match(heard, /^Fenced: .*"roll\.1" has lost its lease/, orders[at]?.activity);
-    assert.equal(await everything(), before);
+    for (const [at, outcome] of (await performed).entries())
+      assert.match(outcome, /^Fenced: .*"roll\.1" has lost its lease/, orders[at]?.activity);
+    assert.equal(await snapshotState(), before);
   };
 
-  test('changes nothing by what is asked of it', () => changesNothing(ORDERS));
+  test('changes nothing when it resumes after losing its lease', () => assertFenced(CALLS));
 
-  test('changes nothing by any act or effect that there is', async () => {
-    const orders = changing.map((activity) => ({ activity }));
-    while (orders.length > 0) await changesNothing(orders.splice(0, AT_ONCE));
+  test('is fenced in every mutation and resource handler', async () => {
+    const orders = mutations.map((activity) => ({ activity }));
+    while (orders.length > 0) await assertFenced(orders.splice(0, BATCH_SIZE));
   });
 
-  test('acts as long as the zone is its own', async () => {
+  test('makes changes while it still holds the lease', async () => {
     await hold(fence);
-    assert.deepEqual(new Set(await perform(ORDERS.slice(0, 5))), new Set(['it may']));
+    assert.deepEqual(new Set(await perform(CALLS.slice(0, 5))), new Set(['allowed']));
   });
 });
 
-/** A server that passes everything on; `answered` says when an answer goes on. */
-async function throughUs(to: URL, answered: (path: string, answer: () => void) => void): Promise<Server> {
-  const server = createServer((asked, answer) => {
-    const { method, headers, url: path = '' } = asked;
-    const onward = request({ host: to.hostname, port: to.port, path, method, headers }, (given) => {
-      answered(path, () => {
-        answer.writeHead(given.statusCode ?? 500, given.headers);
-        given.pipe(answer);
+/** Starts a forwarding proxy. It passes each response to a callback, which decides when to release it. */
+async function startProxy(to: URL, onResponse: (path: string, answer: () => void) => void): Promise<Server> {
+  const server = createServer((incoming, answer) => {
+    const { method, headers, url: path = '' } = incoming;
+    const onward = request({ host: to.hostname, port: to.port, path, method, headers }, (upstream) => {
+      onResponse(path, () => {
+        answer.writeHead(upstream.statusCode ?? 500, upstream.headers);
+        upstream.pipe(answer);
       });
     });
     onward.on('error', () => answer.destroy());
-    asked.pipe(onward);
+    incoming.pipe(onward);
   });
-  // Nor does AWS hang up within the seconds that the worker stands still.
+  // Like AWS, keep connections open while the worker is paused.
   server.keepAliveTimeout = 0;
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');

@@ -1,4 +1,4 @@
-/** A zone store that is encrypted with a customer's key: machines and workers use it by S3 alone, under their own policies. */
+/** A zone store encrypted with a customer managed KMS key, which machines and workers may use only through S3. */
 import { CreateRoleCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { CreateKeyCommand, DecryptCommand, GenerateDataKeyCommand, KMSClient } from '@aws-sdk/client-kms';
 import { GetObjectCommand, PutBucketEncryptionCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
@@ -27,8 +27,8 @@ before(async () => {
 });
 after(() => cloud.stop());
 
-/** Somebody who may do what the statements say, as machine `i-1`. */
-async function as(RoleName: string, Statement: readonly object[]) {
+/** Creates a role with these statements and returns clients for its session, as instance `i-1`. */
+async function assumeRole(RoleName: string, Statement: readonly object[]) {
   const { iam, sts } = cloud.clients;
   const { Role } = await iam.send(
     new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument: TRUSTS_ACCOUNT }),
@@ -53,16 +53,16 @@ async function as(RoleName: string, Statement: readonly object[]) {
   return { s3, put, get, kms: new KMSClient(settings), own: `machines/${Role?.RoleId}:i-1/a` };
 }
 
-test('machines of a zone read and write what is theirs; the key itself they cannot use', async () => {
+test('machines read and write their own objects, but cannot use the KMS key directly', async () => {
   const roles = planOf({}, { bucket: BUCKET }).steps.filter(({ kind }) => kind === 'role');
   for (const { name, plan } of roles) {
     const { statements } = plan as PlanOf<'role'>;
-    const machine = await as(String(name).split('.').join('-'), statements);
+    const machine = await assumeRole(String(name).split('.').join('-'), statements);
     assert.deepEqual(
       [await machine.put(machine.own), await machine.get(machine.own)],
       ['no error', 'no error'],
     );
-    const bare = await as(
+    const bare = await assumeRole(
       `${String(name).split('.').join('-')}-bare`,
       statements.filter(({ Action }) => !Action.includes('kms:Decrypt')),
     );
@@ -72,10 +72,10 @@ test('machines of a zone read and write what is theirs; the key itself they cann
   }
 });
 
-test("a border's backup is put in parts, and workers read what they may under policies of their own", async () => {
+test("a border uploads a backup in parts, and the workers' policies give them access to the store", async () => {
   const border = planOf({}, { bucket: BUCKET }).steps.find(({ step }) => step === 'access/role-border');
   assert.ok(border);
-  const { s3, get, put } = await as('border-of-backups', (border.plan as PlanOf<'role'>).statements);
+  const { s3, get, put } = await assumeRole('border-of-backups', (border.plan as PlanOf<'role'>).statements);
   const key = 'zones/zone03/backups/one/1-1/snapshot.db';
   const { signal } = new AbortController();
   const source = (async function* () {
@@ -83,14 +83,14 @@ test("a border's backup is put in parts, and workers read what they may under po
   })();
   const { versionId } = await uploadStream(s3, { bucket: BUCKET, key }, source, { signal });
   assert.equal(await get(key, versionId), 'no error');
-  // Who has stolen a border passes nothing off as a backup, nor takes one for damaged.
+  // A compromised border must not be able to forge a backup's records or mark it as damaged.
   for (const name of ['backup.json', 'snapshot.json', 'proofs/one.json'])
     assert.equal(await put(`zones/zone03/backups/one/${name}`), 'AccessDenied', name);
 
   const place = { region: REGION, accountId: ACCOUNT, bucket: BUCKET };
-  const keeper = await as('keeper', workerPolicy('keeper', place).Statement);
+  const keeper = await assumeRole('keeper', workerPolicy('keeper', place).Statement);
   assert.equal(await keeper.put('zones/zone03/fence.json'), 'no error');
-  const aws = await as('aws', workerPolicy('aws', place).Statement);
+  const aws = await assumeRole('aws', workerPolicy('aws', place).Statement);
   assert.deepEqual(
     [await aws.put('zones/zone03/manifest.json'), await aws.get(key)],
     ['no error', 'no error'],

@@ -38,7 +38,7 @@ const contextOf = (owner: Owner, attempt: number) => ({
   signal,
 });
 
-suite('effects of the zone store', () => {
+suite('resource handlers for the zone store', () => {
   let cloud: Cloud;
   let bucket: string;
 
@@ -59,7 +59,7 @@ suite('effects of the zone store', () => {
   const callsOf = async (action: string) =>
     ((await cloud.front.get('calls')) as LoggedCall[]).filter((call) => call.action === action).length;
 
-  test('an account has one key, however many authorities of several workers are the first to ask for it', async () => {
+  test('ends up with one KMS key per account when several workers first need it concurrently', async () => {
     const settings = {
       region: REGION,
       endpoint: cloud.front.url,
@@ -75,17 +75,17 @@ suite('effects of the zone store', () => {
     assert.deepEqual(keys, ['alias/zonewright']);
   });
 
-  test('a sweep looks at each object once, however many versions of leases there are', async () => {
+  test('reads each object once in a sweep, however many versions the lock record has', async () => {
     for (let n = 0; n < 30; n++) await put('zones/zone11/fence.json', String(n));
-    const effect = storeDocumentHandler(cloud.clients, { bucket });
-    const documents = effectRunner('store-document', effect);
+    const handler = storeDocumentHandler(cloud.clients, { bucket });
+    const documents = effectRunner('store-document', handler);
     const plan = { bucket, key: 'zones/zone11/claim.json', content: {} };
     const owner = { ...someOwner('claim'), zone: 'zone11' };
     const { id } = await documents.create({ owner, plan });
     const before = await callsOf('HeadObject');
-    assert.ok(effect.leftovers !== 'with its parent');
+    assert.ok(handler.leftovers !== 'with its parent');
     const scope = { zone: 'zone11', environment: 'prod.example.com' };
-    const left = await effect.leftovers(scope, { signal });
+    const left = await handler.leftovers(scope, { signal });
     assert.deepEqual(
       left.map((one) => one.id),
       [id],
@@ -93,22 +93,25 @@ suite('effects of the zone store', () => {
     assert.equal((await callsOf('HeadObject')) - before, 2);
   });
 
-  test('a document is written once and deleted without a trace', async () => {
-    const effect = storeDocumentHandler(cloud.clients, { bucket });
-    const documents = effectRunner('store-document', effect);
+  test('writes a document once and deletes all its versions', async () => {
+    const handler = storeDocumentHandler(cloud.clients, { bucket });
+    const documents = effectRunner('store-document', handler);
     const plan = { bucket, key: 'zones/zone03/claim.json', content: { zone: 'zone03', index: [3] } };
     const input = { owner: someOwner('claim'), plan };
     const ref = await documents.create(input);
     assert.deepEqual(await documents.create(input, { attempt: 2 }), ref);
-    await assert.rejects(documents.create({ owner: someOwner('claim'), plan }), /not made by this operation/);
+    await assert.rejects(
+      documents.create({ owner: someOwner('claim'), plan }),
+      /not created by this operation/,
+    );
     const other = { ...input, plan: { ...plan, content: {} } };
-    await assert.rejects(documents.create(other), /its content is not as planned/);
+    await assert.rejects(documents.create(other), /its content differs from the plan/);
     await documents.delete(other);
     assert.equal((await documents.describe(input)).length, 1);
-    assert.ok(effect.leftovers !== 'with its parent');
+    assert.ok(handler.leftovers !== 'with its parent');
     const scope = { zone: 'zone03', environment: 'prod.example.com' };
     assert.deepEqual(
-      (await effect.leftovers(scope, { signal })).map(({ id, operation }) => [id, operation]),
+      (await handler.leftovers(scope, { signal })).map(({ id, operation }) => [id, operation]),
       [[plan.key, input.owner.operation]],
     );
     await documents.delete(input);
@@ -116,12 +119,12 @@ suite('effects of the zone store', () => {
     assert.equal(await versionCount('zones/zone03/claim'), 0);
   });
 
-  test('an authority is made once; one write decides, and a crash after it is completed', async () => {
-    const effect = authorityHandler(cloud.clients, { bucket });
-    const authorities = effectRunner('authority', effect);
+  test('creates a CA once, and completes it after a crash that followed its first write', async () => {
+    const handler = authorityHandler(cloud.clients, { bucket });
+    const authorities = effectRunner('authority', handler);
     const plan = { bucket, prefix: 'zones/zone04/pki', profile: 'etcd', zone: 'zone04.prod.example.com' };
     const input = { owner: someOwner('pki/etcd'), plan };
-    const half = await effect.create(plan, contextOf(input.owner, 1));
+    const half = await handler.create(plan, contextOf(input.owner, 1));
     const key = 'zones/zone04/pki/etcd/certificate.pem';
     assert.equal(half.id, key);
     assert.deepEqual(await authorities.create(input, { attempt: 2 }), half);
@@ -137,9 +140,9 @@ suite('effects of the zone store', () => {
     const decrypt = new DecryptCommand({ CiphertextBlob, EncryptionContext: { place: 'elsewhere' } });
     await assert.rejects(cloud.clients.kms.send(decrypt));
     const scope = { operation: input.owner.operation };
-    assert.ok(effect.leftovers !== 'with its parent');
+    assert.ok(handler.leftovers !== 'with its parent');
     assert.deepEqual(
-      (await effect.leftovers(scope, { signal })).map(({ id }) => id),
+      (await handler.leftovers(scope, { signal })).map(({ id }) => id),
       [key],
     );
     await authorities.delete(input);
@@ -147,7 +150,7 @@ suite('effects of the zone store', () => {
     assert.equal(await versionCount('zones/zone04/pki'), 0);
   });
 
-  test('a certificate whose key is missing is refused, and stays', async () => {
+  test('neither adopts nor deletes a CA certificate whose key is missing', async () => {
     const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const plan = { bucket, prefix: 'zones/zone05/pki', profile: 'etcd', zone: 'zone05.prod.example.com' };
     const input = { owner: someOwner('pki/etcd'), plan };
@@ -161,16 +164,16 @@ suite('effects of the zone store', () => {
     assert.equal(await versionCount(id), 1);
   });
 
-  test('a machine gets its certificates once all its requests are there, the same in every attempt', async () => {
+  test("signs a machine's certificates once all its CSRs have arrived, idempotently, and renews them", async () => {
     const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const prefix = 'zones/zone06/pki';
-    const makeAuthority = (profile: string) => {
+    const createAuthority = (profile: string) => {
       const plan = { bucket, prefix, profile, zone: 'zone06.prod.example.com' };
       return authorities.create({ owner: someOwner(`pki/${profile}`), plan });
     };
-    for (const profile of AUTHORITY_IDS) await makeAuthority(profile);
-    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    const certificates = effectRunner('machine-certificates', effect);
+    for (const profile of AUTHORITY_IDS) await createAuthority(profile);
+    const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const certificates = effectRunner('machine-certificates', handler);
     const [input] = await knownMachines(cloud, bucket, 6, 'worker', 1);
     assert.ok(input);
     const { plan } = input;
@@ -193,20 +196,20 @@ suite('effects of the zone store', () => {
     assert.ok(kubelet.verify(new X509Certificate(document.authorities.kubernetes).publicKey));
     const name = `system:node:${plan.instanceId}.worker.zone.local`;
     assert.equal(kubelet.subject, `O=system:nodes\nCN=${name}`);
-    // Long after, in a zone that another operation has changed since.
+    // Renewal happens much later, after another operation has changed the zone.
     const renewals = () => signRenewals(cloud.clients, bucket, signal);
     const serials = async () => (await certificates.describe(input))[0]?.ref.serials ?? [];
     await noteCertificates(cloud, input, ref);
     const before = await serials();
     assert.deepEqual([await renewals(), await serials()], [{ signed: 0, problems: [] }, before]);
-    await sleep(1_000); // S3 knows whole seconds
+    await sleep(1_000); // S3 timestamps have a resolution of one second
     await put(keys.request(first), signingRequest());
     assert.deepEqual(await renewals(), { signed: 1, problems: [] });
     const [renewed, ...same] = await serials();
     assert.notEqual(renewed, before[0]);
     assert.deepEqual(same, before.slice(1));
-    // So far the zone was as earlier versions made them. It gets the credentials of the services that it runs, and no others.
-    await makeAuthority(SERVICES_AUTHORITY);
+    // Zones of earlier releases have no services CA. With one, a machine gets credentials only for the services it runs.
+    await createAuthority(SERVICES_AUTHORITY);
     await recordServices(cloud, bucket, 'zone06', { web: plan.instanceId, db: 'i-0' });
     const idOf = (service: string, credentials: typeof CREDENTIALS) =>
       serviceProfiles({ ...plan.facts, role: 'worker' }, service, credentials)[0]?.id ?? assert.fail();
@@ -222,7 +225,7 @@ suite('effects of the zone store', () => {
     );
     assert.equal((await certificates.describe(input)).length, 1);
     assert.equal(new X509Certificate(all[web] ?? '').subject, `CN=web@${plan.instanceId}`);
-    // A machine may write into its own folder, and becomes nobody else by it.
+    // A machine can write into its own folder, but must not gain another identity that way.
     await put('machines/AROATEST:i-0/certificates.json', '{}');
     await sleep(1_000);
     await put('machines/AROATEST:i-0/csr/operator.pem', signingRequest());
@@ -235,12 +238,12 @@ suite('effects of the zone store', () => {
     await certificates.delete(input);
     assert.equal(await versionCount(keys.prefix), 0);
     assert.deepEqual(
-      await effect.create(plan, contextOf(input.owner, 3)).catch((e: Error) => e.name),
+      await handler.create(plan, contextOf(input.owner, 3)).catch((e: Error) => e.name),
       'NotYet',
     );
   });
 
-  test('a director gets the key of service accounts with its certificates, sealed for itself', async () => {
+  test('gives each director the service account key, sealed for that director', async () => {
     const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const [prefix, domain] = ['zones/zone08/pki', 'zone08.prod.example.com'];
     for (const profile of [...AUTHORITY_IDS, SERVICE_ACCOUNT_KEY.id])
@@ -248,8 +251,8 @@ suite('effects of the zone store', () => {
         owner: someOwner(`pki/${profile}`),
         plan: { bucket, prefix, profile, zone: domain },
       });
-    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    const certificates = effectRunner('machine-certificates', effect);
+    const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const certificates = effectRunner('machine-certificates', handler);
     const opened: string[] = [];
     for (const input of await knownMachines(cloud, bucket, 8, 'director', 2)) {
       const keys = machineKeys(`${input.plan.roleId}:${input.plan.instanceId}`);
@@ -271,9 +274,9 @@ suite('effects of the zone store', () => {
     assert.equal(opened[0], opened[1]);
   });
 
-  test('what EC2 and the manifest say otherwise of a machine is not signed', async () => {
-    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    const certificates = effectRunner('machine-certificates', effect);
+  test('refuses to sign for a machine whose details differ from EC2 or the manifest', async () => {
+    const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const certificates = effectRunner('machine-certificates', handler);
     const [worker, other] = await knownMachines(cloud, bucket, 9, 'worker', 2);
     assert.ok(worker && other);
     const { owner, plan } = worker;
@@ -295,7 +298,7 @@ suite('effects of the zone store', () => {
       [asked({ domain: 'zone03.prod.example.com' }), owner],
       [asked({ slot: 1 }), { ...owner, step: other.owner.step }],
       [asked({}, { authorities: 'zones/zone06/pki' }), owner],
-      [plan, { ...owner, operation: 'somebody.else' }],
+      [plan, { ...owner, operation: 'another.operation' }],
     ] as const)
       await assert.rejects(
         certificates.create({ owner: by, plan: forged }),
@@ -304,7 +307,7 @@ suite('effects of the zone store', () => {
       );
     const elsewhere = { owner: { ...owner, zone: 'zone99' }, plan };
     await assert.rejects(certificates.create(elsewhere), /there is no manifest/);
-    // The manifest can be written by whoever holds the zone; the machine itself is where EC2 says that it is.
+    // Any lock holder can write the manifest, so the machine's address is also verified with EC2.
     const known = manifestKey(owner.zone);
     const written = (await readObject(cloud.clients.s3, { bucket, key: known }, signal))?.text ?? '';
     await put(
@@ -314,20 +317,20 @@ suite('effects of the zone store', () => {
     const moved = asked({ slot: 1, privateIp: other.plan.facts.privateIp });
     await assert.rejects(
       certificates.create({ owner: { ...owner, step: other.owner.step }, plan: moved }),
-      /EC2 has it at "172\.\d+\.\d+\.\d+"/,
+      /EC2 reports address "172\.\d+\.\d+\.\d+"/,
     );
     await put(known, written);
-    // As it is, it would be signed: only that this zone has no authority is in the way.
-    await assert.rejects(certificates.create(worker), /Cannot sign with authority .* it does not exist/);
+    // The unmodified request passes verification, and fails only because this zone has no CA.
+    await assert.rejects(certificates.create(worker), /Cannot sign with CA .* it does not exist/);
   });
 
-  test('only folders of machines of the zone are emptied', async () => {
+  test("purges only the folders of the zone's own machines", async () => {
     const [machine] = await knownMachines(cloud, bucket, 10, 'border', 1);
     const folder = `machines/${machine?.plan.roleId}:`;
     const keys = [`${folder}i-1/log`, 'zones/zone10/pki/etcd/key.sealed', 'machines/OTHER:i-2/log'];
     for (const key of [...keys, ...keys]) await put(key, 'text');
     const purge = (prefixes: readonly string[]) =>
-      inActivity(() => acts()['store.purge']({ zone: 'zone10', prefixes }));
+      inActivity(() => mutations()['store.purge']({ zone: 'zone10', prefixes }));
     for (const prefix of [
       '',
       'machines/',
@@ -344,33 +347,33 @@ suite('effects of the zone store', () => {
     assert.equal((await callsOf('DeleteObjects')) - before, 1);
   });
 
-  const acts = () => storeMutations(cloud.clients, { bucket });
+  const mutations = () => storeMutations(cloud.clients, { bucket });
 
-  test('records of an operation are numbered, written once, and repeated without harm', async () => {
+  test("numbers an operation's records and writes each one idempotently", async () => {
     const write = (content: object) =>
-      inActivity(() => acts()['record.write']({ operation: 'create-zone03.0a1b2c3d', content }));
+      inActivity(() => mutations()['record.write']({ operation: 'create-zone03.0a1b2c3d', content }));
     const key = 'operations/create-zone03.0a1b2c3d/1.json';
     assert.deepEqual(await write({ outcome: 'done' }), { key });
     assert.deepEqual(await write({ outcome: 'done' }), { key });
     assert.deepEqual(await write({ outcome: 'kept' }), { key: key.replace('1.json', '2.json') });
   });
 
-  test('a record of any size is written whole, and no payload of it is large', async () => {
+  test('writes a large record completely while keeping every payload small', async () => {
     const operation = 'create-zone09.0a1b2c3d';
     const steps = Array.from({ length: 500 }, (_, n) => ({ step: `machines/worker-${n}`, state: 'done' }));
     const pages = pagesOf(JSON.stringify(steps));
     assert.ok(pages.length > 1);
     for (const [page, text] of pages.entries()) {
       assert.ok(Buffer.byteLength(JSON.stringify(text)) < 32 * 1024);
-      await inActivity(() => acts()['page.write']({ operation, of: 'steps', page, text }));
+      await inActivity(() => mutations()['page.write']({ operation, of: 'steps', page, text }));
     }
     const record = { operation, content: { outcome: 'done' }, stepPages: pages.length };
-    const { key } = await inActivity(() => acts()['record.write'](record));
+    const { key } = await inActivity(() => mutations()['record.write'](record));
     const written = await readObject(cloud.clients.s3, { bucket, key }, new AbortController().signal);
     assert.deepEqual(JSON.parse(written?.text ?? ''), { outcome: 'done', steps });
   });
 
-  test('a builder that says no, or nothing, has failed and its console is kept', async () => {
+  test('fails a bake whose builder reports an error or no result, and saves its console output', async () => {
     const { result } = {
       result: (key: string) =>
         inActivity(() =>
@@ -406,5 +409,5 @@ function signingRequest(): string {
     publicKeyEncoding: { type: 'spki', format: 'pem' },
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
-  return requestOf(privateKey, 'whoever');
+  return requestOf(privateKey, 'any');
 }

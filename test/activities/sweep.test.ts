@@ -13,7 +13,7 @@ import { REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
 
-suite('sweeps and the account', () => {
+suite('sweeps for leftover resources, and the account identity', () => {
   let cloud: Cloud;
   let bucket: string;
 
@@ -33,50 +33,54 @@ suite('sweeps and the account', () => {
   const remove = (input: SweepInput) =>
     inActivity(() => sweepMutations(cloud.clients, all(), settings())['sweep.remove'](input));
 
-  test('a sweep looks for the kinds that it is asked for', async () => {
+  test('a sweep searches only the requested kinds and scope', async () => {
     const owner = someOwner('vpc');
-    const effects = createAwsHandlers(cloud.clients, { bucket });
-    const made = await effectRunner('vpc', effects.vpc).create({ owner, plan: { cidr: '172.16.30.0/23' } });
+    const handlers = createAwsHandlers(cloud.clients, { bucket });
+    const created = await effectRunner('vpc', handlers.vpc).create({
+      owner,
+      plan: { cidr: '172.16.30.0/23' },
+    });
     const scope = { operation: owner.operation };
-    const look = async (kinds: readonly Kind[]) => (await run({ scope, kinds })).left.map(({ id }) => id);
-    assert.deepEqual(await look(['subnet', 'role']), []);
-    assert.deepEqual(await look(['vpc']), [made.id]);
+    const leftoverIds = async (kinds: readonly Kind[]) =>
+      (await run({ scope, kinds })).left.map(({ id }) => id);
+    assert.deepEqual(await leftoverIds(['subnet', 'role']), []);
+    assert.deepEqual(await leftoverIds(['vpc']), [created.id]);
     assert.deepEqual((await run({ scope: { ...scope, zone: 'zone03' } })).left.length, 1);
     assert.deepEqual((await run({ scope: { ...scope, zone: 'zone04' } })).left, []);
     assert.deepEqual(await remove({ scope }), []);
   });
 
-  test('a sweep finds everything of an operation and removes it in the reverse order', async () => {
+  test("a sweep finds all of an operation's resources and deletes them in reverse order", async () => {
     const base = someOwner('base');
     const owner = (step: string): Owner => ({ ...base, step });
-    const effects = createAwsHandlers(cloud.clients, { bucket });
-    const make = <K extends keyof typeof effects & Kind>(kind: K, step: string, plan: PlanOf<K>) =>
+    const handlers = createAwsHandlers(cloud.clients, { bucket });
+    const create = <K extends keyof typeof handlers & Kind>(kind: K, step: string, plan: PlanOf<K>) =>
       untilSettled((attempt) =>
-        effectRunner(kind, effects[kind] as never).create({ owner: owner(step), plan }, { attempt }),
+        effectRunner(kind, handlers[kind] as never).create({ owner: owner(step), plan }, { attempt }),
       ) as Promise<RefOf<K>>;
-    const { id: vpcId } = await make('vpc', 'vpc', { cidr: '172.16.0.0/23' });
-    await make('internet-gateway', 'igw', { vpcId });
+    const { id: vpcId } = await create('vpc', 'vpc', { cidr: '172.16.0.0/23' });
+    await create('internet-gateway', 'igw', { vpcId });
     const availabilityZone = cloud.zoneA;
-    const { id: subnetId } = await make('subnet', 'subnet', {
+    const { id: subnetId } = await create('subnet', 'subnet', {
       vpcId,
       cidr: '172.16.0.0/26',
       availabilityZone,
     });
-    await make('route-table', 'rtb', { vpcId, subnetIds: [subnetId] });
+    await create('route-table', 'rtb', { vpcId, subnetIds: [subnetId] });
     const group = (groupName: string) =>
-      make('security-group', groupName, { vpcId, groupName, description: groupName });
+      create('security-group', groupName, { vpcId, groupName, description: groupName });
     const [a, b] = [await group('a'), await group('b')];
     const refers = (groupId: string, securityGroupId: string) =>
-      make('security-group-rules', `${groupId}-rules`, {
+      create('security-group-rules', `${groupId}-rules`, {
         groupId,
         ingress: [{ protocol: '-1', peer: { securityGroupId }, description: 'each other' }],
         egress: [],
       });
     await refers(a.id, b.id);
     await refers(b.id, a.id);
-    const { roleName } = await make('role', 'role', { roleName: 'swept', statements: [] });
-    await make('instance-profile', 'profile', { profileName: 'swept', roleName });
-    const { id: machine } = await make('instance', 'machine', {
+    const { roleName } = await create('role', 'role', { roleName: 'swept', statements: [] });
+    await create('instance-profile', 'profile', { profileName: 'swept', roleName });
+    const { id: machine } = await create('instance', 'machine', {
       imageId: cloud.front.sourceImageId,
       instanceType: 't3.micro',
       subnetId,
@@ -88,16 +92,16 @@ suite('sweeps and the account', () => {
       sourceDestCheck: true,
       metadataHopLimit: 1,
     });
-    const { id: allocationId } = await make('elastic-ip', 'eip', {});
-    await make('nat-gateway', 'nat', { subnetId, allocationId });
+    const { id: allocationId } = await create('elastic-ip', 'eip', {});
+    await create('nat-gateway', 'nat', { subnetId, allocationId });
     const plan = { bucket, key: 'zones/zone03/claim.json', content: {} };
     const documents = effectRunner('store-document', storeDocumentHandler(cloud.clients, { bucket }));
     await documents.create({ owner: owner('claim'), plan });
 
     const scope = { operation: base.operation };
-    const looked = await run({ scope });
+    const found = await run({ scope });
     assert.deepEqual(
-      looked.left.map(({ kind }) => kind),
+      found.left.map(({ kind }) => kind),
       [
         'vpc',
         'internet-gateway',
@@ -113,22 +117,22 @@ suite('sweeps and the account', () => {
         'store-document',
       ],
     );
-    assert.equal(looked.left.find(({ id }) => id === machine)?.step, 'machine');
-    assert.equal(looked.againAfterMs, 1_000 + SETTINGS.consistencyWindowMs);
+    assert.equal(found.left.find(({ id }) => id === machine)?.step, 'machine');
+    assert.equal(found.againAfterMs, 1_000 + SETTINGS.consistencyWindowMs);
     const ofZone = await run({ scope: { zone: base.zone ?? '', environment: base.environment } });
-    assert.deepEqual(ofZone.left, looked.left);
+    assert.deepEqual(ofZone.left, found.left);
     assert.deepEqual(await remove({ scope }), []);
     assert.deepEqual((await run({ scope })).left, []);
   });
 
-  test('a sweep spares what shall stay and what belongs to others', async () => {
+  test('a sweep spares kept resources and those of other operations', async () => {
     const vpc = effectRunner('vpc', createAwsHandlers(cloud.clients, { bucket }).vpc);
     const inputs = [1, 2, 3].map((n) => ({
       owner: someOwner('vpc'),
       plan: { cidr: `172.16.${n * 2}.0/23` },
     }));
     const [first, second, third] = await Promise.all(inputs.map((input) => vpc.create(input)));
-    // The second belongs to the operation of the first, too.
+    // Retag the second VPC so that it belongs to the first one's operation.
     const Tags = [{ Key: 'zonewright:operation', Value: inputs[0]?.owner.operation ?? '' }];
     await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [second?.id ?? ''], Tags }));
     const scope = { operation: inputs[0]?.owner.operation ?? '' };
@@ -141,22 +145,22 @@ suite('sweeps and the account', () => {
     );
   });
 
-  test('the account is named, and wrong credentials are refused for good', async () => {
+  test('the identity query returns the account id, and invalid credentials fail without a retry', async () => {
     const identity = (clients = cloud.clients) =>
       inActivity(() => accountQueries(clients)['account.identity']({}));
     assert.match((await identity()).accountId, /^\d{12}$/);
     const credentials = { accessKeyId: 'AKIANOBODY', secretAccessKey: 'wrong' };
-    const strangers = createAwsClients({
+    const invalidClients = createAwsClients({
       region: REGION,
       endpoint: cloud.front.url,
       credentials,
       requestTimeoutMs: 5_000,
     });
-    await assert.rejects(identity(strangers), (error: Error & { type?: string }) => {
+    await assert.rejects(identity(invalidClients), (error: Error & { type?: string }) => {
       assert.equal(error.type, 'CloudRefused');
-      assert.match(error.message, /^Cannot find out whose credentials these are: /);
+      assert.match(error.message, /^Cannot get the AWS caller identity: /);
       return true;
     });
-    for (const client of Object.values(strangers)) client.destroy();
+    for (const client of Object.values(invalidClients)) client.destroy();
   });
 });

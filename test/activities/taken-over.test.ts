@@ -1,4 +1,4 @@
-/** A zone was taken over by another operation: whatever the former would still change is refused before it is sent. */
+/** After another operation has taken over a zone, the previous holder's mutating requests are refused before sending. */
 import { TerminateInstancesCommand } from '@aws-sdk/client-ec2';
 import { DeleteListenerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { DeleteRoleCommand } from '@aws-sdk/client-iam';
@@ -31,7 +31,7 @@ const settings = { ...SETTINGS, bucket: 'store', requestTimeoutMs: 20_000 };
 
 suite('a lease that another operation has taken over', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-taken-over-'));
-  /** What was sent to the cloud; all that it answers is who holds the zone. */
+  /** The requests that the fake AWS received. It answers every one with the zone's lock record. */
   const sent: string[] = [];
   const cloud = createServer((request, response) => {
     sent.push(`${request.method} ${new URL(request.url ?? '', 'http://cloud').pathname}`);
@@ -60,16 +60,17 @@ suite('a lease that another operation has taken over', () => {
   const permits = () => cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
   const isFenced = { name: 'Fenced', message: /"roll\.1" has lost its lease/ };
 
-  test('each activity is at work under its lease, or may change nothing at all', async () => {
-    const { looks, changing } = everyActivity(clients, settings);
-    const heardBy = (entry: [string, Activity]) =>
+  test('every activity either checks its lease or is read-only', async () => {
+    const { queries, mutations } = everyActivity(clients, settings);
+    const outcomeOf = (entry: [string, Activity]) =>
       changeWithin(entry, lease, () => assertMayMutate('TerminateInstances'));
-    for (const entry of Object.entries(changing))
-      assert.match(await heardBy(entry), /^Fenced: .*"roll\.1" has lost its lease/, entry[0]);
-    for (const entry of Object.entries(looks)) assert.match(await heardBy(entry), /only looks$/, entry[0]);
+    for (const entry of Object.entries(mutations))
+      assert.match(await outcomeOf(entry), /^Fenced: .*"roll\.1" has lost its lease/, entry[0]);
+    for (const entry of Object.entries(queries))
+      assert.match(await outcomeOf(entry), /is read-only$/, entry[0]);
   });
 
-  test('each client of AWS asks before it changes something', async () => {
+  test('every AWS client checks the lease before a mutating request', async () => {
     const changes: { readonly [Name in keyof Clients]: () => Promise<unknown> } = {
       ec2: () => clients.ec2.send(new TerminateInstancesCommand({ InstanceIds: ['i-0'] })),
       elb: () => clients.elb.send(new DeleteListenerCommand({ ListenerArn: 'arn' })),
@@ -86,7 +87,7 @@ suite('a lease that another operation has taken over', () => {
     assert.deepEqual(new Set(sent), new Set([`GET /${settings.bucket}/${fenceKey(lease.zone)}`]));
   });
 
-  test("so do the clients of a zone's API server and of its etcd", async () => {
+  test('the Kubernetes and etcd clients check the lease before a mutating request', async () => {
     const { signal } = new AbortController();
     const { core } = connectKubernetes({ server: 'https://127.0.0.1:1', ...files }, signal);
     const remove = () => core.deleteNode({ name: 'node' });

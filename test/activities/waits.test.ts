@@ -1,4 +1,4 @@
-/** What AWS's own waiters, as botocore carries them, take for done, hopeless or still to come: ours take it for the same. */
+/** Checks that our readiness checks classify each state as botocore's waiters do: success, failure or retry. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -24,11 +24,11 @@ interface Waiters {
 
 interface Wait {
   readonly kind: Kind;
-  /** Of AWS, for the same. */
+  /** The equivalent AWS waiter. */
   readonly waiter: readonly [service: 'ec2' | 'route53', name: string];
   readonly plan: object;
-  /** What AWS says of something in a state. */
-  readonly told: (state: string) => XmlObject;
+  /** Builds AWS's response for a resource in the given state. */
+  readonly response: (state: string) => XmlObject;
 }
 
 const machine = { imageId: 'ami-1', instanceType: 't3.small', subnetId: 's', userData: '', profileName: 'x' };
@@ -37,19 +37,19 @@ const WAITS: readonly Wait[] = [
     kind: 'nat-gateway',
     waiter: ['ec2', 'NatGatewayAvailable'],
     plan: { subnetId: 's', allocationId: 'a' },
-    told: (state) => ({ natGatewaySet: { item: [{ natGatewayId: 'x', state }] } }),
+    response: (state) => ({ natGatewaySet: { item: [{ natGatewayId: 'x', state }] } }),
   },
   {
     kind: 'image',
     waiter: ['ec2', 'ImageAvailable'],
     plan: { instanceId: 'i-1', imageName: 'zone', description: 'x', lineage: {} },
-    told: (imageState) => ({ imagesSet: { item: [{ imageId: 'x', imageState }] } }),
+    response: (imageState) => ({ imagesSet: { item: [{ imageId: 'x', imageState }] } }),
   },
   {
     kind: 'instance',
     waiter: ['ec2', 'InstanceRunning'],
     plan: { ...machine, securityGroupIds: ['sg-1'], shutdownBehavior: 'terminate' },
-    told: (name) => {
+    response: (name) => {
       const instancesSet = { item: [{ instanceId: 'x', instanceState: { name } }] };
       return { reservationSet: { item: [{ instancesSet }] } };
     },
@@ -61,7 +61,7 @@ const WAITS: readonly Wait[] = [
       hostedZoneId: 'Z1',
       records: [{ name: 'a.example.com', type: 'A', ttlSeconds: 60, values: ['192.0.2.1'] }],
     },
-    told: (Status) => ({ ChangeInfo: { Id: '/change/C1', Status, SubmittedAt: '2026-01-01T00:00:00Z' } }),
+    response: (Status) => ({ ChangeInfo: { Id: '/change/C1', Status, SubmittedAt: '2026-01-01T00:00:00Z' } }),
   },
 ];
 
@@ -88,21 +88,21 @@ async function waitersOf(service: string): Promise<Waiters['waiters']> {
   return (JSON.parse(readFileSync(file, 'utf8')) as Waiters).waiters;
 }
 
-for (const { kind, waiter, plan, told } of WAITS)
+for (const { kind, waiter, plan, response } of WAITS)
   test(`${kind} waits as ${waiter[1]} does`, async () => {
     const [service, name] = waiter;
-    const effects = createAwsHandlers(clients, { bucket: 'store' }) as unknown as Record<
+    const handlers = createAwsHandlers(clients, { bucket: 'store' }) as unknown as Record<
       string,
       ResourceHandler<never, never>
     >;
-    const runner = effectRunner(kind, effects[kind]!);
+    const runner = effectRunner(kind, handlers[kind]!);
     const known = { id: 'x', changeId: 'C1' };
     const input = { owner: someOwner(kind), plan, known } as unknown as HandlerInput<Kind>;
     const { acceptors = [] } = (await waitersOf(service))[name] ?? {};
     assert.ok(acceptors.length > 0);
     for (const { state, matcher, expected } of acceptors) {
       const refusal = renderAwsError(service, new AwsError(expected, expected), 'request-1');
-      const document = { name: 'Answer', fields: told(expected) };
+      const document = { name: 'Answer', fields: response(expected) };
       answer = matcher === 'error' ? refusal : { status: 200, body: renderXml(document) };
       const found = await runner.ready(input).then(
         () => 'success',

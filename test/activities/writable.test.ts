@@ -1,4 +1,4 @@
-/** Whether a new zone's manifest can be written is found out without writing it. */
+/** The preflight check that a new zone's manifest can be written. */
 import { DeleteObjectCommand, HeadObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -16,29 +16,29 @@ before(async () => {
 });
 after(() => cloud.stop());
 
-test('a look says whether it could be written, and writes nothing', async () => {
+test('checks whether the manifest is writable without writing it', async () => {
   const { s3 } = cloud.clients;
   const bucket = await cloud.bucket('writable');
   const [Bucket, Key] = [bucket, manifestKey('zone03')];
   const settings = { ...SETTINGS, bucket, requestTimeoutMs: 20_000 };
   const activities = createActivities(cloud.clients, settings);
-  const look = () => inActivity(() => activities['manifest.writable']({ bucket, key: Key }));
-  await look();
+  const checkWritable = () => inActivity(() => activities['manifest.writable']({ bucket, key: Key }));
+  await checkWritable();
   await assert.rejects(s3.send(new HeadObjectCommand({ Bucket, Key })), { name: 'NotFound' });
 
   const [spec, facts] = [zoneSpec(), zoneFacts()];
-  const there = newManifest(planZone(spec, facts, nodeUserData), spec, new Date().toISOString(), facts);
+  const manifest = newManifest(planZone(spec, facts, nodeUserData), spec, new Date().toISOString(), facts);
   const put = (state: string) =>
-    s3.send(new PutObjectCommand({ Bucket, Key, Body: JSON.stringify({ ...there, state }) }));
+    s3.send(new PutObjectCommand({ Bucket, Key, Body: JSON.stringify({ ...manifest, state }) }));
   await put('active');
-  await assert.rejects(look(), { type: 'Conflict', message: /it is active/ });
+  await assert.rejects(checkWritable(), { type: 'Conflict', message: /it is active/ });
   const { ETag } = await put('destroyed');
-  await look();
+  await checkWritable();
   assert.equal((await s3.send(new HeadObjectCommand({ Bucket, Key }))).ETag, ETag);
 
   await s3.send(new DeleteObjectCommand({ Bucket, Key }));
   const denied = { kind: 'error', code: 'AccessDenied', status: 403 } as const;
   await cloud.front.fault({ match: { service: 's3', action: 'PutObject' }, effect: denied });
-  await assert.rejects(look(), { type: 'CloudRefused' });
+  await assert.rejects(checkWritable(), { type: 'CloudRefused' });
   await cloud.front.clearFaults();
 });

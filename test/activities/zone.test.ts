@@ -20,7 +20,7 @@ const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;
 const signal = new AbortController().signal;
 
-suite('what the worker of a zone does', () => {
+suite("activities of a zone's Temporal worker", () => {
   let plane: ControlPlane;
   before(async () => {
     plane = await startControlPlane();
@@ -30,7 +30,7 @@ suite('what the worker of a zone does', () => {
   const api = () => connectKubernetes(plane.access.kubernetes, signal);
   const checks = () => controlPlaneQueries(plane.access.kubernetes);
 
-  test('etcd is asked until it takes a write and gives it back; another size is waited for', async () => {
+  test('waits until etcd returns a written value and has the expected number of members', async () => {
     const health = (members?: number) =>
       inActivity(() =>
         etcdHealthMutations(plane.access.etcd)['etcd.health'](members === undefined ? {} : { members }),
@@ -42,22 +42,22 @@ suite('what the worker of a zone does', () => {
     );
     assert.deepEqual(await health(), { members });
     await assert.rejects(health(3), /1 of 3 have started/);
-    const nobody = { ...plane.access.etcd, endpoints: ['https://127.0.0.1:1'] };
+    const unreachable = { ...plane.access.etcd, endpoints: ['https://127.0.0.1:1'] };
     await assert.rejects(
-      inActivity(() => etcdHealthMutations(nobody)['etcd.health']({})),
+      inActivity(() => etcdHealthMutations(unreachable)['etcd.health']({})),
       { type: 'NotYet' },
     );
   });
 
-  test('the API server is waited for; who is not known to it is refused', async () => {
+  test('waits for the API server, and fails with a retryable error if it is unreachable', async () => {
     const ready = (access = plane.access.kubernetes) =>
       inActivity(() => controlPlaneQueries(access)['apiserver.ready']({}));
     await untilSettled(() => ready());
-    const nobody = { ...plane.access.kubernetes, server: 'https://127.0.0.1:1' };
-    await assert.rejects(ready(nobody), { type: 'CloudUnavailable' });
+    const unreachable = { ...plane.access.kubernetes, server: 'https://127.0.0.1:1' };
+    await assert.rejects(ready(unreachable), { type: 'CloudUnavailable' });
   });
 
-  test('controllers need leaders that are alive', async () => {
+  test('waits until the controller manager and the scheduler have live leaders', async () => {
     const ready = () => inActivity(() => checks()['components.ready']({}));
     await assert.rejects(ready(), /waiting for a leader of kube-controller-manager, kube-scheduler/);
     const lease = (name: string, age: number) => ({
@@ -81,9 +81,9 @@ suite('what the worker of a zone does', () => {
     );
   });
 
-  test('a node is admitted once it is ready, and only that of the very instance', async () => {
-    const effect = nodeAdmissionHandler(plane.access.kubernetes, SETTINGS);
-    const admission = effectRunner('node-admission', effect);
+  test('admits a node once it is ready, and only if it belongs to the planned instance', async () => {
+    const handler = nodeAdmissionHandler(plane.access.kubernetes, SETTINGS);
+    const admission = effectRunner('node-admission', handler);
     const plan = { node: NODE, instanceId: INSTANCE, labels: { 'zonewright.dev/pool': 'general' } };
     const input = { owner: someOwner('admission'), plan };
     const ready = () => inActivity(() => checks()['node.ready']({ instanceId: INSTANCE }));
@@ -98,7 +98,7 @@ suite('what the worker of a zone does', () => {
       },
     };
     await api().core.createNode({ body });
-    await assert.rejects(admission.create(input), /to be ready: it has not reported yet/);
+    await assert.rejects(admission.create(input), /to be ready: the kubelet has not reported yet/);
     await report('False', 'KubeletNotReady', 'cni plugin not initialized');
     await assert.rejects(ready(), /KubeletNotReady: cni plugin not initialized/);
     await report('True', 'KubeletReady', 'kubelet is posting ready status');
@@ -121,42 +121,42 @@ suite('what the worker of a zone does', () => {
     await admission.delete(input);
   });
 
-  test('a pod must answer with what it was given, and find names', async () => {
+  test('requires the probe pod to return its nonce and to resolve DNS names', async () => {
     const [server, port] = await serve();
     const check = probePodMutations(plane.access.kubernetes, port);
     const names = ['border-0.example.com'];
-    const answers = () => inActivity(() => check['pod.answers']({ name: 'health-1', names }));
+    const probe = () => inActivity(() => check['pod.answers']({ name: 'health-1', names }));
     try {
-      await assert.rejects(answers(), /waiting for pod "health-1" to be scheduled/);
-      await assert.rejects(answers(), /waiting for pod "health-1" to run: it is being prepared/);
+      await assert.rejects(probe(), /waiting for pod "health-1" to be scheduled/);
+      await assert.rejects(probe(), /waiting for pod "health-1" to run: it is being prepared/);
       const { metadata } = await api().core.readNamespacedPod({ name: 'health-1', namespace: 'default' });
       await api().core.patchNamespacedPodStatus({
         name: 'health-1',
         namespace: 'default',
         body: { status: { phase: 'Running', podIP: '127.0.0.1', podIPs: [{ ip: '127.0.0.1' }] } },
       });
-      await assert.rejects(answers(), /answered something else than it was given/);
-      said = metadata?.annotations?.['zonewright.dev/nonce'] ?? '';
-      assert.equal(said.length, 64);
+      await assert.rejects(probe(), /did not return the expected nonce/);
+      podResponse = metadata?.annotations?.['zonewright.dev/nonce'] ?? '';
+      assert.equal(podResponse.length, 64);
       const unknown = /to resolve kubernetes.default.svc.cluster.local: .* can't find .*: NXDOMAIN$/;
-      await assert.rejects(answers(), unknown);
+      await assert.rejects(probe(), unknown);
       known.push('kubernetes.default.svc.cluster.local.');
-      await assert.rejects(answers(), /to resolve border-0.example.com: /);
+      await assert.rejects(probe(), /to resolve border-0.example.com: /);
       known.push('border-0.example.com.');
       const answer = { pod: 'health-1', node: '', address: '127.0.0.1' };
-      assert.deepEqual(await answers(), answer);
-      assert.deepEqual(await answers(), answer);
+      assert.deepEqual(await probe(), answer);
+      assert.deepEqual(await probe(), answer);
       await inActivity(() => check['pod.remove']({ name: 'health-1' }));
       await inActivity(() => check['pod.remove']({ name: 'health-1' }));
-      await assert.rejects(answers(), { type: 'NotYet' });
+      await assert.rejects(probe(), { type: 'NotYet' });
     } finally {
       server.close();
     }
   });
 
-  test('objects of any kind are applied once, however often, and waited for', async () => {
-    const acts = initialResourceMutations(plane.access.kubernetes);
-    const looks = objectQueries(plane.access.kubernetes);
+  test('applies objects of any kind idempotently and waits until they are ready', async () => {
+    const mutations = initialResourceMutations(plane.access.kubernetes);
+    const queries = objectQueries(plane.access.kubernetes);
     const names = { plural: 'widgets', singular: 'widget', kind: 'Widget', listKind: 'WidgetList' };
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
     const versions = [{ name: 'v1', served: true, storage: true, schema }];
@@ -173,15 +173,15 @@ suite('what the worker of a zone does', () => {
       { apiVersion: 'example.com/v1', kind: 'Widget', metadata: { name: 'first' }, size: 3 },
       { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'a' }, spec: { selector, template } },
     ].map((object) => gzipSync(JSON.stringify(object)).toString('base64'));
-    const apply = () => inActivity(() => acts['objects.apply']({ namespace: 'default', objects }));
-    // Its definition is served a moment after it was made.
+    const apply = () => inActivity(() => mutations['objects.apply']({ namespace: 'default', objects }));
+    // A CRD is served shortly after it is created.
     const awaited = await untilSettled(apply);
     assert.deepEqual(await apply(), awaited);
     assert.deepEqual(
       awaited.map(({ kind }) => kind),
       ['CustomResourceDefinition', 'Deployment'],
     );
-    const ready = () => inActivity(() => looks['objects.ready']({ objects: awaited }));
+    const ready = () => inActivity(() => queries['objects.ready']({ objects: awaited }));
     await assert.rejects(ready(), /waiting for Deployment a: no controller has seen it yet/);
     const report = (status: object) =>
       api().apps.patchNamespacedDeploymentStatus({ name: 'a', namespace: 'default', body: { status } });
@@ -189,22 +189,25 @@ suite('what the worker of a zone does', () => {
     await assert.rejects(ready(), /waiting for Deployment a: 0 of 1 pods are available/);
     await report({ availableReplicas: 1, readyReplicas: 1 });
     assert.deepEqual(await ready(), { ready: 2 });
-    const lookAt = (apiVersion: string, kind: string) =>
-      inActivity(() => looks['objects.ready']({ objects: [{ apiVersion, kind, name: 'gone' }] }));
-    // It may have cleaned up after itself.
-    assert.deepEqual(await lookAt('batch/v1', 'Job'), { ready: 1 });
-    await assert.rejects(lookAt('apps/v1', 'Deployment'), /waiting for Deployment gone: it is not there/);
+    const checkMissing = (apiVersion: string, kind: string) =>
+      inActivity(() => queries['objects.ready']({ objects: [{ apiVersion, kind, name: 'gone' }] }));
+    // A finished Job may have been deleted automatically.
+    assert.deepEqual(await checkMissing('batch/v1', 'Job'), { ready: 1 });
+    await assert.rejects(
+      checkMissing('apps/v1', 'Deployment'),
+      /waiting for Deployment gone: it does not exist/,
+    );
   });
 
-  let said = 'something else';
+  let podResponse = 'something else';
   const known: string[] = [];
-  /** As busybox says it. */
+  /** Mimics the output of busybox nslookup. */
   const lookUp = (name: string): string =>
     `Server:\t\t10.96.0.10\nAddress:\t10.96.0.10:53\n\n${known.includes(name) ? `Name:\t${name}\nAddress: 10.96.0.1` : `** server can't find ${name}: NXDOMAIN`}\n\n`;
   async function serve(): Promise<[Server, number]> {
     const server = createServer(({ url = '' }, response) => {
       const name = /^\/cgi-bin\/resolve\?(.*)$/.exec(url)?.[1];
-      response.end(name === undefined ? `${said}\n` : lookUp(name));
+      response.end(name === undefined ? `${podResponse}\n` : lookUp(name));
     }).listen(0, '127.0.0.1');
     await once(server, 'listening');
     return [server, (server.address() as AddressInfo).port];
@@ -217,7 +220,7 @@ suite('what the worker of a zone does', () => {
     });
 });
 
-/** Without those that Kubernetes itself puts on nodes. */
+/** Returns a node's taint keys, except those that Kubernetes itself adds. */
 const taintsOf = (node: V1Node): string[] =>
   (node.spec?.taints ?? [])
     .map(({ key }) => key)

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { sendRecipe } from '../../clients/images/request-bake.ts';
 import { EXIT } from '../../connections/errors.ts';
 
-test('a store that does not answer is named, with the context that it is of', async () => {
+test('names the endpoint and the context if the zone store is unreachable', async () => {
   const endpoint = 'http://127.0.0.1:1';
   const context = {
     name: 'away',

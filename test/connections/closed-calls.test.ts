@@ -5,7 +5,7 @@ import { Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { skippingServer } from '../workflows/frame.ts';
 
-test('a call that waits for its next try ends with its connection', { timeout: 10_000 }, async (t) => {
+test('closing a connection cancels a call that is waiting to be retried', { timeout: 10_000 }, async (t) => {
   const server = new Server();
   t.after(() => server.forceShutdown());
   const refused = Promise.withResolvers<void>();
@@ -23,27 +23,31 @@ test('a call that waits for its next try ends with its connection', { timeout: 1
     ),
   );
   const client = await connectTemporal({ name: 'test', temporal: { address, namespace: 'none' } } as never);
-  const asked = client.workflowService.describeNamespace({ namespace: 'none' });
-  const ended = assert.rejects(asked, { code: status.CANCELLED });
+  const call = client.workflowService.describeNamespace({ namespace: 'none' });
+  const ended = assert.rejects(call, { code: status.CANCELLED });
   await refused.promise;
-  // The refusal has arrived when the next turn of the loop begins; its retry is due 170 ms later.
+  // The error arrives in the next event loop iteration, and the retry is due 170 ms later.
   await pause(50);
   await client.connection.close();
   await ended;
 });
 
-test('a test ends although time stands still in its server', { timeout: 60_000 }, async () => {
-  const env = await skippingServer();
-  // As when tasks are left behind: time passes only when nobody holds it.
-  const { testService } = env.connection;
-  for (let holders = 0; holders < 2; holders++) await testService?.lockTimeSkipping({});
-  const passing = assert.rejects(env.sleep('30 days'), { code: status.CANCELLED });
-  await pause(500);
-  await env.teardown();
-  await passing;
-});
+test(
+  'teardown completes even if time skipping is locked in the test server',
+  { timeout: 60_000 },
+  async () => {
+    const env = await skippingServer();
+    // Leftover tasks have the same effect: the server skips time only when no lock is held.
+    const { testService } = env.connection;
+    for (let holders = 0; holders < 2; holders++) await testService?.lockTimeSkipping({});
+    const passing = assert.rejects(env.sleep('30 days'), { code: status.CANCELLED });
+    await pause(500);
+    await env.teardown();
+    await passing;
+  },
+);
 
-/** Methods of Temporal's service whose messages are left as they are. */
+/** Defines methods of Temporal's gRPC service with raw, unparsed messages. */
 const service = (...names: readonly string[]) =>
   Object.fromEntries(
     names.map((name) => [
@@ -52,11 +56,11 @@ const service = (...names: readonly string[]) =>
         path: `/temporal.api.workflowservice.v1.WorkflowService/${name}`,
         requestStream: false,
         responseStream: false,
-        requestSerialize: asItIs,
-        requestDeserialize: asItIs,
-        responseSerialize: asItIs,
-        responseDeserialize: asItIs,
+        requestSerialize: identity,
+        requestDeserialize: identity,
+        responseSerialize: identity,
+        responseDeserialize: identity,
       },
     ]),
   );
-const asItIs = (message: Buffer): Buffer => message;
+const identity = (message: Buffer): Buffer => message;

@@ -17,7 +17,7 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 
 const root = join(import.meta.dirname, '../..');
 
-/** A server on `localhost` that takes clients of its own authority, whom only the system of this computer is told of. */
+/** Starts a TLS server on `localhost` with a new CA, which it writes to `authorityFile` for use as the system's CA. */
 async function serve(authorityFile: string) {
   const authority = await createSelfSignedCa(authorityProfile('etcd', 'example.com'), 1);
   writeFileSync(authorityFile, authority.certificatePem);
@@ -48,8 +48,8 @@ const DIALERS = [
   ['a worker', "import { NativeConnection as Dialer } from '@temporalio/worker';"],
 ] as const;
 
-/** What a server sees first of who dials it as a context says; nothing where nobody comes. */
-async function seen(t: TestContext, connection: string, withCertificate: boolean) {
+/** Connects with a context's settings and returns what the server sees of the first request, if one arrives. */
+async function firstRequest(t: TestContext, connection: string, withCertificate: boolean) {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-tls-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const authorityFile = join(folder, 'system.pem');
@@ -70,7 +70,7 @@ async function seen(t: TestContext, connection: string, withCertificate: boolean
     const options = connectionOptions({ temporal: ${JSON.stringify(temporal)} });
     await Dialer.connect({ ...options, connectTimeout: 5_000 });`;
   const env = { ...process.env, SSL_CERT_FILE: authorityFile };
-  const came = once(server, 'stream').then(([stream, headers]) => {
+  const received = once(server, 'stream').then(([stream, headers]) => {
     const { session } = (stream as ServerHttp2Stream).on('error', () => 'it was killed');
     assert.ok(session);
     const socket = session.socket as TLSSocket;
@@ -82,28 +82,28 @@ async function seen(t: TestContext, connection: string, withCertificate: boolean
   });
   const dialer = execFile(process.execPath, ['--input-type=module', '--eval', script], { cwd: root, env });
   const ended = once(dialer, 'exit').then(() => undefined);
-  const found = await Promise.race([came, ended]);
+  const found = await Promise.race([received, ended]);
   dialer.kill('SIGKILL');
   await ended;
   return found;
 }
 
 for (const [who, connection] of DIALERS) {
-  test(`with "tls: {}" ${who} trusts the authorities of the system`, { timeout: 60_000 }, async (t) => {
-    assert.deepEqual(await seen(t, connection, false), {
+  test(`with "tls: {}", ${who} trusts the system's CAs`, { timeout: 60_000 }, async (t) => {
+    assert.deepEqual(await firstRequest(t, connection, false), {
       authorized: false,
       name: undefined,
       key: undefined,
     });
   });
 
-  test(`${who} shows the certificate and the API key of its context`, { timeout: 60_000 }, async (t) => {
+  test(`${who} sends the client certificate and API key from its context`, { timeout: 60_000 }, async (t) => {
     const expected = { authorized: true, name: 'prod', key: 'Bearer the-key' };
-    assert.deepEqual(await seen(t, connection, true), expected);
+    assert.deepEqual(await firstRequest(t, connection, true), expected);
   });
 }
 
-test('without TLS only a Temporal of this computer is dialled, unless the context says that it may be', () => {
+test('requires TLS for an API key, and for a remote Temporal server unless "plaintext" is set', () => {
   const context = (temporal: object) =>
     contextSchema
       .safeParse({
@@ -114,9 +114,12 @@ test('without TLS only a Temporal of this computer is dialled, unless the contex
       })
       .error?.issues.map(({ path, message }) => `${path.join('.')}: ${message}`);
   const address = 'temporal.example.com:7233';
-  assert.match(String(context({ address })), /^temporal\.tls: "{}" at least: whoever reaches/);
+  assert.match(
+    String(context({ address })),
+    /^temporal\.tls: "{}" at least: access to Temporal gives full control/,
+  );
   const keyed = { address: '127.0.0.1:7233', apiKeyFile: 'api.key' };
-  assert.match(String(context(keyed)), /^temporal\.tls: "{}" at least: a key/);
+  assert.match(String(context(keyed)), /^temporal\.tls: "{}" at least: an API key/);
   for (const right of [{ address, tls: {} }, { address, plaintext: true }, { address: '127.0.0.1:7233' }])
     assert.equal(context(right), undefined, JSON.stringify(right));
 });

@@ -1,14 +1,14 @@
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { ToyOperations } from '../cli/toy-operations.ts';
 
-/** An environment whose workers a test starts itself, as `startWorker` does. */
+/** A Temporal server and emulated AWS without workers. Tests start their own with `startWorker`. */
 export interface Environment {
   readonly toys: ToyOperations;
   readonly cloud: Cloud;
   readonly close: () => Promise<unknown>;
 }
 
-/** @param bucket name of its zone store */
+/** @param bucket the name of the zone store */
 export async function openEnvironment(bucket: string): Promise<Environment> {
   const [toys, cloud] = await Promise.all([ToyOperations.open(), startCloud()]);
   await cloud.bucket(bucket);

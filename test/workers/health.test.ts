@@ -21,19 +21,19 @@ function health(host: string, context = 'toy'): Promise<{ code: number; stderr: 
   });
 }
 
-test('a queue that a worker of this computer polls is healthy; another is not', async () => {
-  // The toys' worker hosts the queue of AWS activities only.
+test('reports a task queue as healthy only if a local worker polls it', async () => {
+  // The toy worker hosts only the AWS task queue.
   const deadline = Date.now() + 20_000;
   while ((await health('aws')).code !== 0) assert.ok(Date.now() < deadline, 'never healthy');
   assert.equal((await health('pki')).code, 1);
 });
 
-test('an unknown queue and an unreachable server are named', async () => {
+test('names an unknown queue or an unreachable server in its error', async () => {
   const unknown = await health('nothing');
   assert.equal(unknown.code, 2);
   assert.match(unknown.stderr, /cannot check "nothing": expected one of workflows, aws, pki/);
-  toys.writeContext('127.0.0.1:1', 'nobody');
-  const unreachable = await health('aws', 'nobody');
+  toys.writeContext('127.0.0.1:1', 'unreachable');
+  const unreachable = await health('aws', 'unreachable');
   assert.equal(unreachable.code, 1);
   assert.match(unreachable.stderr, /Cannot reach Temporal at "127\.0\.0\.1:1"/);
 });

@@ -1,4 +1,4 @@
-/** The worker as people run it, with an AWS that does not answer: what Temporal hears of it meanwhile. */
+/** The heartbeats of a real worker process while an AWS request hangs. */
 import { requiredTsToMs } from '@temporalio/common/lib/time.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,11 +9,11 @@ import { openEnvironment } from './environment.ts';
 import { startWorker } from './worker.ts';
 
 const SILENT_MS = 100_000;
-/** Together with the pause more than the time-out of heartbeats: who holds them back so long is taken for dead. */
+/** This plus the pause exceeds the heartbeat timeout, so a worker that delays heartbeats this long times out. */
 const BEFORE_MS = 12_000;
 const PAUSE_MS = 20_000;
 
-test('a pause of twenty seconds begins no second attempt, and an abort would be heard within four', async (t) => {
+test('a 20 s pause causes no retry, and heartbeats are less than 4 s apart', async (t) => {
   const { toys, cloud, close } = await openEnvironment('heartbeats-store');
   const worker = await startWorker([], { ...toys.env, ZONEWRIGHT_REQUEST_TIMEOUT_MS: String(SILENT_MS) });
   t.after(async () => {
@@ -25,17 +25,17 @@ test('a pause of twenty seconds begins no second attempt, and an abort would be 
   const { code, stdout, stderr } = await zonewright(['op', 'clean-up', '--detach'], { env: toys.env });
   assert.equal(code, 0, stderr);
   const handle = toys.client.workflow.getHandle(stdout.trim());
-  const atWork = async () => (await handle.describe()).raw.pendingActivities?.[0];
-  await eventually(atWork, (one) => Boolean(one?.lastHeartbeatTime));
+  const pendingActivity = async () => (await handle.describe()).raw.pendingActivities?.[0];
+  await eventually(pendingActivity, (one) => Boolean(one?.lastHeartbeatTime));
 
   const beats = new Set<number>();
   for (const end = Date.now() + BEFORE_MS; Date.now() < end; await sleep(200))
-    beats.add(requiredTsToMs((await atWork())?.lastHeartbeatTime, 'lastHeartbeatTime'));
+    beats.add(requiredTsToMs((await pendingActivity())?.lastHeartbeatTime, 'lastHeartbeatTime'));
   worker.signal('SIGSTOP');
   await sleep(PAUSE_MS);
-  assert.equal((await atWork())?.attempt, 1);
+  assert.equal((await pendingActivity())?.attempt, 1);
 
-  // A worker hears of an abort in the answer to a heartbeat. The shortest gap is its interval, however busy the computer is.
+  // Cancellations arrive in heartbeat responses. The shortest gap is the interval, even on a busy machine.
   const gaps = [...beats].slice(1).map((time, at) => time - ([...beats][at] ?? 0));
   assert.ok(Math.min(...gaps) < 4_000, `heartbeats came ${gaps.join(', ')} ms apart`);
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runQuotaLoop } from '../../workers/keep-limited.ts';
 
-test('services are limited also where nobody asks for metrics', async () => {
+test("enforces the services' etcd quota even if metrics are disabled", async () => {
   const ended = new AbortController();
   let limited = 0;
   const limit = async () => {

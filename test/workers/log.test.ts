@@ -1,4 +1,4 @@
-/** What is written of an activity that fails, and what is not. */
+/** What a worker logs when an activity fails. */
 import { ApplicationFailure } from '@temporalio/activity';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
@@ -8,7 +8,7 @@ import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { writeSdkLog, stepLogInterceptor } from '../../workers/log.ts';
 
-/** Lines that an activity leaves which throws this. */
+/** Returns the log lines of an activity that throws `error`. */
 async function linesOf(error: Error): Promise<Record<string, unknown>[]> {
   const logger = new DefaultLogger('INFO', writeSdkLog);
   const environment = new MockActivityEnvironment(
@@ -30,7 +30,7 @@ async function linesOf(error: Error): Promise<Record<string, unknown>[]> {
   return write.mock.calls.map(({ arguments: [line] }) => JSON.parse(String(line)) as Record<string, unknown>);
 }
 
-test('a failure is a line with its step, attempt and reason, and nothing of its input', async () => {
+test('logs a failure as one line with the step, attempt and reason, but not the input', async () => {
   const refused = Object.assign(new Error('There are too many'), {
     name: 'VpcLimitExceeded',
     $metadata: { httpStatusCode: 400 },
@@ -44,7 +44,7 @@ test('a failure is a line with its step, attempt and reason, and nothing of its 
   assert.ok(!JSON.stringify(line).includes('secret'));
 });
 
-test('a fault of ours has its stack; to wait is no failure', async () => {
+test('logs a programming error with its stack, and does not log a wait', async () => {
   const [line] = await linesOf(new TypeError('x is not a function'));
   assert.match(String(line?.['error']), /^TypeError: x is not a function\n +at /);
   assert.deepEqual(await linesOf(new NotYet('waiting for the VPC', 1_000)), []);

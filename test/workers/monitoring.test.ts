@@ -1,4 +1,4 @@
-/** What can be seen of a worker that works: with a real Temporal, and an AWS that has too much to do. */
+/** The metrics and logs of a real worker process, with a real Temporal server and an AWS emulator that throttles. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -38,7 +38,7 @@ suite('a worker', () => {
   });
   after(() => close());
 
-  test('counts what AWS answers, beside what the SDK counts', async (t) => {
+  test("exports AWS request metrics along with the Temporal SDK's metrics", async (t) => {
     const throttled = { kind: 'throttle' } as const;
     await cloud.front.fault({
       match: { service: 'ec2', action: 'DescribeVpcs', times: 2 },
@@ -49,15 +49,16 @@ suite('a worker', () => {
     t.after(() => worker.stop());
     const { code, stderr } = await zonewright(['op', 'clean-up'], { env: toys.env });
     assert.equal(code, 0, stderr + worker.log());
-    const seen = await Scrape.of(address);
+    const scraped = await Scrape.of(address);
     const vpcs = { service: 'EC2', action: 'DescribeVpcs' };
-    const requests = (outcome: string) => seen.value('zonewright_aws_requests_total', { ...vpcs, outcome });
+    const requests = (outcome: string) =>
+      scraped.value('zonewright_aws_requests_total', { ...vpcs, outcome });
     assert.deepEqual([requests('throttled'), requests('ok')], [2, 1]);
-    assert.equal(seen.value('zonewright_aws_request_seconds_count', vpcs), 3);
-    assert.equal(seen.value('zonewright_aws_request_seconds_bucket', { ...vpcs, le: '30' }), 3);
-    assert.equal(seen.value('temporal_workflow_completed', { workflow_type: 'CleanUp' }), 1);
+    assert.equal(scraped.value('zonewright_aws_request_seconds_count', vpcs), 3);
+    assert.equal(scraped.value('zonewright_aws_request_seconds_bucket', { ...vpcs, le: '30' }), 3);
+    assert.equal(scraped.value('temporal_workflow_completed', { workflow_type: 'CleanUp' }), 1);
 
-    // Its code fails, and is tried again and again: what the alert "OperationBroken" is about.
+    // A workflow task that fails repeatedly is what the alert "OperationBroken" detects.
     const broken = { workflowId: 'broken', taskQueue: QUEUES.workflows };
     const handle = await toys.client.workflow.start('NoSuchOperation', broken);
     await eventually(
@@ -69,7 +70,7 @@ suite('a worker', () => {
     await handle.terminate();
   });
 
-  test('says what fails as lines of JSON, with operation and attempt', async (t) => {
+  test('logs failures as JSON lines with the operation and attempt', async (t) => {
     const denied = { kind: 'error', code: 'ServiceUnavailable', status: 503 } as const;
     await cloud.front.fault({ match: { service: 'ec2', action: 'DescribeVpcs', times: 2 }, effect: denied });
     const worker = await startWorker([], toys.env);
@@ -93,7 +94,7 @@ suite('a worker', () => {
     assert.match(String(failed[0]?.['error']), /ServiceUnavailable/);
   });
 
-  test('is on the dashboard with all that it shows: no panel is empty', { timeout: 180_000 }, async (t) => {
+  test('provides data for every panel of the example dashboard', { timeout: 180_000 }, async (t) => {
     const Body = JSON.stringify(activeZone({}));
     await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key: manifestKey('zone03'), Body }));
     await toys.startWorker();
@@ -129,21 +130,21 @@ suite('a worker', () => {
       });
       const { code, stderr } = await zonewright(['op', 'clean-up'], { env: toys.env });
       assert.equal(code, 0, stderr);
-      const looks = panels.flatMap(({ title, targets }) =>
+      const checks = panels.flatMap(({ title, targets }) =>
         targets.map(async ({ expr }) => {
-          // Grafana puts in the time that is shown.
+          // Grafana would replace these variables with the displayed time range.
           const query = new URLSearchParams({ query: expr.replaceAll(/\$__\w+/g, '5m') }).toString();
           const { data } = await ask<{ data: { result: Series[] } }>(`query?${query}`);
           return data.result.some(({ value: [, value] }) => Number.isFinite(Number(value))) ? [] : [title];
         }),
       );
-      return (await Promise.all(looks)).flat();
+      return (await Promise.all(checks)).flat();
     };
     assert.ok(panels.length > 10);
     await eventually(empty, (titles) => titles.length === 0, 120_000);
   });
 
-  test('ends at an address that is taken, and names it', async () => {
+  test('exits if its metrics address is in use, and names the address', async () => {
     const taken = new URL(cloud.front.url).host;
     const refusal = new RegExp(`ended with 1:[^]*Cannot serve metrics at "${taken}"`);
     await assert.rejects(startWorker(['--metrics', taken], toys.env), refusal);

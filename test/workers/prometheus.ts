@@ -1,4 +1,4 @@
-/** A real Prometheus that reads by our example. */
+/** Runs a real Prometheus with the example configuration. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,14 +8,14 @@ import { runPrometheus, type RunningPrometheus } from './run-prometheus.ts';
 const EXAMPLES = join(import.meta.dirname, '../../examples/monitoring');
 
 export interface Asked {
-  /** Of `metrics serve`. */
+  /** The address of `metrics serve`. */
   readonly exporter: string;
-  /** Of a worker. */
+  /** The metrics address of a worker. */
   readonly worker?: string;
   readonly alerts?: (text: string) => string;
 }
 
-/** Asks each second; ends with the test. @returns the answer to a path of its API */
+/** Starts a Prometheus that scrapes every second until the test ends. @returns a function that calls its HTTP API */
 export async function startPrometheus(
   t: TestContext,
   { exporter, worker = '127.0.0.1:9464', alerts = (text) => text }: Asked,
@@ -25,8 +25,8 @@ export async function startPrometheus(
   const settings = example('prometheus.yml')
     .replace('127.0.0.1:9465', exporter)
     .replace('127.0.0.1:9464', worker);
-  const often = 'global: { scrape_interval: 1s, evaluation_interval: 1s }';
-  writeFileSync(join(folder, 'prometheus.yml'), `${often}\n${settings}`);
+  const intervals = 'global: { scrape_interval: 1s, evaluation_interval: 1s }';
+  writeFileSync(join(folder, 'prometheus.yml'), `${intervals}\n${settings}`);
   writeFileSync(join(folder, 'alerts.yml'), alerts(example('alerts.yml')));
   const { ask, stop } = await runPrometheus(folder);
   t.after(async () => {

@@ -8,20 +8,20 @@ import { eventually } from '../workflows/frame.ts';
 export interface RunningPrometheus {
   /** `http://127.0.0.1:40123` */
   readonly url: string;
-  /** The answer to a path of its API, e.g. `query?query=up`. */
+  /** Fetches a path of the HTTP API, e.g. `query?query=up`, and returns the JSON response. */
   readonly ask: <T>(path: string) => Promise<T>;
   readonly stop: () => Promise<void>;
 }
 
 /**
- * Runs a real Prometheus until it is stopped; returns once it answers.
+ * Starts a real Prometheus and waits until it is ready.
  *
- * @param folder with `prometheus.yml` and what that names; its data go there, too
+ * @param folder contains `prometheus.yml` and the files that it references; also receives the data
  */
 export async function runPrometheus(folder: string): Promise<RunningPrometheus> {
   const address = `127.0.0.1:${await freePort()}`;
   const url = `http://${address}`;
-  // What stands above the program starts it with the libraries that came with it.
+  // The wrapper in the parent folder starts Prometheus with its bundled libraries.
   const program = join(await obtain('prometheus'), '../../prometheus');
   const args = [
     '--log.level=error',

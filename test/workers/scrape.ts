@@ -1,4 +1,4 @@
-/** Asks for metrics as Prometheus does, and reads what it would. */
+/** Scrapes and parses a Prometheus metrics endpoint. */
 import assert from 'node:assert/strict';
 import { fetch } from 'undici';
 
@@ -18,7 +18,7 @@ function sampleOf(line: string): Sample {
   return { name, labels: Object.fromEntries(pairs) as Labels, value: Number(value) };
 }
 
-/** What an address answers at one moment. */
+/** The samples of one scrape. */
 export class Scrape {
   readonly #samples: readonly Sample[];
 
@@ -33,7 +33,7 @@ export class Scrape {
     return new Scrape(await answer.text());
   }
 
-  /** The value of the one series that has these labels, among others; undefined where there is none. */
+  /** Returns the value of the only series that has at least these labels, or undefined if there is none. */
   value(name: string, labels: Labels = {}): number | undefined {
     const found = this.#samples.filter(
       (sample) =>

@@ -1,4 +1,4 @@
-/** A server that takes spans as a collector of OpenTelemetry would (OTLP as JSON), and keeps them. */
+/** A minimal OpenTelemetry collector (OTLP over JSON) that keeps the spans it receives. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -11,17 +11,17 @@ interface Span {
   readonly traceId: string;
   readonly spanId: string;
   readonly parentSpanId?: string;
-  /** 2 where it failed. */
+  /** Code 2 means that the span failed. */
   readonly status?: { readonly code?: number };
 }
 
-interface Sent {
+interface ExportRequest {
   readonly resourceSpans: readonly { readonly scopeSpans: readonly { readonly spans: readonly Span[] }[] }[];
 }
 
 export class TraceReceiver {
   readonly spans: Span[] = [];
-  /** What tells a process to send its spans here. */
+  /** Environment variables that make a process export its spans here. */
   readonly env: Readonly<Record<string, string>>;
 
   private constructor(port: number) {
@@ -35,7 +35,7 @@ export class TraceReceiver {
     const server = createServer((request, response) => {
       if (request.url !== '/v1/traces') return void response.writeHead(404).end();
       void json(request).then((sent) => {
-        for (const { scopeSpans } of (sent as Sent).resourceSpans)
+        for (const { scopeSpans } of (sent as ExportRequest).resourceSpans)
           receiver.spans.push(...scopeSpans.flatMap(({ spans }) => spans));
         response.writeHead(200, { 'content-type': 'application/json' }).end('{}');
       });
@@ -49,17 +49,17 @@ export class TraceReceiver {
     return receiver;
   }
 
-  /** Names from the root of a trace down to the first span of this name. */
+  /** Returns the span names from the trace's root down to the first span with this name. */
   wayTo(name: string): string[] {
     const first = this.spans.find((span) => span.name === name);
     assert.ok(first, `no span "${name}" among ${this.spans.map((span) => span.name).join(', ')}`);
-    const way: string[] = [];
+    const path: string[] = [];
     for (let span: Span | undefined = first; span !== undefined;) {
-      way.unshift(span.name);
+      path.unshift(span.name);
       const { traceId, parentSpanId = '' }: Span = span;
-      if (parentSpanId === '') return way;
+      if (parentSpanId === '') return path;
       span = this.spans.find((one) => one.traceId === traceId && one.spanId === parentSpanId);
     }
-    return ['?', ...way];
+    return ['?', ...path];
   }
 }

@@ -1,4 +1,4 @@
-/** Traces as a collector receives them: from a command to what AWS is asked, across all processes. */
+/** Traces across all processes, from a CLI command to its AWS requests, as a collector receives them. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { zonewright } from '../cli/cli.ts';
@@ -8,7 +8,7 @@ import { startWorker } from './worker.ts';
 
 const BUCKET = 'traced-store';
 
-suite('a trace', () => {
+suite('tracing', () => {
   let toys: Environment['toys'];
   let close: Environment['close'];
   before(async () => {
@@ -16,7 +16,7 @@ suite('a trace', () => {
   });
   after(() => close());
 
-  test('leads from a command by its operation to what AWS is asked', async (t) => {
+  test('links a command to its operation and its AWS requests', async (t) => {
     const receiver = await TraceReceiver.open(t);
     const env = { ...toys.env, ...receiver.env };
     const worker = await startWorker([], env);
@@ -31,7 +31,7 @@ suite('a trace', () => {
       'RunActivity:records.complete',
       'EC2.DescribeVpcs',
     ]);
-    // What nobody has asked for in a trace has none of its own either.
+    // Work that no traced command started must not begin a trace of its own.
     const roots = receiver.spans.filter(({ parentSpanId = '' }) => parentSpanId === '');
     assert.deepEqual(
       roots.map(({ name }) => name),
@@ -43,10 +43,10 @@ suite('a trace', () => {
     );
   });
 
-  test('that nobody receives changes nothing', async () => {
-    const nobody = { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://127.0.0.1:1', OTEL_LOG_LEVEL: 'none' };
+  test('does not affect a command if the collector is unreachable', async () => {
+    const unreachable = { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://127.0.0.1:1', OTEL_LOG_LEVEL: 'none' };
     const [traced, plain] = await Promise.all(
-      [nobody, {}].map((more) => zonewright(['context', 'list'], { env: { ...toys.env, ...more } })),
+      [unreachable, {}].map((more) => zonewright(['context', 'list'], { env: { ...toys.env, ...more } })),
     );
     assert.equal(traced?.code, 0);
     assert.deepEqual(traced, plain);

@@ -1,4 +1,4 @@
-/** Two releases of workers side by side on a real server. */
+/** Workers of two releases running side by side on a real Temporal server. */
 import type { WorkflowHandle, WorkflowOptions } from '@temporalio/client';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
@@ -25,7 +25,7 @@ import { toyBundle } from '../workflows/toy-bundle.ts';
 
 const QUEUE = QUEUES.workflows;
 
-/** What a real operation writes about itself in its first task. */
+/** The search attributes and memo that a real operation sets in its first workflow task. */
 const AS_OPERATION = {
   searchAttributes: { [SEARCH_ATTRIBUTES.operation]: ['ToyOperation'] },
   memo: {
@@ -53,7 +53,7 @@ suite('releases side by side', () => {
   let env: TestWorkflowEnvironment;
   let old: Release;
   let next: Release;
-  /** An open and an ended operation of the next release. */
+  /** An open and a closed operation of the next release. */
   let stranded: WorkflowHandle;
   let finished: WorkflowHandle;
   const open = new Set<Release>();
@@ -104,7 +104,7 @@ suite('releases side by side', () => {
   const begin = async (type: string, options: Partial<WorkflowOptions> = {}): Promise<WorkflowHandle> => {
     const workflowId = `${type}-${crypto.randomUUID()}`;
     const handle = await env.client.workflow.start(type, { ...options, workflowId, taskQueue: QUEUE });
-    // It belongs to a version once its first task has ended.
+    // A workflow is pinned to a version once its first task has completed.
     await eventually(
       async () => (await handle.fetchHistory()).events ?? [],
       (events) => events.some(({ workflowTaskCompletedEventAttributes: done }) => done),
@@ -117,11 +117,11 @@ suite('releases side by side', () => {
   };
   const workers = (t: TestContext, ...args: string[]) => cli(t, 'workers', ...args);
   async function cli(t: TestContext, ...args: string[]): Promise<CliResult> {
-    const { env: person } = freshPerson(t);
-    useTemporal(person, env.address);
-    return zonewright(args, { env: person });
+    const { env: userEnv } = freshPerson(t);
+    useTemporal(userEnv, env.address);
+    return zonewright(args, { env: userEnv });
   }
-  /** States by version, as a person sees them. */
+  /** Returns the state of each version, as the CLI reports it. */
   async function states(t: TestContext): Promise<Readonly<Record<string, string>>> {
     const { stdout, stderr } = await workers(t, 'versions', '--json');
     assert.equal(stderr, '');
@@ -129,7 +129,7 @@ suite('releases side by side', () => {
     return Object.fromEntries(versions.map(({ version, state }) => [version, state]));
   }
 
-  /** What `doctor` finds wrong with worker versions. */
+  /** Returns the problems that `doctor` reports for worker versions. */
   async function diagnosed(t: TestContext): Promise<string[]> {
     const { stdout } = await cli(t, 'doctor', '--json');
     const { checks, shortfalls } = JSON.parse(stdout) as Diagnosis;
@@ -146,12 +146,12 @@ suite('releases side by side', () => {
     return Object.fromEntries(own.map(({ labels, value }) => [String(labels['version']), value]));
   }
 
-  test('an operation ends on the release that it began with, while new ones begin on the next', async (t) => {
+  test('an operation finishes on the release that started it, while new ones start on the next', async (t) => {
     assert.deepEqual(await states(t), {});
     old = await release('old');
     const [operation, keeper] = [await begin('ToyOperation'), await begin('ToyKeeper')];
     next = await release('new');
-    // Just after a change the server has been seen to say that there is no such deployment.
+    // Right after a change, the server sometimes reports that the deployment does not exist.
     const both = await eventually(
       () => states(t),
       (seen) => next.version in seen,
@@ -161,24 +161,24 @@ suite('releases side by side', () => {
     assert.equal(await isPolled(env.client, QUEUE, 'workflows', old.version), true);
     assert.equal(await isPolled(env.client, QUEUE, 'workflows', 'no such version'), false);
     assert.equal(await endOf(operation), 'old');
-    assert.equal(await endOf(keeper), 'new', 'what goes on for ever goes on with each release');
+    assert.equal(await endOf(keeper), 'new', 'a long-lived workflow moves to the new release');
   });
 
-  test('with a worker for each version that needs one, doctor and the metric report nothing', async (t) => {
+  test('doctor and the metric report no problem if every version in use has a worker', async (t) => {
     assert.deepEqual(await diagnosed(t), []);
     assert.equal((await polled())[next.version], 1);
   });
 
-  test('a release whose operations have all ended is drained: its workers may go', async (t) => {
+  test('a release without open operations is drained, and its workers can be stopped', async (t) => {
     await eventually(
       () => states(t),
       (seen) => seen[old.version] === 'drained',
     );
     const { stdout } = await workers(t, 'versions');
-    assert.match(stdout, new RegExp(`^${old.version} +drained +.*its workers may go`, 'm'));
+    assert.match(stdout, new RegExp(`^${old.version} +drained +.*its workers can be stopped`, 'm'));
   });
 
-  test('a release is taken back by promoting the earlier one; a restart changes nothing', async (t) => {
+  test('promoting the earlier version rolls a release back, and a worker restart does not undo that', async (t) => {
     assert.equal((await workers(t, 'promote', 'nonsense')).code, 2);
     stranded = await begin('ToyOperation', AS_OPERATION);
     finished = await begin('ToyOperation', AS_OPERATION);
@@ -190,10 +190,14 @@ suite('releases side by side', () => {
     );
     const { code, stdout } = await workers(t, 'promote', old.version);
     assert.equal(code, 0);
-    assert.match(stdout, /New operations begin on \w+; open ones stay where they are/);
+    assert.match(stdout, /New operations start on \w+; open operations stay on their version/);
     assert.equal(await endOf(await begin('ToyOperation')), 'old');
     for (const { workflowId } of lasting)
-      assert.equal(await endOf(env.client.workflow.getHandle(workflowId)), 'old', `${workflowId} lives on`);
+      assert.equal(
+        await endOf(env.client.workflow.getHandle(workflowId)),
+        'old',
+        `${workflowId} moves to the promoted version`,
+      );
     await next.stop();
     next = await release('new');
     assert.equal((await states(t))[old.version], 'current');
@@ -257,7 +261,7 @@ suite('releases side by side', () => {
     );
   });
 
-  test('drained versions beyond those that are kept are deleted, and never the current one', async (t) => {
+  test('the oldest drained versions are deleted, but never the current version', async (t) => {
     await next.stop();
     assert.deepEqual(await deleteOldVersions(env.client), []);
     await eventually(
@@ -271,7 +275,7 @@ suite('releases side by side', () => {
   });
 });
 
-test('the same code is the same version, from wherever it is built', async (t) => {
+test('the same code has the same version regardless of the build directory', async (t) => {
   const cache = mkdtempSync(join(tmpdir(), 'zonewright-bundles-'));
   t.after(() => rmSync(cache, { recursive: true }));
   const bundler = join(import.meta.dirname, '../../workers/bundle.ts');
@@ -283,13 +287,13 @@ test('the same code is the same version, from wherever it is built', async (t) =
   const elsewhere = { codePath: stdout.trim() };
   const version = versionOf(elsewhere);
   const code = readFileSync(elsewhere.codePath, 'utf8');
-  assert.ok(!code.includes('"../'), 'names of modules begin in the checkout');
-  // The map of its sources has the name of a file that is another one in each folder.
+  assert.ok(!code.includes('"../'), 'module names are relative to the checkout');
+  // The source map contains a file name that differs between directories.
   writeFileSync(elsewhere.codePath, code.replace(/(sourceMappingURL=.{100})./, '$1_'));
   assert.equal(versionOf(elsewhere), version);
 });
 
-test('a version leads when it is new, and once', () => {
+test('a version becomes current only if it is the newest and has never been current', () => {
   const [first, second] = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z'];
   const current = { version: 'a', state: 'current', createdAt: first, activeSince: first } as const;
   const fresh = { version: 'b', state: 'inactive', createdAt: second } as const;

@@ -1,4 +1,4 @@
-/** `node workers/main.ts` as people run it, and what it writes. */
+/** Runs `node workers/main.ts` as a child process and captures its log. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -6,14 +6,14 @@ import { join } from 'node:path';
 const MAIN = join(import.meta.dirname, '../../workers/main.ts');
 
 export interface RunningWorker {
-  /** All that it has written. */
+  /** Returns the log so far. */
   readonly log: () => string;
   readonly signal: (name: NodeJS.Signals) => void;
-  /** Tells it to end; returns its exit code. */
+  /** Sends SIGTERM and returns the exit code. */
   readonly stop: () => Promise<number | null>;
 }
 
-/** Returns once it polls. @throws {Error} with what it wrote when it ends before that */
+/** Starts a worker and waits until it is polling. @throws {Error} with its log if it exits first */
 export async function startWorker(
   args: readonly string[],
   env: Readonly<Record<string, string>>,

@@ -8,11 +8,11 @@ const ZONES = 50;
 const nameOf = (n: number): string => `zone${String(n).padStart(2, '0')}`;
 const keyOf = (zone: string): string => `zones/${zone}/pki/kubernetes/certificate.pem`;
 
-test('each look reads new zones and some of those that are known, and in the end sees what changed', async () => {
+test('each refresh reads all new zones and some known ones, and eventually sees every change', async () => {
   await using store = await openTestStore();
   const names = Array.from({ length: ZONES }, (_, n) => nameOf(n));
   for (const zone of names) await store.put(keyOf(zone), `first of ${zone}`);
-  await store.put('zones/gone/backups/one', 'all that a destroyed zone leaves');
+  await store.put('zones/gone/backups/one', 'the backup of a destroyed zone');
   let requests = 0;
   store.client.middlewareStack.add((next) => (args) => (requests++, next(args)), { step: 'initialize' });
   const authorities = new ZoneCaCache(store.client, BUCKET);
@@ -28,7 +28,7 @@ test('each look reads new zones and some of those that are known, and in the end
   const second = await authorities.refresh();
   assert.equal(second.get('zone99'), 'first of zone99');
   assert.ok(requests <= 22, `${requests} requests for one new zone`);
-  for (let looks = 0; looks < 2; looks++) await authorities.refresh();
+  for (let refreshes = 0; refreshes < 2; refreshes++) await authorities.refresh();
   const last = await authorities.refresh();
   assert.equal(last.get('zone03'), 'second of zone03');
   assert.equal(last.has('zone04'), false);

@@ -6,7 +6,7 @@ import { signCsr } from '../../activities/pki/sign-request.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
 import { DAY } from '../../domain/durations.ts';
 
-/** A certificate of 90 days with a new key. @param daysLeft negative for one that has expired */
+/** Issues a 90-day certificate with a new key. @param daysLeft negative for an expired certificate */
 export function proxyPair(
   authority: KeyPair,
   daysLeft: number,

@@ -1,4 +1,4 @@
-/** The proxy of the zones before a real Temporal server: the worker of a border works through it, a thief does not. */
+/** The zone proxy in front of a real Temporal server: a border's certificate gives access only to its own zone's tasks. */
 import { heartbeat } from '@temporalio/activity';
 import { Connection } from '@temporalio/client';
 import protos from '@temporalio/proto';
@@ -31,14 +31,14 @@ import { quieten } from '../workflows/frame.ts';
 import { proxyPair } from './zone-proxy-certificate.ts';
 
 const NAMESPACE = 'default';
-/** Temporal wants to know how long somebody waits for a task. */
-const soon = () => Date.now() + 30_000;
+/** Temporal requires a deadline for long polls. */
+const deadline = () => Date.now() + 30_000;
 const domainOf = (zone: string) => `${zone}.prod.example.com`;
 const key = generateKeyPairSync('rsa', { modulusLength: 2048 })
   .privateKey.export({ type: 'pkcs8', format: 'pem' })
   .toString();
 
-/** As the signer makes it for a machine of a zone. */
+/** Issues a machine's certificate as a pki worker would. */
 function certificateOf(authority: KeyPair, zone: string, role: MachineRole, id: string): string {
   const facts = { domain: domainOf(zone), role, slot: 0, instanceId: 'i-0b', privateIp: '172.16.0.4' };
   const profile = certificateProfiles({ ...facts, serviceCidr: '10.96.0.0/16' }).find((one) => one.id === id);
@@ -47,12 +47,12 @@ function certificateOf(authority: KeyPair, zone: string, role: MachineRole, id: 
   return signCsr({ csrPem, profile, authority, notBefore: new Date(), serial: newSerial() });
 }
 
-suite('the proxy of the zones', { timeout: 120_000 }, () => {
+suite('the zone proxy', { timeout: 120_000 }, () => {
   let env: TestWorkflowEnvironment;
   let store: TestStore;
   let proxy: ChildProcess;
   let port = 0;
-  let said = '';
+  let log = '';
   let context: ContextFile;
   const home = mkdtempSync(join(tmpdir(), 'zonewright-zone-proxy-'));
   const authorities = new Map<string, KeyPair>();
@@ -67,7 +67,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     const admitted = ['zone03', 'zone04'].map(
       (zone) => [zone, authorities.get(zone)!.certificatePem] as const,
     );
-    // An authority of zone05 in the folder of zone06 opens neither.
+    // The CA of zone05, stored in the folder of zone06, must give access to neither zone.
     for (const [zone, pem] of [...admitted, ['zone06', authorities.get('zone05')!.certificatePem] as const])
       await store.put(`zones/${zone}/pki/kubernetes/certificate.pem`, pem);
     createZoneProxyCertificate(home, '127.0.0.1');
@@ -89,13 +89,13 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     const ended = once(proxy, 'exit');
     const ready = new Promise<void>((resolve) => {
       proxy.stderr?.on('data', (text: Buffer) => {
-        said += String(text);
-        port = Number(/ready: port (\d+)/.exec(said)?.[1] ?? 0);
+        log += String(text);
+        port = Number(/ready: port (\d+)/.exec(log)?.[1] ?? 0);
         if (port !== 0) resolve();
       });
     });
     await Promise.race([ready, ended]);
-    assert.ok(port > 0, said);
+    assert.ok(port > 0, log);
   });
   after(async () => {
     const ended = once(proxy, 'exit');
@@ -116,16 +116,16 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
       },
     },
   });
-  const thief = (...who: Parameters<typeof access>) =>
+  const connectAs = (...who: Parameters<typeof access>) =>
     Connection.connect({ ...access(...who), connectTimeout: 5_000 });
 
-  /** An operation that waits for one activity on the queue of a zone. */
-  async function asks(zone: string, workflowId: string, heartbeatSeconds = 5): Promise<void> {
+  /** Starts a workflow that waits for one activity on the zone's task queue. */
+  async function scheduleActivity(zone: string, workflowId: string, heartbeatSeconds = 5): Promise<void> {
     const { workflowService: service } = env.client;
-    // Of its own: the end of its activity is a task, too, which nobody takes.
+    // Use a separate queue, because the activity's completion creates a workflow task that no worker takes.
     const taskQueue = { name: `operations-${workflowId}` };
     await env.client.workflow.start('Asks', { workflowId, taskQueue: taskQueue.name });
-    const { taskToken } = await env.client.withDeadline(soon(), () =>
+    const { taskToken } = await env.client.withDeadline(deadline(), () =>
       service.pollWorkflowTaskQueue({ namespace: NAMESPACE, taskQueue }),
     );
     await service.respondWorkflowTaskCompleted({
@@ -145,7 +145,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
       ],
     });
   }
-  /** Returns once its activity has ended; Temporal writes that down a moment after it has been told. */
+  /** Waits until the workflow's history shows that its activity has completed. */
   async function ended(workflowId: string): Promise<void> {
     for (;;) {
       const { events = [] } = await env.client.workflow.getHandle(workflowId).fetchHistory();
@@ -154,7 +154,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     }
   }
 
-  test('the worker of a border works through it', async () => {
+  test("lets a border's Temporal worker run activities", async () => {
     const connection = await NativeConnection.connect(access('zone03'));
     const look = async () => {
       heartbeat('half way');
@@ -166,13 +166,13 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
       taskQueue: zoneQueue('zone03'),
       activities: { look },
     });
-    await asks('zone03', 'honest');
+    await scheduleActivity('zone03', 'honest');
     await worker.runUntil(ended('honest'));
     await connection.close();
   });
 
-  test('with the certificate of a border nobody asks for anything but the tasks of its own zone', async () => {
-    const { workflowService: stolen, close } = await thief('zone04').then((connection) => ({
+  test("limits a border's certificate to the activity tasks of its own zone", async () => {
+    const { workflowService: stolen, close } = await connectAs('zone04').then((connection) => ({
       workflowService: connection.workflowService,
       close: () => connection.close(),
     }));
@@ -190,11 +190,11 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     await assert.rejects(stolen.pollWorkflowTaskQueue({ namespace, taskQueue: own }), unknown);
     await assert.rejects(stolen.respondActivityTaskCompletedById({ namespace, workflowId: 'x' }), unknown);
 
-    // A task of another zone, as Temporal names it, and as that zone was given it.
-    await asks('zone03', 'victim');
-    const connection = await thief('zone03');
+    // Try another zone's task token, both as that zone received it and as Temporal issued it.
+    await scheduleActivity('zone03', 'victim');
+    const connection = await connectAs('zone03');
     const taskQueue = { name: zoneQueue('zone03') };
-    const { taskToken } = await connection.withDeadline(soon(), () =>
+    const { taskToken } = await connection.withDeadline(deadline(), () =>
       connection.workflowService.pollActivityTaskQueue({ namespace, taskQueue }),
     );
     for (const token of [taskToken, taskToken.subarray(32), new Uint8Array()])
@@ -205,12 +205,12 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     await Promise.all([close(), connection.close()]);
   });
 
-  test('nobody comes in who is no border of a zone that there is', async () => {
-    await assert.rejects(thief('zone05'));
+  test('refuses a certificate that does not belong to a border of a known zone', async () => {
+    await assert.rejects(connectAs('zone05'));
     const worker = await Connection.lazy(access('zone03', 'worker', 'kubelet-client'));
     const taskQueue = { name: zoneQueue('zone03') };
-    const asked = worker.workflowService.pollActivityTaskQueue({ namespace: NAMESPACE, taskQueue });
-    await assert.rejects(asked, { code: 7 });
+    const poll = worker.workflowService.pollActivityTaskQueue({ namespace: NAMESPACE, taskQueue });
+    await assert.rejects(poll, { code: 7 });
     await worker.close();
   });
 
@@ -223,23 +223,23 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     });
   }
 
-  test('it reloads its certificate, a running activity still completes, and the health check notices expiry', async () => {
+  test('reloads its certificate without breaking a running activity, and its health check detects expiry', async () => {
     const { certFile, keyFile } = zoneProxyFiles(home);
     const served = async (): Promise<string> =>
       (await servedCertificate(`127.0.0.1:${port}`, 5_000)).fingerprint;
     const first = await served();
     assert.equal(healthCheck().status, 0);
-    const connection = await thief('zone03');
+    const connection = await connectAs('zone03');
 
-    // Only the certificate has been replaced so far.
+    // The certificate is replaced first, so it does not match the key yet.
     const expired = proxyPair(authorities.get('zone05')!, -1);
     writeFileSync(certFile, expired.cert);
-    await until('a warning', 30, async () => said.includes('is not the key of'), 100);
+    await until('a warning', 30, async () => log.includes('is not the key of'), 100);
     assert.equal(await served(), first);
 
-    await asks('zone03', 'running', 50);
+    await scheduleActivity('zone03', 'running', 50);
     const request = { namespace: NAMESPACE, taskQueue: { name: zoneQueue('zone03') } };
-    const { taskToken } = await connection.withDeadline(soon(), () =>
+    const { taskToken } = await connection.withDeadline(deadline(), () =>
       connection.workflowService.pollActivityTaskQueue(request),
     );
     writeFileSync(keyFile, expired.key);
@@ -254,7 +254,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
   });
 });
 
-test('a new key is accepted at once, seals tokens after a minute, and the old key stays accepted', (t) => {
+test('accepts a new token key immediately, seals with it after a minute, and still accepts the old key', (t) => {
   t.mock.timers.enable({ apis: ['Date'] });
   const identity = (key: string) => ({ certificate: Buffer.alloc(0), privateKey: Buffer.from(key) });
   const secrets = new TokenSecrets(identity('old'));

@@ -1,4 +1,4 @@
-/** Instances of services as the zone's own Prometheus finds them: real etcd and API server, and its settings in the image. */
+/** Service discovery for a zone's Prometheus, with a real etcd and API server and the image's Prometheus configuration. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,7 +31,7 @@ const endpoints = [
 ];
 
 test(
-  'Prometheus finds the instances of services by what services.yml says',
+  'Prometheus discovers the monitoring endpoints that services.yml declares',
   { timeout: 240_000 },
   async (t) => {
     const plane = await startControlPlane();
@@ -45,7 +45,7 @@ test(
     const api = connectKubernetes(plane.access.kubernetes, AbortSignal.timeout(200_000));
     await eventually(
       () => api.core.readNamespace({ name: NAMESPACE }).catch(() => undefined),
-      'the API server answers',
+      'the API server is ready',
       120_000,
     );
     const etcd = await openEtcd(plane.access.discovery);
