@@ -53,7 +53,7 @@ decisions({ type: 'PromoteZone', world, input: {} }, [
     when: 'a name belongs to another domain',
     input: { names: ['www.example.org'] },
     then: 'InvalidInput',
-    message: /"www\.example\.org" — expected "prod\.example\.com", or a name below it/,
+    message: /"www\.example\.org" — expected "prod\.example\.com" or one of its subdomains/,
     changes: [],
   },
   {

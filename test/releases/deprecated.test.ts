@@ -1,4 +1,4 @@
-/** The spellings of 0.1.0 do what they did, print a note, and are hidden from help. */
+/** The deprecated forms from 0.1.0 still work, print a note, and are hidden from help. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -246,16 +246,16 @@ suite('workflow inputs', () => {
 const APP = { name: 'app', image: 'app:1', port: 80 };
 const manifest = activeZone().manifest!;
 
-interface Circumstances {
+interface PlanOptions {
   readonly hostVolumes?: string[];
   readonly known?: readonly string[];
 }
 
-function plan(service: string, described: object, { hostVolumes, known }: Circumstances = {}): ServiceChange {
+function plan(service: string, described: object, { hostVolumes, known }: PlanOptions = {}): ServiceChange {
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const ground = zoneStateOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
-  const wish = { service, spec, options: rollOptionsSchema.parse({}) };
-  return planRequiredChange({ ...changeRequest(ground, wish, undefined), known });
+  const desired = { service, spec, options: rollOptionsSchema.parse({}) };
+  return planRequiredChange({ ...changeRequest(ground, desired, undefined), known });
 }
 
 suite('services.yml', () => {
@@ -273,7 +273,7 @@ suite('services.yml', () => {
     assert.match(stderr(), /service "idle" has neither containers nor a port, and is ignored/);
   });
 
-  test('a service with the name of machines cannot pass for them', () => {
+  test('a service that is named like a machine role cannot impersonate those machines', () => {
     const service = { containers: [APP] };
     assert.equal(plan('router', service, { known: [MACHINE_NAMES_RESERVED] }).service, 'router');
     assert.throws(() => plan('router', service, { known: [] }), /a border with a newer image/);

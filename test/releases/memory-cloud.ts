@@ -14,9 +14,9 @@ export interface MemoryCloud {
   readonly clients: Clients;
   /** The objects of the one bucket, by key. */
   readonly objects: Map<string, MemoryObject>;
-  /** What EC2 says of each instance, by id. */
+  /** The instances that EC2 describes, by id. */
   readonly instances: Map<string, { readonly privateIp: string; readonly profileName: string }>;
-  /** Each write is one second later than the last, because S3 has no finer times. */
+  /** Each write is one second later than the last, because S3 timestamps have a resolution of one second. */
   readonly put: (key: string, text: string, metadata?: MemoryObject['metadata']) => void;
 }
 

@@ -1,4 +1,4 @@
-/** A CLI sends the hash of the plan that it showed, and a worker of another release must arrive at the same one. */
+/** A CLI sends the hash of the plan that it showed, and a worker of another release must compute the same hash. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { withOldChangeFields } from '../../clients/terminal/deprecated-fields.ts';
@@ -22,19 +22,22 @@ const RELEASED = {
 
 const services = servicesSchema.parse({ web: { containers: [{ name: 'app', image: 'app:1', port: 80 }] } });
 const ground = zoneStateOf(activeZone().manifest!, {});
-const means = {
+const dependencies = {
   sources: { ground: async () => ground, services: async () => services },
 } as unknown as PlannerDependencies;
 
 function planRoll(options: object, approvedPlan?: string) {
-  const wish = { service: 'web', spec: services['web']!, options: rollOptionsSchema.parse(options) };
-  const input = { ...wish, zone: ground.zone, running: { generations: [] }, approvedPlan };
-  return planners.RollingServiceUpdate(input as never, means);
+  const desired = { service: 'web', spec: services['web']!, options: rollOptionsSchema.parse(options) };
+  const input = { ...desired, zone: ground.zone, running: { generations: [] }, approvedPlan };
+  return planners.RollingServiceUpdate(input as never, dependencies);
 }
 
 function planApply(options: object, approvedPlan?: string) {
-  const wish = { services: 'digest', options: rollOptionsSchema.parse(options), prune: false };
-  return planners.ApplyServices({ ...wish, zone: ground.zone, running: {}, approvedPlan } as never, means);
+  const desired = { services: 'digest', options: rollOptionsSchema.parse(options), prune: false };
+  return planners.ApplyServices(
+    { ...desired, zone: ground.zone, running: {}, approvedPlan } as never,
+    dependencies,
+  );
 }
 
 const hashes = async (options: object, approved?: { roll: string; apply: string }) => ({

@@ -135,13 +135,13 @@ async function createZone(
   { clients }: MemoryCloud,
   creation: RecordedRun,
 ): Promise<Pick<Recording, 'bucket' | 'manifest'>> {
-  const acts = manifestMutations(clients, { dns: undefined as never });
-  const opening = creation.inputOf<Parameters<(typeof acts)['manifest.open']>[0]>('manifest.open');
+  const mutations = manifestMutations(clients, { dns: undefined as never });
+  const opening = creation.inputOf<Parameters<(typeof mutations)['manifest.open']>[0]>('manifest.open');
   const [spec, facts] = [existingZoneSpecSchema.parse(opening.spec), zoneFactsSchema.parse(opening.facts)];
   const { text } = splitPlan(planZone(spec, facts, nodeUserData), opening);
   await planStore(clients.s3, opening.bucket).write(planKey(opening.operation), text, signal);
-  await acts['manifest.open']({ ...opening, spec, facts });
-  for (const input of creation.inputsOf<never>('manifest.note')) await acts['manifest.note'](input);
+  await mutations['manifest.open']({ ...opening, spec, facts });
+  for (const input of creation.inputsOf<never>('manifest.note')) await mutations['manifest.note'](input);
   const { manifest } = await mustReadManifest(clients.s3, opening, signal);
   return { bucket: opening.bucket, manifest };
 }

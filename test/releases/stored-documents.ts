@@ -1,4 +1,4 @@
-/** Which schema reads which sample. */
+/** Maps each stored sample to the schema that reads it. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { z } from 'zod';

@@ -55,7 +55,7 @@ const WITHOUT_SCHEMA =
 const manifestIn = (samples: Samples): ZoneManifest =>
   readStored(zoneManifestSchema, samples.get(`store/zones/${zone}/manifest.json`) ?? '', 'the manifest');
 
-/** A store with the samples, in which every request has been answered. */
+/** A store with the samples, in which each certificate is newer than its signing request. */
 function cloudWith(samples: Samples): MemoryCloud {
   const cloud = memoryCloud();
   const isAnswer = (path: string): number => Number(path.endsWith('/certificates.json'));
@@ -99,10 +99,13 @@ for (const release of releases) {
         const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(text), ...fields });
         const read = readStored(schema, changed({ later: [1] }), path);
         assert.deepEqual(isDocument(read) && read['later'], [1], path);
-        const says = (words: string) => (error: Error) =>
+        const errorWith = (words: string) => (error: Error) =>
           error.message.includes(path) && error.message.includes(words);
-        assert.throws(() => readStored(schema, changed({ format: 99 }), path), says('upgrade zonewright'));
-        assert.throws(() => readStored(schema, text.slice(0, -1), path), says('expected JSON'));
+        assert.throws(
+          () => readStored(schema, changed({ format: 99 }), path),
+          errorWith('upgrade zonewright'),
+        );
+        assert.throws(() => readStored(schema, text.slice(0, -1), path), errorWith('expected JSON'));
       }
     });
 
@@ -226,12 +229,12 @@ for (const release of releases) {
 
     test('the certificates of its machines match their plans, and can be removed', async () => {
       const { cloud, machines } = withMachines(samples);
-      const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: 0 });
+      const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: 0 });
       for (const { plan, owner, key } of machines) {
         const context = { owner, signal } as HandlerContext;
-        const [found] = await effect.describe(plan, context);
+        const [found] = await handler.describe(plan, context);
         assert.deepEqual(found?.mismatch, []);
-        await effect.remove(found.ref, plan, context);
+        await handler.remove(found.ref, plan, context);
         assert.equal(cloud.objects.has(key), false);
       }
     });
@@ -289,7 +292,7 @@ describe('what this checkout stores', () => {
       }
     });
 
-  test('the first signing waits for no request that a machine of 0.2.0 does not make', () => {
+  test('the first signing requires only the requests that a machine of 0.2.0 makes', () => {
     const profiles = (all: Samples): Set<string> =>
       new Set([...all.keys()].filter((path) => path.includes('/csr/')).map((path) => basename(path)));
     assert.deepEqual(profiles(samples), profiles(readSamples(folderOf('0.2.0'))));
@@ -320,7 +323,7 @@ async function planServices(
 }
 
 interface SampleMachine {
-  /** Of its certificates in the store. */
+  /** The store key of its certificates. */
   readonly key: string;
   readonly plan: z.output<typeof machineCertificates.plan>;
   readonly owner: HandlerContext['owner'];

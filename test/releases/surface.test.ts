@@ -30,7 +30,7 @@ function samplesOf(release: string, pattern: string): string[] {
 
 /** Sample files that are refused because what they did was unsafe. The refusal must name the setting that allows it. */
 const REFUSED_FILES: Readonly<Record<string, RegExp>> = {
-  '0.1.0/files/context/docker-compose.yaml': /"temporal\.plaintext: true" allows it/,
+  '0.1.0/files/context/docker-compose.yaml': /"temporal\.plaintext: true" allows connecting without TLS/,
 };
 
 test('every release in the changelog has samples', () => {
@@ -40,7 +40,7 @@ test('every release in the changelog has samples', () => {
 });
 
 for (const section of Object.keys(SECTIONS) as Section[]) {
-  test(`nothing of ${section}.txt has gone since any release`, async () => {
+  test(`every line of each release's ${section}.txt is still supported`, async () => {
     const current = await SECTIONS[section](ROOT);
     for (const release of releases) {
       const breaks = breaksBetween(read(`${release}/${section}.txt`).trimEnd().split('\n'), current);
@@ -73,7 +73,7 @@ for (const release of releases) {
       }
     });
 
-    test('commands still print its JSON fields, and exit as it did', async (t) => {
+    test('commands still print its JSON fields and use its exit codes', async (t) => {
       const env = exampleUser(freshPerson(t).folder);
       for (const path of samplesOf(release, 'outputs/*.json')) {
         const { args, exitCode, document } = JSON.parse(read(path)) as OutputSample;
@@ -105,7 +105,7 @@ test('a release cannot be recorded before its histories', async (t) => {
   assert.deepEqual(readdirSync(folder), []);
 });
 
-test('npm run record-release runs the recorder, here for a version without histories or one that is recorded', (t) => {
+test('npm run record-release refuses a version that has no histories or is already recorded', (t) => {
   if (existsSync(join(ROOT, 'test/fixtures/histories', RELEASE)) && !releases.includes(RELEASE))
     return t.skip('it would record this release');
   const { status, stderr } = spawnSync('npm', ['run', '--silent', 'record-release'], {

@@ -1,4 +1,4 @@
-/** One unreadable document is named, hides no other, and never causes a deletion. */
+/** An unreadable document is reported by name, does not hide other documents, and never causes a deletion. */
 import assert from 'node:assert/strict';
 import { basename, dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -129,7 +129,7 @@ test('an unreadable operation record is named, and the others are listed', async
   await assert.rejects(findRecord(cloud.clients, bucket, 'broken'), /expected JSON/);
 });
 
-test('clean-up removes nothing of an operation whose record is unreadable', async () => {
+test('clean-up deletes no resource of an operation whose record is unreadable', async () => {
   const { clients, put } = memoryCloud();
   const isRemovedWith = async (text: string): Promise<boolean> => {
     put('operations/bake.12345678/1.json', text);
@@ -219,8 +219,8 @@ test('fields of a newer release survive when a document is changed', async () =>
   for (const key of keys) amend(cloud, key, { later: true });
   const before = new Map(cloud.objects);
   await new MockActivityEnvironment().run(async () => {
-    const acts = manifestMutations(clients, { dns: undefined as never });
-    await acts['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
+    const mutations = manifestMutations(clients, { dns: undefined as never });
+    await mutations['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
     await changeRetention(s3BackupStore(clients.s3, bucket, signal), zone, (record) =>
       withRules(record, { last: 9 }),
     );

@@ -11,7 +11,7 @@ const root = join(import.meta.dirname, '../..');
 const folder = join(root, 'test/fixtures/histories');
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
 
-/** The release that this code will be, or is. */
+/** The version in `package.json`. */
 export const PRESENT = version;
 
 /** A recorded history. */
@@ -21,12 +21,12 @@ export interface Recorded {
   /** `ToyZone-rolled-back`: workflow type and what happened. */
   readonly name: string;
   readonly type: string;
-  /** An operation's own name, by which signals to it are told from those to others. */
+  /** Needed in replay to tell signals to this workflow from signals to others. */
   readonly workflowId: string;
   /** Tells the runs of one workflow apart. */
   readonly runId: string;
   readonly json: unknown;
-  /** As the worker wants it. */
+  /** The decoded history, for the replay worker. */
   readonly history: protos.temporal.api.history.v1.History;
 }
 
@@ -50,8 +50,8 @@ export const recordedHistories = (): Recorded[] =>
     });
 
 /**
- * The same operation as it was half way: what a worker finds when it comes while the operation is open. It ends where the
- * server has asked for a workflow task that nobody has taken.
+ * The first half of a history, which is what a new worker finds for a running operation. It ends with a workflow
+ * task that is scheduled but not started.
  */
 export function halfOf(recorded: Recorded): Recorded {
   const { events } = recorded.history;
@@ -62,7 +62,7 @@ export function halfOf(recorded: Recorded): Recorded {
   return { ...recorded, history: History.fromObject({ events: events.slice(0, end + 1) }) };
 }
 
-/** The same operation, had it been started in a trace. */
+/** The same history with a trace header on its start event. */
 export function inTrace(recorded: Recorded): Recorded {
   const history = History.fromObject(recorded.json as object);
   const started = history.events[0]?.workflowExecutionStartedEventAttributes;
@@ -81,9 +81,9 @@ export function mustBeUnreleased(release: string = PRESENT): void {
 }
 
 /**
- * Writes the history of an operation as `<name>.json`, one event a line, without what tells about the computer.
+ * Writes the history of an operation to `<name>.json`, one event per line, without host-specific details.
  *
- * @throws {Error} when this version has been released: what it has recorded stays as it is
+ * @throws {Error} if this version has been released, because its histories must not change
  */
 export async function recordHistory(name: string, handle: WorkflowHandle): Promise<string> {
   mustBeUnreleased();

@@ -1,4 +1,4 @@
-/** Keepers of zones: one that leaves its line to the next run, and one whose holder was lost. */
+/** Records two lock managers: one that continues as new with a queue, and one whose lock holder is terminated. */
 import { WorkflowContinuedAsNewError } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { keeperId } from '../../domain/lock/leases.ts';

@@ -1,4 +1,4 @@
-/** Operations of the product, each to its end in a sandbox of their own, by the commands that a person would type. */
+/** Records every operation of the product by running CLI commands in a sandbox. */
 import type { Client, WorkflowExecutionInfo, WorkflowHandle } from '@temporalio/client';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ import { good, json, PERSON, root } from '../system/person.ts';
 import { plantNetwork } from '../system/planted.ts';
 import { recordHistory } from './histories.ts';
 
-/** So few events that a zone's keeper goes on as a new run several times within this zone's life. */
+/** A history limit low enough that the lock manager continues as new several times during the recording. */
 const KEEPER_EVENTS = 60;
 
 const ZONE_FILE = join(root, 'examples/zone.yaml');
@@ -56,16 +56,16 @@ export async function recordProduct(): Promise<void> {
         );
         await good('zone', 'wipe', zone, '--yes');
       } finally {
-        // What ended well is recorded, whatever came after it.
+        // Record the operations that succeeded, even if a later one failed.
         missing = await recordEnds(client);
       }
-      if (missing.length > 0) throw new Error(`Cannot record ${missing.join(', ')}: none has ended well`);
+      if (missing.length > 0) throw new Error(`Cannot record ${missing.join(', ')}: no run succeeded`);
       await recordKeeper(client, zone);
     });
   });
 }
 
-/** The zone's file with a worker more. */
+/** The example zone file with one more worker. */
 function largerFile(): string {
   const text = readFileSync(ZONE_FILE, 'utf8')
     .replace('recipe: ', `recipe: ${join(root, 'examples')}/`)
@@ -82,7 +82,7 @@ function renamedRecipe(): string {
   return folder;
 }
 
-/** It asks for its approval, and is given up while its machine boots: a question, an abort and its undo in one. */
+/** Approves a join and aborts it while its machine boots, so one history has a question, an abort and a rollback. */
 async function abortJoin(client: Client, zone: string): Promise<void> {
   const { operation } = await json<{ operation: string }>('node', 'join', zone, '--ask', '--detach');
   const handle = client.workflow.getHandle(operation);
@@ -97,11 +97,11 @@ async function abortJoin(client: Client, zone: string): Promise<void> {
   console.log(await recordHistory('NodeJoin-aborted', handle));
 }
 
-async function until(look: () => Promise<boolean>): Promise<void> {
-  while (!(await look())) await sleep(500);
+async function until(condition: () => Promise<boolean>): Promise<void> {
+  while (!(await condition())) await sleep(500);
 }
 
-/** The latest of each operation that ended well. @returns operations of which none has */
+/** Records the latest successful run of each operation, and returns the types that have none. */
 async function recordEnds(client: Client): Promise<readonly string[]> {
   const missing: string[] = [];
   for (const type of Object.keys(operations)) {
@@ -113,7 +113,7 @@ async function recordEnds(client: Client): Promise<readonly string[]> {
   return missing;
 }
 
-/** Its first run, which left what it knew to the next one, and its last. */
+/** Records the first run of the lock manager, which continued as new, and the last one. */
 async function recordKeeper(client: Client, zone: string): Promise<void> {
   const runs = await runsOf(client, `WorkflowId = '${keeperId(zone)}'`);
   const [last, first] = [runs[0], runs.at(-1)];
@@ -123,7 +123,7 @@ async function recordKeeper(client: Client, zone: string): Promise<void> {
   console.log(await recordHistory('ZoneKeeper-last', last));
 }
 
-/** The latest first. */
+/** The matching runs, latest first. */
 async function runsOf(client: Client, query: string): Promise<WorkflowHandle[]> {
   const found: WorkflowExecutionInfo[] = [];
   for await (const run of client.workflow.list({ query })) found.push(run);

@@ -1,8 +1,8 @@
 /**
- * Records the histories that replay must still understand, for the version in `package.json`.
+ * Records the histories for the replay tests, under the version in `package.json`.
  *
  *     node test/replay/record.ts            everything: toy operations, then those of the product in a sandbox; root, 20 minutes
- *     node test/replay/record.ts toys       toy operations and keepers only
+ *     node test/replay/record.ts toys       toy operations and lock managers only
  *     node test/replay/record.ts services   operations on services only, without machines
  */
 import { mustBeUnreleased } from './histories.ts';
@@ -11,17 +11,17 @@ import { recordProduct } from './product-scenes.ts';
 import { recordServices } from './service-scenes.ts';
 import { recordToys } from './toy-scenes.ts';
 
-const recordFrame = async () => {
+const recordRuntime = async () => {
   await recordToys();
   await recordKeepers();
 };
 const recordAll = async () => {
-  await recordFrame();
+  await recordRuntime();
   await recordProduct();
 };
 
 const parts: Readonly<Record<string, () => Promise<void>>> = {
-  toys: recordFrame,
+  toys: recordRuntime,
   services: recordServices,
 };
 mustBeUnreleased();

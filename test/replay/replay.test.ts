@@ -19,14 +19,14 @@ before(() => {
   });
 });
 
-/** What replaying each history ended with. */
+/** Replays the histories, and returns the error of each by name. */
 async function replayed(
   workflowBundle: { readonly codePath: string },
   histories: readonly Recorded[],
 ): Promise<ReadonlyMap<string, Error | undefined>> {
   const errors = new Map<string, Error | undefined>();
   const names = new Map(histories.map(({ runId, release, name }) => [runId, `${release}/${name}`]));
-  assert.equal(names.size, histories.length, 'each history is of another run');
+  assert.equal(names.size, histories.length, 'each history must be from a different run');
   for await (const { runId, error } of Worker.runReplayHistories({ workflowBundle }, histories)) {
     errors.set(names.get(runId) ?? runId, error);
   }
@@ -42,10 +42,10 @@ function assertReplayed(
     histories.map(({ release, name }) => `${release}/${name}`).toSorted(),
   );
   const broken = [...errors].filter(([, error]) => error !== undefined);
-  assert.deepEqual(broken, [], 'operations that are open could not go on; put the change behind patched()');
+  assert.deepEqual(broken, [], 'running operations would break; put the change behind patched()');
 }
 
-test('recorded toy operations replay: every way to end, and those in between', async () => {
+test('recorded toy operations replay, for every outcome', async () => {
   const ends = ['done', 'approved', 'rolled-back', 'kept', 'waited', 'machine-failed', 'paused-and-aborted'];
   const names = new Set(toys.map(({ name }) => name));
   assert.deepEqual([...names].toSorted(), ends.map((end) => `ToyZone-${end}`).toSorted());
@@ -65,12 +65,12 @@ test(
   },
 );
 
-test('operations that were caught half way replay', async () => {
+test('toy histories that end halfway replay', async () => {
   const halves = toys.map(halfOf);
   assertReplayed(await replayed(await toyBundle(), halves), halves);
 });
 
-test('a changed order of steps is noticed in every history that it could break, also half way', async () => {
+test('a changed step order fails the replay of every toy history, whole or halved', async () => {
   const bundle = await toyBundle('test/replay/toys-reordered.ts');
   for (const histories of [toys, toys.map(halfOf)]) {
     const errors = await replayed(bundle, histories);
@@ -85,12 +85,12 @@ test('the recorder refuses to record over a release', () => {
   assert.doesNotThrow(() => mustBeUnreleased('0.2.999'));
 });
 
-test('no recorded history holds a secret', () => {
+test('no recorded history contains a secret', () => {
   assert.ok(recorded.length > 0);
   for (const { name, json } of recorded) assert.deepEqual(secretsIn(json), [], name);
 });
 
-test('a secret in a payload, a failure or a memo would be found', () => {
+test('the secret scan finds secrets in payloads, failures and memos', () => {
   const key = ['-----BEGIN', 'EC PRIVATE KEY-----\nMHcCAQEE'].join(' ');
   const access = ['AKIA', 'IOSFODNN7EXAMPLE'].join('');
   const token = ['abcdef', '0123456789abcdef'].join('.');
@@ -113,7 +113,7 @@ test('a secret in a payload, a failure or a memo would be found', () => {
   ]);
 });
 
-test('recorded histories say nothing about the computer that they were made on', () => {
+test('recorded histories contain no host names or local paths', () => {
   assert.ok(recorded.length > 0);
   for (const { name, json } of recorded) {
     assert.doesNotMatch(JSON.stringify(json), /"(?:stackTrace|identity)"|"name":"\d+@|file:\/\/\//, name);

@@ -1,4 +1,4 @@
-/** What must never be in a history, by name. */
+/** Patterns of secrets that must never appear in a history. */
 const SECRETS: Readonly<Record<string, RegExp>> = {
   'private key': /-----BEGIN (?:[A-Z]+ )*PRIVATE KEY-----/,
   'AWS access key': /\b(?:AKIA|ASIA)[A-Z0-9]{16}\b/,
@@ -7,7 +7,7 @@ const SECRETS: Readonly<Record<string, RegExp>> = {
   'bootstrap token': /\b[a-z0-9]{6}\.[a-z0-9]{16}\b/,
 };
 
-/** Kinds of secrets in a history's JSON and where they are; payloads are looked into. */
+/** Returns the kind and location of each secret in a history's JSON, including its decoded payloads. */
 export function secretsIn(value: unknown, path = ''): string[] {
   if (typeof value === 'string') {
     const texts = path.endsWith('.data') ? [value, Buffer.from(value, 'base64').toString()] : [value];

@@ -1,4 +1,4 @@
-/** Operations on services, in a zone without machines: they need nothing else of it. */
+/** Records the service operations, which need only a zone without machines. */
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';

@@ -1,4 +1,4 @@
-/** Toy operations in every way to end, and what may happen on the way: a question, a retry, a pause, an abort. */
+/** Records toy operations for every outcome, including questions, retries, pauses and aborts. */
 import { control, asked, Frame, untilStep, type Run } from '../workflows/frame.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';

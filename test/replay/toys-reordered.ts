@@ -1,4 +1,4 @@
-/** A changed toy operation: the same steps begun in another order, which no open history may meet. */
+/** `ToyZone` with its steps started in a different order, which must break replay. */
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { applyPlan } from '../../workflows/runtime/steps.ts';
 import { toyRow } from '../workflows/toys-row.ts';

@@ -1,4 +1,7 @@
-/** A node whose pods are servers in this process: each is well a moment after it came, and dies at once when told to end. */
+/**
+ * A simulated kubelet whose pods are HTTP servers in this process. They become ready after a delay and stop at
+ * once.
+ */
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
@@ -7,20 +10,20 @@ import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud
 import { keepWatching } from '../../activities/service/watch-changes.ts';
 import type { KubernetesApi } from '../../agents/host/kubernetes.ts';
 
-/** From when a pod is bound to its node until its containers are ready. */
+/** The delay between binding a pod to the node and its containers becoming ready. */
 export const READY_MS = 500;
 
 export interface HollowNode {
   readonly node: string;
-  /** Addresses of its pods, which this computer answers at. */
+  /** The address range of its pods, which must be local to this machine. */
   readonly podCidr: string;
   readonly access: KubernetesAccess;
-  /** As the presence agent uses it: two write to the status of a pod, each its own conditions. */
+  /** Patches pod status as the registration agent does, so that each writer changes only its own conditions. */
   readonly api: KubernetesApi;
   readonly signal: AbortSignal;
 }
 
-/** It goes by what a watch tells, as kubelets do: a list for each change would cost more than all that is measured. */
+/** Follows a watch, like a real kubelet. Listing pods on each change would distort the measurements. */
 export async function runHollowKubelet(options: HollowNode): Promise<void> {
   const { node, api, signal } = options;
   const kubelet = new HollowKubelet(options);
@@ -28,7 +31,7 @@ export async function runHollowKubelet(options: HollowNode): Promise<void> {
   await keepWatching(signal, async () => {
     for await (const event of api.watch(`/api/v1/pods?watch=1&fieldSelector=spec.nodeName=${node}`, signal)) {
       const { type, object } = event as { type: string; object: V1Pod };
-      if (type === 'ADDED' || type === 'MODIFIED') kubelet.keep(object).catch(report);
+      if (type === 'ADDED' || type === 'MODIFIED') kubelet.sync(object).catch(report);
     }
   });
   kubelet.stop();
@@ -39,7 +42,7 @@ const isTrue = ({ status }: V1Pod, type: string): boolean =>
 
 class HollowKubelet {
   readonly #options: HollowNode;
-  /** By uid of their pods. */
+  /** By pod uid. */
   readonly #instances = new Map<string, Server>();
   #last = 1;
 
@@ -51,7 +54,7 @@ class HollowKubelet {
     for (const server of this.#instances.values()) end(server);
   }
 
-  async keep(pod: V1Pod): Promise<void> {
+  async sync(pod: V1Pod): Promise<void> {
     const { uid = '', deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata ?? {};
     const server = this.#instances.get(uid);
     if (deletionTimestamp !== undefined) {
@@ -63,13 +66,13 @@ class HollowKubelet {
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
       await undefinedIf404(core.deleteNamespacedPod({ name, namespace: 'default', body }));
     } else if (server === undefined) {
-      const made = createServer((_, response) => response.end(`${pod.spec?.containers[0]?.image}\n`));
-      this.#instances.set(uid, made);
-      setTimeout(() => void this.#begin(pod, made).catch(() => undefined), READY_MS);
+      const created = createServer((_, response) => response.end(`${pod.spec?.containers[0]?.image}\n`));
+      this.#instances.set(uid, created);
+      setTimeout(() => void this.#begin(pod, created).catch(() => undefined), READY_MS);
     } else if (isTrue(pod, 'ContainersReady')) {
       const gates = pod.spec?.readinessGates ?? [];
       const isReady = gates.every(({ conditionType }) => isTrue(pod, conditionType));
-      if (isReady !== isTrue(pod, 'Ready')) await this.#say(pod, { Ready: isReady });
+      if (isReady !== isTrue(pod, 'Ready')) await this.#setConditions(pod, { Ready: isReady });
     }
   }
 
@@ -79,17 +82,25 @@ class HollowKubelet {
     const port = pod.spec?.containers[0]?.ports?.[0]?.containerPort;
     await once(server.listen(port, podIP), 'listening');
     const status = { phase: 'Running', podIP, podIPs: [{ ip: podIP }] };
-    await this.#say(pod, { ContainersReady: true, Ready: !pod.spec?.readinessGates?.length }, status);
+    await this.#setConditions(
+      pod,
+      { ContainersReady: true, Ready: !pod.spec?.readinessGates?.length },
+      status,
+    );
   }
 
-  /** None that was in use a moment ago. */
+  /** Cycles through the range, so that a recently used address is not reused. */
   #nextAddress(): string {
     this.#last = (this.#last + 1) % 60_000;
     const at = this.#last + 2;
     return this.#options.podCidr.replace(/\.0\.0\/16$/, `.${Math.floor(at / 250)}.${(at % 250) + 1}`);
   }
 
-  #say({ metadata }: V1Pod, are: Readonly<Record<string, boolean>>, more: object = {}): Promise<void> {
+  #setConditions(
+    { metadata }: V1Pod,
+    are: Readonly<Record<string, boolean>>,
+    more: object = {},
+  ): Promise<void> {
     const conditions = Object.entries(are).map(([type, is]) => ({ type, status: is ? 'True' : 'False' }));
     const path = `/api/v1/namespaces/default/pods/${metadata?.name}/status`;
     const body = { metadata: { uid: metadata?.uid }, status: { ...more, conditions } };

@@ -1,6 +1,6 @@
 /**
- * A zone on one computer without machines: API server, controllers, scheduler, both etcds, presence, projector, router and
- * HAProxy are the real ones. Only its kubelets are played: see `hollow-kubelet.ts`.
+ * A zone on one machine, without VMs. The API server, controllers, scheduler, both etcd clusters, registration
+ * agents, projector, router and HAProxy are real. Only the kubelets are simulated: see `hollow-kubelet.ts`.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,9 +24,9 @@ import { apiIsThere } from './model.ts';
 
 const NAMES = Object.keys(WORKERS) as WorkerName[];
 const CONTROLLERS = ['statefulset', 'deployment', 'replicaset', 'endpointslice', 'garbage-collector'];
-/** As on directors. */
+/** The same API rate limits as on directors. */
 const RATE = ['--kube-api-qps=100', '--kube-api-burst=200'];
-/** Of addresses that this computer answers at, each with room for thousands of instances. */
+/** Pod address ranges that are local to this machine, each large enough for thousands of instances. */
 type PodRanges = Readonly<Record<WorkerName, `${string}.0.0/16`>>;
 const ON_LOOPBACK: PodRanges = { a: '127.16.0.0/16', b: '127.17.0.0/16' };
 
@@ -38,7 +38,7 @@ export class HollowZone implements TestZone {
     availabilityZone: `az-${slot}`,
   }));
   readonly access: ServicesAccess;
-  /** Where requests come in. */
+  /** The entry point for requests. */
   readonly border: TestBorder;
   readonly #podRanges: PodRanges;
   readonly #plane: ControlPlane;
@@ -61,7 +61,7 @@ export class HollowZone implements TestZone {
     this.access = access;
   }
 
-  /** @param podRanges others than those of the loopback device, which no Service leads to */
+  /** @param podRanges default: loopback ranges, which cannot be the endpoints of a Kubernetes Service */
   static async make(podRanges = ON_LOOPBACK): Promise<HollowZone> {
     const [plane, discovery] = await Promise.all([startControlPlane(), TestDiscovery.start()]);
     const { runner, border, a, b } = await discovery.members();
@@ -113,12 +113,12 @@ export class HollowZone implements TestZone {
     await this.#plane.stop();
   }
 
-  /** Of an administrator. */
+  /** The path of an administrator's kubeconfig. */
   get kubeconfig(): string {
     return join(this.#discovery.folder, 'kubeconfig');
   }
 
-  /** Starts one more program of the zone, which ends with it. */
+  /** Starts another process, which is stopped with the zone. */
   async run(tool: ToolName, args: readonly string[]): Promise<void> {
     const stdio = process.env['HOLLOW_LOG'] ? 'inherit' : 'ignore';
     this.#children.push(spawn(await obtain(tool), [...args], { stdio }));
@@ -138,20 +138,20 @@ export class HollowZone implements TestZone {
     writeFileSync(this.kubeconfig, JSON.stringify(document));
   }
 
-  /** As its kubelet registers a node, and its admission lets it in. */
+  /** Registers a node as its kubelet would, and removes its taints as admission would. */
   async #join(name: WorkerName, slot: number): Promise<void> {
     const { core } = connectKubernetes(this.access.kubernetes, this.#stopping.signal);
     const node = nodeOf(name);
     const labels = { 'kubernetes.io/hostname': node, 'zonewright.dev/slot': String(slot) };
     await core.createNode({ body: { metadata: { name: node, labels } } });
-    const room = { cpu: '100', memory: '100Gi', pods: '1000' };
+    const capacity = { cpu: '100', memory: '100Gi', pods: '1000' };
     const conditions = [{ type: 'Ready', status: 'True' }];
     await core.patchNodeStatus({
       name: node,
       body: {
         status: {
-          capacity: room,
-          allocatable: room,
+          capacity,
+          allocatable: capacity,
           conditions,
           addresses: [{ type: 'InternalIP', address: '127.0.0.1' }],
         },

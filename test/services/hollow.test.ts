@@ -1,4 +1,4 @@
-/** Rolls among real controllers, scheduler, agents and HAProxy, while requests come in. */
+/** Rolls under load, with real controllers, scheduler, agents and HAProxy. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
@@ -35,7 +35,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
     return (await handle.result()) as RollResult;
   };
 
-  test('no request is lost, and the new ones answer at the end', async () => {
+  test('a roll loses no request, and the new version serves afterwards', async () => {
     await roll('web:1');
     const url = `http://127.0.0.1:${lab.zone.border.httpPort}/`;
     const host = `web.${lab.ground.domain}`;
@@ -44,7 +44,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
     const router = async () => (await lab.zone.border.process.loaded()).current?.pid;
     const before = await router();
     const { instances, stopped } = await roll('web:2');
-    assert.equal(await router(), before, 'it was not reloaded');
+    assert.equal(await router(), before, 'HAProxy must not be reloaded');
     assert.deepEqual([instances, stopped], ['web@5…8', 'web@1…4']);
     assert.equal(await (await fetch(`${url}web`)).text(), 'web:2\n');
     for (const { failed, errors, answers } of await Promise.all(loads.map((load) => load.stop()))) {
@@ -53,7 +53,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
     }
   });
 
-  test('host groups follow where a service is placed', async (t) => {
+  test('host groups follow the placement of a service', async (t) => {
     const { access } = lab.zone;
     const cluster = connectKubernetes(access.kubernetes, t.signal);
     void syncHostGroups(access, t.signal, (error) => t.diagnostic(String(error)));

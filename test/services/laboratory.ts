@@ -1,4 +1,4 @@
-/** The real workflows and the real activities on services, in a zone without machines. */
+/** Runs the real service workflows and activities against a zone without machines. */
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
@@ -27,7 +27,7 @@ import { keptPlans } from '../workflows/kept-plans.ts';
 export const ZONE = 'zone03';
 type AnyActivity = (input: never) => Promise<unknown>;
 
-/** What the operations work on. */
+/** The zone that the operations run against. */
 export interface TestZone {
   readonly access: ServicesAccess;
   readonly workers: readonly WorkerNode[];
@@ -35,7 +35,7 @@ export interface TestZone {
   stop(): Promise<void>;
 }
 
-/** Services are rolled side by side here, so the keeper lets everybody in. */
+/** Every operation is granted this fence, because the tests roll services concurrently. */
 const FENCE = { zone: ZONE, epoch: 1, number: 1, operation: 'all' };
 
 const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
@@ -49,9 +49,9 @@ const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
 export class Laboratory<Z extends TestZone> {
   readonly zone: Z;
   readonly recorded: Record<string, RecordedService> = {};
-  /** Services that were sent, by their hash. */
+  /** Uploaded services files, by digest. */
   readonly sent: Record<string, ServicesSpec> = {};
-  /** Called before each activity on the zone, which waits for it: an operation stands still there. */
+  /** A hook that is awaited before each in-cluster activity, so that a test can act at that point. */
   meanwhile: (activity: string) => Promise<void> = async () => undefined;
   readonly #env: TestWorkflowEnvironment;
   #workers: readonly Worker[] = [];
@@ -62,7 +62,7 @@ export class Laboratory<Z extends TestZone> {
     this.zone = zone;
   }
 
-  /** Starts the zone, too; `close` stops both. */
+  /** Also starts the zone. `close` stops both. */
   static async open<Z extends TestZone>(zone: Z): Promise<Laboratory<Z>> {
     const [env, bundle] = await Promise.all([realServer(), workflowBundle(), zone.start()]);
     const lab = new Laboratory(env, zone);
@@ -74,7 +74,7 @@ export class Laboratory<Z extends TestZone> {
     return this.#env.client;
   }
 
-  /** What plans about services need to know. */
+  /** The zone state that service plans are computed from. */
   get ground(): ZoneState {
     return {
       zone: ZONE,
@@ -118,14 +118,14 @@ export class Laboratory<Z extends TestZone> {
     });
   }
 
-  /** Changes a service as somebody does who has seen the plan. */
+  /** Starts a change of one service, with its plan already approved. */
   change(wish: DesiredService): Promise<WorkflowHandle> {
     const { service } = wish;
     const { hash } = planRequiredChange(changeRequest(this.ground, wish, this.recorded[service]));
     return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
   }
 
-  /** Brings all services to what a file says, as somebody does who has seen the plan. */
+  /** Starts applying a services file, with the plan already approved. */
   apply(services: ServicesSpec, options: RollOptions, prune = false): Promise<WorkflowHandle> {
     const { ground } = this;
     const { hash } = planApply({ ground, services, running: this.recorded, options, prune });
@@ -154,11 +154,11 @@ export class Laboratory<Z extends TestZone> {
   /** The zone store, in memory. */
   #storeActivities(): Record<string, AnyActivity> {
     const { recorded, sent } = this;
-    const nobody = () => Promise.reject(new Error('Plans of services need none of these'));
+    const unused = () => Promise.reject(new Error('Plans of services need none of these'));
     const sources = {
-      manifest: nobody,
-      backup: nobody,
-      recordSets: nobody,
+      manifest: unused,
+      backup: unused,
+      recordSets: unused,
       ground: async () => this.ground,
       services: async (digest: string) => sent[digest] ?? {},
     };

@@ -1,6 +1,6 @@
 /**
- * A zone whose API server and etcd are real and whose controllers, nodes, projector and router are not: a loop plays
- * them, late and one after the other, and notes every moment in which a request could have been lost.
+ * A zone with a real API server and etcd. A loop simulates its controllers, nodes, projector and router with
+ * delays, and records every moment at which a request could have been lost.
  */
 import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { Etcd3 } from 'etcd3';
@@ -33,7 +33,7 @@ const BORDER = 'i-0b0';
 
 type Hosts = ReadonlyMap<string, string>;
 
-/** A process of the router: it sends requests to its hosts until it has ended. */
+/** An HAProxy process. It sends requests to its hosts until it exits. */
 interface Process {
   readonly revision: number;
   /** Uid of the pod by `service/number`. */
@@ -44,23 +44,23 @@ interface Process {
 
 export class ModelZone implements TestZone {
   readonly workers = someWorkers(3);
-  /** Requests that could have been lost, in words. */
+  /** Descriptions of the moments at which a request could have been lost. */
   readonly losses: string[] = [];
-  /** Fewest instances that the router's newest process knew of, by service, since it first knew one. */
+  /** By service: the lowest number of instances in the router's newest process, since it first had one. */
   readonly fewest = new Map<string, number>();
-  /** How often all of it has been played. */
+  /** The number of completed iterations of the loop. */
   rounds = 0;
-  /** Services whose presence is lost. */
+  /** Services that have lost all their registrations. */
   readonly silent = new Set<string>();
-  /** True for pods that never get well. */
+  /** Selects the pods that never become ready. */
   isBad: (pod: V1Pod) => boolean = () => false;
-  /** Answers for every instance. */
+  /** Accepts connections on behalf of every instance. */
   readonly #server = createServer((socket) => socket.end());
   #plane: ControlPlane | undefined;
   readonly #processes: Process[] = [];
   #pending: { readonly revision: number; readonly hosts: Hosts; readonly at: number }[] = [];
-  /** What the projector has written below `/services/`, and whose pods these are. */
-  #told: ReadonlyMap<string, string> = new Map();
+  /** The keys that the projector has written under `/services/`, and the pods that they refer to. */
+  #projected: ReadonlyMap<string, string> = new Map();
   #hosts: Hosts = new Map();
   #reported: readonly number[] = [];
   #isStopping = false;
@@ -72,7 +72,7 @@ export class ModelZone implements TestZone {
     return this.#plane.access;
   }
 
-  /** At which every instance answers. */
+  /** The port of every instance. */
   get port(): number {
     return (this.#server.address() as AddressInfo).port;
   }
@@ -94,7 +94,7 @@ export class ModelZone implements TestZone {
     await this.#plane?.stop();
   }
 
-  /** Numbers that the router knows of a service. */
+  /** The instance numbers that the router has for a service. */
   routed(service: string): number[] {
     return numbersIn(this.#processes.at(-1)?.hosts ?? new Map(), service);
   }
@@ -110,7 +110,7 @@ export class ModelZone implements TestZone {
         const pods = await this.#control();
         await this.#project(pods);
         await this.#route();
-        this.#look(pods);
+        this.#recordLosses(pods);
         this.rounds += 1;
       } catch (error) {
         if (!this.#isStopping) this.losses.push(`the model itself failed: ${(error as Error).message}`);
@@ -119,7 +119,7 @@ export class ModelZone implements TestZone {
     }
   }
 
-  /** What controller manager and kubelets do. */
+  /** Simulates the controller manager and the kubelets. */
   async #control(): Promise<readonly V1Pod[]> {
     const { core, apps } = connectKubernetes(this.access.kubernetes, new AbortController().signal);
     const sets = (await apps.listNamespacedStatefulSet({ namespace: NAMESPACE })).items;
@@ -155,13 +155,13 @@ export class ModelZone implements TestZone {
     return (await core.listNamespacedPod({ namespace: NAMESPACE })).items;
   }
 
-  /** An instance that has served serves no more, and gets well no more. */
+  /** Makes a running instance permanently unready. */
   async fallIll(service: string, number: number): Promise<void> {
-    const isIt = ({ metadata }: V1Pod): boolean =>
+    const isTarget = ({ metadata }: V1Pod): boolean =>
       metadata?.labels?.[SERVICE_LABEL] === service && metadata.labels[NUMBER_LABEL] === String(number);
-    this.isBad = isIt;
+    this.isBad = isTarget;
     const { core } = connectKubernetes(this.access.kubernetes, AbortSignal.timeout(5_000));
-    const pod = (await core.listNamespacedPod({ namespace: NAMESPACE })).items.find(isIt);
+    const pod = (await core.listNamespacedPod({ namespace: NAMESPACE })).items.find(isTarget);
     const status = { conditions: [{ type: 'ContainersReady', status: 'False' }] };
     await core.patchNamespacedPodStatus({
       name: pod?.metadata?.name ?? '',
@@ -170,7 +170,7 @@ export class ModelZone implements TestZone {
     });
   }
 
-  /** What presence agents and the projector do. */
+  /** Simulates the registration agents and the projector. */
   async #project(pods: readonly V1Pod[]): Promise<void> {
     const { kvs } = await this.#client().getAll().prefix('/definitions/').exec();
     const defined = new Set(kvs.map(({ key }) => lastOf(key)));
@@ -190,11 +190,11 @@ export class ModelZone implements TestZone {
       const now = serving.map((pod) => [`${service}/${numberOf(pod)}`, pod.metadata?.uid ?? ''] as const);
       for (const [name, uid] of isSilent ? kept : now) hosts.set(name, uid);
     }
-    const told = new Map(kvs.flatMap(({ key, value }) => [...toldOf(lastOf(key), value, hosts)]));
-    if (isEqualJson([[...told], [...hosts]], [[...this.#told], [...this.#hosts]])) return;
-    const gone = [...this.#told.keys()].filter((key) => !told.has(key));
+    const projected = new Map(kvs.flatMap(({ key, value }) => [...projectedKeys(lastOf(key), value, hosts)]));
+    if (isEqualJson([[...projected], [...hosts]], [[...this.#projected], [...this.#hosts]])) return;
+    const gone = [...this.#projected.keys()].filter((key) => !projected.has(key));
     const ops = [
-      ...[...told].map(([key, value]) => this.#client().put(key).value(value)),
+      ...[...projected].map(([key, value]) => this.#client().put(key).value(value)),
       ...gone.map((key) => this.#client().delete().key(key)),
       this.#client().put('/projector/changed').value(new Date().toISOString()),
     ];
@@ -202,17 +202,17 @@ export class ModelZone implements TestZone {
       .if('/projector/none', 'Create', '==', 0)
       .then(...ops)
       .commit();
-    this.#told = told;
+    this.#projected = projected;
     this.#hosts = hosts;
     this.#pending.push({ revision: Number(header.revision), hosts, at: Date.now() });
   }
 
-  /** What the router does: it loads late, and what it followed ends later still. */
+  /** Simulates the router: it reloads after a delay, and the old process exits after draining. */
   async #route(): Promise<void> {
     const now = Date.now();
-    const ripe = this.#pending.filter(({ at }) => now - at >= LOAD_MS);
+    const due = this.#pending.filter(({ at }) => now - at >= LOAD_MS);
     this.#pending = this.#pending.filter(({ at }) => now - at < LOAD_MS);
-    for (const { revision, hosts } of ripe) {
+    for (const { revision, hosts } of due) {
       for (const old of this.#processes) old.endsAt = Math.min(old.endsAt, now + DRAIN_MS);
       this.#processes.push({ revision, hosts, loadedAt: now, endsAt: Infinity });
     }
@@ -225,8 +225,8 @@ export class ModelZone implements TestZone {
     await this.#client().put(`/routers/${BORDER}`).value(JSON.stringify(report));
   }
 
-  /** A process that may send to a pod which is gone, or to a service that has nobody left, loses requests. */
-  #look(pods: readonly V1Pod[]): void {
+  /** Requests are lost if a process routes to a deleted pod, or if a service has no instance left. */
+  #recordLosses(pods: readonly V1Pod[]): void {
     const alive = new Set(
       pods.filter((pod) => !pod.metadata?.deletionTimestamp).map((pod) => pod.metadata?.uid ?? ''),
     );
@@ -248,7 +248,7 @@ export class ModelZone implements TestZone {
   }
 }
 
-/** Says for which of its specifications pods were made and ended. */
+/** Sets `observedGeneration`, as the StatefulSet controller does after it has created and deleted pods. */
 async function observe(
   apps: ReturnType<typeof connectKubernetes>['apps'],
   { metadata, status }: V1StatefulSet,
@@ -259,16 +259,16 @@ async function observe(
   await apps.patchNamespacedStatefulSetStatus({ ...name, body: { status: { observedGeneration } } });
 }
 
-/** An API server that is not ready yet refuses. */
+/** Waits until the API server is ready. */
 export async function apiIsThere(access: KubernetesAccess): Promise<void> {
   for (;;) {
     try {
       const signal = AbortSignal.timeout(5_000);
       await connectKubernetes(access, signal).core.readNamespace({ name: NAMESPACE });
-      // Controllers end when they find it in another state.
+      // The controllers exit if they start before it is healthy.
       if ((await getApiServerPath(access, '/healthz', signal)).status === 200) return;
     } catch {
-      // It begins.
+      // The API server is still starting.
     }
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
@@ -276,8 +276,8 @@ export async function apiIsThere(access: KubernetesAccess): Promise<void> {
 
 const lastOf = (key: Buffer): string => key.toString().split('/').at(-1) ?? '';
 
-/** What routers are told of a service: what its definition says, and its hosts. */
-function toldOf(service: string, definition: Buffer, all: Hosts): ReadonlyMap<string, string> {
+/** The keys that routers read for a service: its definition and its hosts. */
+function projectedKeys(service: string, definition: Buffer, all: Hosts): ReadonlyMap<string, string> {
   const { scheme, publicNames, hostPort } = definitionSchema.parse(JSON.parse(definition.toString()));
   const hosts = Object.fromEntries(numbersIn(all, service).map((number) => [number, '127.0.0.1:1']));
   const port = hostPort === undefined ? {} : { hostPort };

@@ -1,4 +1,4 @@
-/** A real Prometheus, and a server whose errors it counts: as many as a test says. */
+/** A real Prometheus that scrapes an error count which the test sets. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { runPrometheus, type RunningPrometheus } from '../workers/run-prometheus.ts';
 import { eventually } from '../workflows/frame.ts';
 
-const OFTEN = '100ms';
+const SCRAPE_INTERVAL = '100ms';
 
 export class TestPrometheus {
-  /** Of two instances, of which the first never has any; nothing is measured while it is absent. */
+  /** The error count of the second of two instances; the first always has 0. If undefined, no metric is exposed. */
   errors: number | undefined;
   readonly #folder = mkdtempSync(join(tmpdir(), 'zonewright-prometheus-'));
   readonly #measured: Server;
@@ -26,27 +26,27 @@ export class TestPrometheus {
   }
 
   static async start(): Promise<TestPrometheus> {
-    const made = new TestPrometheus();
-    await once(made.#measured.listen(0, '127.0.0.1'), 'listening');
-    const { port } = made.#measured.address() as AddressInfo;
+    const prometheus = new TestPrometheus();
+    await once(prometheus.#measured.listen(0, '127.0.0.1'), 'listening');
+    const { port } = prometheus.#measured.address() as AddressInfo;
     const settings = {
-      global: { scrape_interval: OFTEN, scrape_timeout: OFTEN },
+      global: { scrape_interval: SCRAPE_INTERVAL, scrape_timeout: SCRAPE_INTERVAL },
       scrape_configs: [{ job_name: 'web', static_configs: [{ targets: [`127.0.0.1:${port}`] }] }],
     };
-    writeFileSync(join(made.#folder, 'prometheus.yml'), JSON.stringify(settings));
-    made.#running = await runPrometheus(made.#folder);
-    return made;
+    writeFileSync(join(prometheus.#folder, 'prometheus.yml'), JSON.stringify(settings));
+    prometheus.#running = await runPrometheus(prometheus.#folder);
+    return prometheus;
   }
 
   get url(): string {
     return this.#running?.url ?? '';
   }
 
-  /** Returns once a query gives something. */
+  /** Waits until the query returns a value. */
   async has(query: string): Promise<void> {
     await eventually(
       async () => JSON.stringify(await this.#running?.ask(`query?query=${encodeURIComponent(query)}`)),
-      (said) => said.includes('"value":'),
+      (response) => response.includes('"value":'),
     );
   }
 

@@ -1,4 +1,4 @@
-/** Rolls in a model of a zone: whatever happens to them, no request could have been lost. */
+/** Rolls in a simulated zone. However a roll is interrupted, no request may be lost. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { WorkflowFailedError, type WorkflowHandle } from '@temporalio/client';
@@ -17,7 +17,7 @@ const N = 3;
 const MAX_EVENTS = 2_000;
 const options = rollOptionsSchema.parse({ soakSeconds: 1, giveUpSeconds: 60 });
 
-/** When a roll is disturbed: while this step runs, so much later. */
+/** When to abort a roll: the step, and the delay in milliseconds after it starts. */
 const MOMENTS = [
   ['start', 0],
   ['start', 400],
@@ -45,7 +45,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
         [service]: {
           num_instances: N,
           drain_seconds: 20,
-          // Another version has others.
+          // Each version has different credentials.
           service_credentials: [{ name: image.replace(':', '-') }],
           public_endpoints: [{ name: service, port: lab.zone.port, scheme: 'http' }],
           containers: [{ name: 'web', image, port: lab.zone.port }],
@@ -56,7 +56,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
 
   const roll = (service: string, image: string, more: Partial<typeof options> = {}) =>
     lab.change({ service, spec: specOf(service, image), options: { ...options, ...more } });
-  /** A service with instances 1 to n. */
+  /** Starts a service with instances 1 to N. */
   const begin = async (service: string) => {
     await (await roll(service, 'web:1')).result();
     assert.deepEqual(
@@ -64,17 +64,17 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
       [1, 2, 3],
     );
   };
-  const nothingWasLost = (service: string) => {
+  const assertNoLoss = (service: string) => {
     const mine = lab.zone.losses.filter(
       (loss) => loss.startsWith(`${service}/`) || loss.startsWith('the model'),
     );
     assert.deepEqual(mine, []);
     assert.ok((lab.zone.fewest.get(service) ?? 0) >= N, `fewest announced: ${lab.zone.fewest.get(service)}`);
   };
-  /** Names of credentials that are signed at this moment. */
+  /** The names of the credentials that are currently signed. */
   const signed = (service: string) =>
     credentialsOf(lab.recorded[service]!).map((credentials) => credentials.map(({ name }) => name).join());
-  const asItWas = (service: string) => {
+  const assertRolledBack = (service: string) => {
     assert.deepEqual(signed(service), ['web-1']);
     assert.deepEqual(
       lab.zone.routed(service).toSorted((one, other) => one - other),
@@ -84,10 +84,10 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
       lab.recorded[service]?.generations.map(({ first, count }) => [first, count]),
       [[1, N]],
     );
-    nothingWasLost(service);
+    assertNoLoss(service);
   };
 
-  test('3 → 3: new ones are numbered on, none is missed, the record follows', async () => {
+  test('a roll continues the instance numbers, never drops below capacity, and updates the record', async () => {
     await begin('plain');
     const handle = await roll('plain', 'web:2');
     const result = (await handle.result()) as RollResult;
@@ -100,7 +100,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
       lab.recorded['plain']?.generations.map(({ generation, first }) => [generation, first]),
       [[2, 4]],
     );
-    nothingWasLost('plain');
+    assertNoLoss('plain');
     const { historyLength } = await handle.describe();
     assert.ok(historyLength < MAX_EVENTS, `${historyLength} events`);
     await assert.rejects(
@@ -115,7 +115,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     );
   });
 
-  test('two more, then three fewer: the others stay, none is missed; aborted, all are as they were', async () => {
+  test('scaling up and down keeps the other instances, and an abort restores the previous count', async () => {
     await begin('scaled');
     const { spec } = lab.recorded['scaled']!;
     const scale = async (num_instances: number, abortIn?: string) => {
@@ -130,8 +130,8 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
       } else await handle.result();
       const [only, ...others] = lab.recorded['scaled']?.generations ?? [];
       assert.deepEqual([only?.generation, only?.first, others], [1, 1, []]);
-      nothingWasLost('scaled');
-      // Who was told to leave and stays after all is back by now, and does not go once more.
+      assertNoLoss('scaled');
+      // Instances that were deregistered before an abort are back by now, and must not drop out again.
       lab.zone.fewest.delete('scaled');
       const { rounds } = lab.zone;
       await eventually(async () => lab.zone.rounds > rounds + 6);
@@ -144,7 +144,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     assert.deepEqual(await scale(3, 'withdraw'), [1, 2, 3, 4, 5]);
     assert.deepEqual(await scale(3, 'stop'), [1, 2, 3, 4, 5]);
     assert.deepEqual(await scale(3), [1, 2, 3]);
-    nothingWasLost('scaled');
+    assertNoLoss('scaled');
   });
 
   const chosen = isExhaustive
@@ -152,19 +152,19 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     : [sampled('abort early', MOMENTS.slice(0, 6)), sampled('abort late', MOMENTS.slice(6))];
   for (const [step, laterMs] of chosen.filter((moment) => moment !== undefined)) {
     const service = `abort-${step}-${laterMs}`;
-    test(`aborted ${laterMs} ms into "${step}": old ones are back before new ones go`, async () => {
+    test(`an abort ${laterMs} ms into "${step}" restores the old instances before removing the new ones`, async () => {
       await begin(service);
-      // However slow the computer is, there is a way back as long as it watches.
+      // The long soak time keeps the roll abortable, even on a slow machine.
       const handle = await roll(service, 'web:2', { soakSeconds: 30 });
       await untilStep(handle, step);
-      await later(laterMs);
+      await sleep(laterMs);
       await handle.executeUpdate('abort', { args: [{ actor: 'bob', reason: 'because' }] });
       await assert.rejects(handle.result(), (error) => failureOf(error, 'Aborted', /everything was undone/));
-      asItWas(service);
+      assertRolledBack(service);
     });
   }
 
-  test('a version that never gets well is taken back at the deadline', async () => {
+  test('a version that never becomes ready is rolled back at the deadline', async () => {
     await begin('bad');
     lab.zone.isBad = (pod) => pod.metadata?.name?.startsWith('bad-g2') === true;
     const handle = await roll('bad', 'web:2', { giveUpSeconds: 5 });
@@ -175,17 +175,17 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
         /^Gave up waiting for bad@4…6 to run and be healthy after 5\.0 s: waiting for 3 of 3 instances to run/,
       ),
     );
-    asItWas('bad');
+    assertRolledBack('bad');
   });
 
-  test('while all presence is lost it waits, says so, and changes nothing; then it goes on', async () => {
+  test('a roll pauses and says why while the service has no registrations, and then continues', async () => {
     await begin('frozen');
     const handle = await roll('frozen', 'web:2');
     await untilStep(handle, 'withdraw');
     lab.zone.silent.add('frozen');
-    assert.match(await eventually(() => presenceLost(handle)), /nothing (is changed|changes)/);
+    assert.match(await eventually(() => lostRegistrationsText(handle)), /changes are paused|^paused: /);
     const before = lab.zone.routed('frozen');
-    await later(1_000);
+    await sleep(1_000);
     assert.deepEqual(lab.zone.routed('frozen'), before);
     lab.zone.silent.delete('frozen');
     await handle.result();
@@ -193,25 +193,25 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
       lab.zone.routed('frozen').toSorted((one, other) => one - other),
       [4, 5, 6],
     );
-    nothingWasLost('frozen');
+    assertNoLoss('frozen');
   });
 
-  test('paused in the middle it stays there until it is resumed', async () => {
+  test('a paused roll makes no progress until it is resumed', async () => {
     await begin('paused');
     const handle = await roll('paused', 'web:2');
     await untilStep(handle, 'withdraw');
     await handle.executeUpdate('pause', { args: [{ actor: 'bob', reason: 'lunch' }] });
-    await later(2_000);
+    await sleep(2_000);
     const { steps } = await handle.query<Progress>('progress');
     assert.ok(!steps.some((view) => view.step.startsWith('watch')));
-    assert.deepEqual(signed('paused'), ['web-2', 'web-1'], 'an old instance may have to move');
+    assert.deepEqual(signed('paused'), ['web-2', 'web-1'], 'an old instance may still be rescheduled');
     await handle.executeUpdate('resume', { args: [{ actor: 'bob', reason: 'fed' }] });
     await handle.result();
     assert.deepEqual(signed('paused'), ['web-2']);
-    nothingWasLost('paused');
+    assertNoLoss('paused');
   });
 
-  test('an approval of another plan counts for nothing, and neither does a malformed image', async () => {
+  test('a roll is refused if another plan was approved or the image name is malformed', async () => {
     const spec = specOf('refused', 'web:1');
     const other = await lab.start('RollingServiceUpdate', 'roll-refused', {
       service: 'refused',
@@ -239,7 +239,7 @@ suite('services.yml in a model of a zone', () => {
   });
   after(() => lab.close());
 
-  test('applying starts and rolls; what the file does not name goes only when pruned', async () => {
+  test('apply starts and rolls services, and removes unlisted ones only with prune', async () => {
     const serviceOf = (image: string) => ({
       num_instances: N,
       drain_seconds: 20,
@@ -267,22 +267,24 @@ suite('services.yml in a model of a zone', () => {
   });
 });
 
-const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-async function eventually<T>(look: () => Promise<T | undefined | false>): Promise<T> {
-  for (const end = Date.now() + 180_000; Date.now() < end; await later(10)) {
-    const seen = await look();
+async function eventually<T>(read: () => Promise<T | undefined | false>): Promise<T> {
+  for (const end = Date.now() + 180_000; Date.now() < end; await sleep(10)) {
+    const seen = await read();
     if (seen !== undefined && seen !== false) return seen;
   }
-  throw new Error('never as wanted');
+  throw new Error('Timed out waiting for the condition');
 }
 
-/** What a person is told of lost presence: by a wait, or by the step that is tried again. */
-async function presenceLost(handle: WorkflowHandle): Promise<string | undefined> {
+/** The message about lost registrations, from a wait or from the last failure of a pending activity. */
+async function lostRegistrationsText(handle: WorkflowHandle): Promise<string | undefined> {
   const { waits } = await handle.query<Explanation>('explain');
   const { raw } = await handle.describe();
   const failures = (raw.pendingActivities ?? []).map(({ lastFailure }) => lastFailure?.message ?? '');
-  return [...waits.map(({ what }) => what), ...failures].find((text) => /presence of "?frozen/.test(text));
+  return [...waits.map(({ what }) => what), ...failures].find((text) =>
+    /an instance of frozen to register|"frozen" has lost all its registrations/.test(text),
+  );
 }
 
 const untilStep = (handle: WorkflowHandle, step: string): Promise<true> =>

@@ -1,4 +1,4 @@
-/** What the strategy of a service makes of a roll, and what a person may tell it meanwhile. */
+/** Roll strategies, and the controls that a roll accepts in each phase. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { TestPrometheus } from './prometheus.ts';
 
 const PAGE = join(import.meta.dirname, '../../docs/operations/rolling-service-update.md');
 
-/** During which activity a roll is in which phase. */
+/** The phase of a roll, by the activity that is running. */
 const PHASES: Readonly<Record<string, string>> = {
   'service.grow': 'starts new instances',
   'service.announced': 'registers new instances',
@@ -28,7 +28,7 @@ const CANARY = 'pauses at the canary';
 
 type Operation = Pick<Run, 'handle'>;
 
-/** What each control comes to: `yes`, or why not. */
+/** The response to each control: `yes`, or the reason for refusing it. */
 interface Answers {
   readonly pause: string;
   readonly abort: string;
@@ -61,34 +61,35 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     const options = rollOptionsSchema.parse({ soakSeconds: 1 });
     return { handle: await lab.change({ service, spec, options }) };
   };
-  const goOn = (run: Operation, question: string) => control(run, 'decide', { question, choice: 'continue' });
+  const continueRoll = (run: Operation, question: string) =>
+    control(run, 'decide', { question, choice: 'continue' });
 
-  /** What would end a roll, or a question, is only asked for. */
-  async function told(run: Operation): Promise<Answers> {
+  /** Probes each control. An abort or an answer that would be accepted is not sent. */
+  async function probeControls(run: Operation): Promise<Answers> {
     const { youCan, state } = await explain(run);
     const pause = state === 'undoing' ? await refusal(control(run, 'pause')) : 'yes';
     if (pause === 'yes') for (const name of ['pause', 'resume']) await control(run, name);
     return {
       pause,
       abort: youCan.includes('abort') ? 'yes' : await refusal(control(run, 'abort')),
-      decide: youCan.includes('decide continue') ? 'yes' : await refusal(goOn(run, 'none')),
+      decide: youCan.includes('decide continue') ? 'yes' : await refusal(continueRoll(run, 'none')),
     };
   }
 
-  test('in each phase a person may tell a roll what its page says', async () => {
+  test('each phase of a roll accepts the controls that the docs list for it', async () => {
     const seen = new Map<string, Answers>();
     await (await roll('told', 'web:1')).handle.result();
     const run = { handle: lab.client.workflow.getHandle('roll-told') };
     let aborts = false;
     lab.meanwhile = async (activity) => {
       const phase = PHASES[activity];
-      if (phase !== undefined && !seen.has(phase)) seen.set(phase, await told(run));
+      if (phase !== undefined && !seen.has(phase)) seen.set(phase, await probeControls(run));
       else if (aborts && activity === 'service.announced') await control(run, 'abort');
     };
     const { handle } = await roll('told', 'web:2', { canary: {} });
     const { id } = await asked(run);
-    seen.set(CANARY, await told(run));
-    await goOn(run, id);
+    seen.set(CANARY, await probeControls(run));
+    await continueRoll(run, id);
     await handle.result();
     aborts = true;
     await assert.rejects((await roll('told', 'web:3')).handle.result());
@@ -97,12 +98,12 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     for (const [phase, answers] of seen)
       for (const name of ['pause', 'abort', 'decide'] as const) {
         const written = table.get(phase)?.[name].replace(/^no: /, '') ?? '';
-        const isSo = written === 'yes' ? answers[name] === 'yes' : answers[name].includes(written);
-        assert.ok(isSo, `${name} while it ${phase}: ${answers[name]}`);
+        const matches = written === 'yes' ? answers[name] === 'yes' : answers[name].includes(written);
+        assert.ok(matches, `${name} while it ${phase}: ${answers[name]}`);
       }
   });
 
-  test('a measure that gets bad while the canary serves takes it back, and no old one has gone', async () => {
+  test('a metric gate that fails during the canary rolls it back before any old instance stops', async () => {
     const gate = { prometheus: prometheus.url, query: 'max(errors)', below: 2 };
     const strategy = { canary: { pause_seconds: 3_600 }, gate, on_failure: 'roll-back' };
     const routed = () => lab.zone.routed('gated').toSorted((one, other) => one - other);
@@ -112,14 +113,14 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     const good = await roll('gated', 'web:2', strategy);
     const { id } = await asked(good);
     assert.deepEqual(routed(), [1, 2, 3]);
-    await goOn(good, id);
+    await continueRoll(good, id);
     await good.handle.result();
     assert.deepEqual(routed(), [3, 4]);
     const bad = await roll('gated', 'web:3', strategy);
     const question = await asked(bad);
     prometheus.errors = 7;
     await prometheus.has('errors > 6');
-    await goOn(bad, question.id);
+    await continueRoll(bad, question.id);
     await assert.rejects(bad.handle.result(), ({ cause }: Error) => {
       assert.match((cause as Error).message, /max\(errors\) is 7, expected below 2.*everything was undone/);
       return true;
@@ -127,7 +128,7 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     assert.deepEqual([routed(), lab.zone.losses], [[3, 4], []]);
   });
 
-  test('where one more may run and one may be missing, they take turns; aborted, all are as they were', async () => {
+  test('surge 1 with max_unavailable 1 replaces instances in batches, and an abort restores them all', async () => {
     const service = 'tight';
     const strategy = { surge: 1, max_unavailable: 1 };
     const routed = () => lab.zone.routed(service).toSorted((one, other) => one - other);
@@ -144,7 +145,7 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     assert.deepEqual([routed(), lab.zone.fewest.get(service), lab.zone.losses], [[5, 6, 7, 8], 3, []]);
   });
 
-  test('a new one that falls ill while others start keeps no part of the roll from being taken back', async () => {
+  test('a roll is rolled back completely even if a new instance becomes unready during a later batch', async () => {
     const service = 'ill';
     const strategy = { surge: 1 };
     await (await roll(service, 'web:1', strategy, 3)).handle.result();

@@ -1,4 +1,4 @@
-/** A zone whose border died: nobody takes up what only a worker inside the zone can undo. */
+/** Rollback in a zone whose border has died, so that no Temporal worker can run the in-cluster undos. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -10,7 +10,7 @@ before(async () => {
 });
 after(() => frame.close());
 
-/** An operation that fails when the border on which two of its layers were made is dead. */
+/** Starts an operation that creates two in-cluster resources, loses its border and then fails. */
 async function withoutBorder(zone: string, input: object): Promise<Run> {
   const border = await frame.startBorder(zone);
   const run = await frame.start('ToyBorder', { zone, ...input }, (cloud) =>
@@ -23,17 +23,17 @@ async function withoutBorder(zone: string, input: object): Promise<Run> {
   return run;
 }
 
-const standing = ({ cloud }: Run) => [...cloud.things.values()].map(({ step }) => step).toSorted();
+const remainingSteps = ({ cloud }: Run) => [...cloud.things.values()].map(({ step }) => step).toSorted();
 
-/** How often an activity waited in vain for somebody to take it up. */
-async function waitedInVain({ handle }: Run): Promise<number> {
+/** The number of activities that timed out waiting for a worker. */
+async function countTimeouts({ handle }: Run): Promise<number> {
   const { events = [] } = await handle.fetchHistory();
   return (events ?? []).filter(
     ({ activityTaskTimedOutEventAttributes }) => activityTaskTimedOutEventAttributes,
   ).length;
 }
 
-const rolledBack = async (run: Run) => {
+const chooseRollBack = async (run: Run) => {
   const { id } = await asked(run);
   await control(run, 'decide', { question: id, choice: 'roll-back' });
   const { question, ...seen } = await explained(run, (now) => now.question !== undefined);
@@ -42,38 +42,39 @@ const rolledBack = async (run: Run) => {
 };
 
 describe('a dead border', { concurrency: 3 }, () => {
-  test('ends an operation that nobody may be asked about, and what is left is named', async () => {
+  test('ends a scheduled operation without a question, and the failure names the leftovers', async () => {
     const run = await withoutBorder('zone01', { actor: 'schedule:nightly' });
     const failure = await failureOf(run);
     assert.equal(failure.type, 'Leftover');
     assert.match(failure.message, /cannot undo "admission", "node"/);
     assert.deepEqual(run.cloud.records[0]?.content['left'], ['admission', 'node']);
-    assert.deepEqual(standing(run), ['admission', 'node'], 'what others undo is undone all the same');
-    assert.equal(await waitedInVain(run), 1, 'each layer waited');
+    assert.deepEqual(remainingSteps(run), ['admission', 'node'], 'the AWS resources must still be undone');
+    assert.equal(await countTimeouts(run), 1, 'only the first undo may wait for the border');
   });
 
-  test('is asked about, and nothing but an answer is taken', async () => {
+  test('leads to a question, and no control other than an answer is accepted', async () => {
     const run = await withoutBorder('zone02', {});
-    const { question, state, youCan } = await rolledBack(run);
+    const { question, state, youCan } = await chooseRollBack(run);
     assert.match(
       question.text,
-      /"admission", "node": no worker takes anything from "zonewright-zone-zone02"/,
+      /"admission", "node": no worker is polling task queue "zonewright-zone-zone02"/,
     );
     assert.deepEqual([question.choices, question.default], [['retry', 'wait', 'leave'], 'leave']);
     assert.deepEqual([state, youCan], ['blocked', ['decide retry', 'decide wait', 'decide leave']]);
-    for (const name of ['pause', 'abort']) assert.match(await refusal(control(run, name)), /while it undoes/);
+    for (const name of ['pause', 'abort'])
+      assert.match(await refusal(control(run, name)), /while it is rolling back/);
     await control(run, 'decide', { question: question.id, choice: 'leave' });
     assert.equal((await failureOf(run)).type, 'Leftover');
     assert.equal((await explain(run)).question, undefined);
   });
 
-  test('that was repaired undoes the rest', async () => {
+  test('lets the rollback finish on a retry once it is repaired', async () => {
     const run = await withoutBorder('zone03', {});
-    const { question } = await rolledBack(run);
+    const { question } = await chooseRollBack(run);
     const border = await frame.startBorder('zone03');
     await control(run, 'decide', { question: question.id, choice: 'retry' });
     assert.equal((await failureOf(run)).type, 'CloudRefused');
-    assert.deepEqual(standing(run), []);
+    assert.deepEqual(remainingSteps(run), []);
     await border.stop();
   });
 });

@@ -17,7 +17,7 @@ const activity = (cause: Error, state: RetryState = RetryState.TIMEOUT) =>
   new ActivityFailure('Activity task failed', 'vpc.create', '1', state, 'worker', cause);
 const application = (type: string, cause?: Error) =>
   ApplicationFailure.create({ type, message: `because of ${type}`, ...(cause ? { cause } : {}) });
-/** A time-out as the SDK decodes it from the server's message, which names the failure of the attempt before. */
+/** A timeout as the SDK decodes it from the server, with the failure of the previous attempt as its cause. */
 const timeout = (lastAttempt?: Error): Error =>
   defaultFailureConverter.failureToError(
     {
@@ -32,31 +32,31 @@ const timeout = (lastAttempt?: Error): Error =>
 
 const CASES: ReadonlyArray<readonly [what: string, error: Error, type: string]> = [
   [
-    'our own type, under what Temporal wraps around it',
+    'an application failure wrapped in an activity failure',
     activity(application('CloudRefused')),
     'CloudRefused',
   ],
   [
-    'the decision to keep does not hide it',
+    'a failure wrapped in the decision to keep',
     application('Kept', activity(application('Conflict'))),
     'Conflict',
   ],
-  ['a worker that never answered', activity(timeout()), 'CloudUnavailable'],
+  ['a worker that never responded', activity(timeout()), 'CloudUnavailable'],
   [
-    'an attempt that timed out, however the one before it failed',
+    'an attempt that timed out after an earlier failure',
     activity(timeout(application('ForeignResource'))),
     'CloudUnavailable',
   ],
-  ['a wait that was given up', activity(application('NotYet')), 'GaveUp'],
+  ['a wait that timed out', activity(application('NotYet')), 'GaveUp'],
   ['an abort', activity(new CancelledFailure('cancelled')), 'Aborted'],
-  ['anything else', new Error('odd'), 'GateFailed'],
+  ['an unknown error', new Error('odd'), 'GateFailed'],
 ];
 
 for (const [what, error, type] of CASES) {
-  test(`the type of a failure: ${what}`, () => assert.equal(failureType(error), type));
+  test(`classifies ${what} as ${type}`, () => assert.equal(failureType(error), type));
 }
 
-test('a wait gave up when its deadline passed, between two attempts or in the middle of one', () => {
+test('a wait fails with GaveUp when its deadline passes, between attempts or during one', () => {
   const ended = RetryState.NON_RETRYABLE_FAILURE;
   const after = (error: Error) => failureType(gaveUpAfter(4_000, 'instances', error));
   assert.equal(after(activity(application('CloudUnavailable'))), 'GaveUp');

@@ -1,4 +1,4 @@
-/** Temporal is lost, or its database brought back as it was: real servers over one zone store, one after the other. */
+/** Temporal is lost or restored from a backup. Real servers run one after the other on the same zone store. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { Client, type WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
@@ -10,7 +10,7 @@ import { staleOperationDetector } from '../../activities/lock/temporal-namespace
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import { KeeperStage, openStore, type Store } from './keeper-stage.ts';
 
-suite('a zone whose Temporal', () => {
+suite('a zone whose Temporal server is lost or restored', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-former-times-'));
   const database = (name: string) => join(folder, `${name}.db`);
   let store: Store;
@@ -22,7 +22,7 @@ suite('a zone whose Temporal', () => {
     rmSync(folder, { recursive: true });
   });
 
-  /** What an operation ends with, innermost words first. */
+  /** The result of an operation, or the cause of its failure, as text. */
   const endOf = async (handle: WorkflowHandle): Promise<string> => {
     const error = await handle.result().then(
       (result) => `done: ${String(result)}`,
@@ -30,8 +30,8 @@ suite('a zone whose Temporal', () => {
     );
     return error instanceof Error ? String(error.cause) : String(error);
   };
-  /** Works with a Temporal until `body` has returned; its database stays as it is then. */
-  const during = async <T>(name: string, body: (stage: KeeperStage) => Promise<T>): Promise<T> => {
+  /** Runs `body` against a Temporal server on the named database, which is kept afterwards. */
+  const withServer = async <T>(name: string, body: (stage: KeeperStage) => Promise<T>): Promise<T> => {
     const stage = await KeeperStage.open(store, database(name));
     try {
       return await body(stage);
@@ -40,11 +40,14 @@ suite('a zone whose Temporal', () => {
     }
   };
 
-  test('is lost for good: adopted, it is changed again, and by nobody of the former time', async () => {
-    await during('former', async (stage) => stage.holds(await stage.begin('lost', 'former')));
-    await during('new', async (stage) => {
+  test('can be changed again after adoption, but not by operations of the old server', async () => {
+    await withServer('former', async (stage) => stage.holds(await stage.begin('lost', 'former')));
+    await withServer('new', async (stage) => {
       const refused = await stage.begin('lost', 'too-early');
-      assert.match(await endOf(refused), /another Temporal keeps it; .*"zonewright zone adopt lost"/);
+      assert.match(
+        await endOf(refused),
+        /another Temporal namespace manages it; .*"zonewright zone adopt lost"/,
+      );
       assert.deepEqual(await stage.holders('lost'), ['lost-former'], 'nothing has changed');
       const adoption = await stage.begin('lost', 'adoption', undefined, 'AdoptZone');
       stage.letAct(adoption);
@@ -55,43 +58,43 @@ suite('a zone whose Temporal', () => {
       assert.equal(await next.result(), 5);
       await stage.isLetGo('lost');
     });
-    // The former one was not gone for good after all.
-    await during('former', async (stage) => {
+    // The old server comes back.
+    await withServer('former', async (stage) => {
       const before_ = await stage.holding('lost');
       const former = stage.client.workflow.getHandle('lost-former');
       stage.letAct(former);
       assert.match(await endOf(former), /"lost-former\.\w+" has lost its lease on zone "lost"/);
-      assert.match(await endOf(await stage.begin('lost', 'more')), /another Temporal keeps it/);
+      assert.match(await endOf(await stage.begin('lost', 'more')), /another Temporal namespace manages it/);
       assert.deepEqual(await stage.holding('lost'), before_);
     });
   });
 
-  test('is brought back as it was: who ended since then acts no more, whether it had a lease or stood in line', async () => {
-    await during('whole', async (stage) => {
+  test('refuses operations that ended after the backup, whether they held the lock or were queued', async () => {
+    await withServer('whole', async (stage) => {
       const first = await stage.begin('older', 'first');
       await stage.holds(first);
       await stage.waitsFor('older', await stage.begin('older', 'second'));
     });
     copyFileSync(database('whole'), database('older'));
-    await during('whole', async (stage) => {
+    await withServer('whole', async (stage) => {
       const both = ['older-first', 'older-second'].map((id) => stage.client.workflow.getHandle(id));
       for (const one of both) stage.letAct(one);
       assert.deepEqual(await Promise.all(both.map((one) => one.result())), [1, 3]);
       await stage.isLetGo('older');
     });
-    await during('older', async (stage) => {
+    await withServer('older', async (stage) => {
       const both = ['older-first', 'older-second'].map((id) => stage.client.workflow.getHandle(id));
       for (const one of both) stage.letAct(one);
       const [first = '', second = ''] = await Promise.all(both.map(endOf));
       assert.match(first, /"older-first\.\w+" has lost its lease on zone "older"/);
-      assert.match(second, /this operation has ended already/);
+      assert.match(second, /this operation has already ended/);
       const next = await stage.begin('older', 'next');
       stage.letAct(next);
       assert.equal(await next.result(), 5, 'the zone is free');
     });
   });
 
-  test('takes for running what has ended this very second: only who holds the zone is given time to close', async () => {
+  test('gives only the lock holder time to close when an operation with a record still appears to be running', async () => {
     const { bucket, cloud } = store;
     for (const operation of ['holds.1', 'asks.1']) {
       const record = { Bucket: bucket, Key: `${operationFolder(operation)}1.json`, Body: '{}' };
@@ -108,19 +111,19 @@ suite('a zone whose Temporal', () => {
     assert.deepEqual([...found.values()], ['at work', 'lost', 'at work']);
   });
 
-  test('is brought back in the middle of an operation that works still: it goes on under its lease', async () => {
-    await during('middle', async (stage) => stage.holds(await stage.begin('middle', 'one')));
+  test('lets an operation that was still running at the restore continue under its lease', async () => {
+    await withServer('middle', async (stage) => stage.holds(await stage.begin('middle', 'one')));
     copyFileSync(database('middle'), database('copy'));
-    await during('middle', async (stage) => stage.holds(stage.client.workflow.getHandle('middle-one')));
-    await during('copy', async (stage) => {
+    await withServer('middle', async (stage) => stage.holds(stage.client.workflow.getHandle('middle-one')));
+    await withServer('copy', async (stage) => {
       const one = stage.client.workflow.getHandle('middle-one');
       stage.letAct(one);
       assert.equal(await one.result(), 1);
     });
   });
 
-  test('is no matter once the zone is no more: any Temporal may make another of its name', async () => {
-    await during('last', async (stage) => {
+  test('is no longer bound to a namespace once it is destroyed', async () => {
+    await withServer('last', async (stage) => {
       const last = await stage.begin('gone', 'last', undefined, 'ToyLast');
       await stage.holds(last);
       assert.notEqual((await stage.holding('gone')).namespace, undefined);
@@ -131,8 +134,8 @@ suite('a zone whose Temporal', () => {
     });
   });
 
-  test('is adopted while operations stand in line: they are of the former time, and start anew', async () => {
-    await during('line', async (stage) => {
+  test('refuses operations that were queued before its adoption', async () => {
+    await withServer('line', async (stage) => {
       const first = await stage.begin('line', 'first');
       await stage.holds(first);
       const second = await stage.begin('line', 'second');

@@ -23,7 +23,7 @@ import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
 
 const KEYWORD = 2;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 type Activities = Readonly<Record<string, (input: never) => Promise<unknown>>>;
 
@@ -45,13 +45,13 @@ export async function failureOf({ handle }: Run): Promise<ApplicationFailure> {
   return error.cause;
 }
 
-/** How long an operation that has ended took by its record, in the server's skipped time. */
+/** The duration of a finished operation according to its record, in server time. */
 export function tookMs({ cloud }: Run): number {
   const { startedAt, endedAt } = cloud.records[0]?.content ?? {};
   return Date.parse(String(endedAt)) - Date.parse(String(startedAt));
 }
 
-/** What a refused control answers. */
+/** Asserts that a control is refused, and returns the message. */
 export async function refusal(update: Promise<unknown>): Promise<string> {
   const error = await update.then(
     (answer) => assert.fail(`expected a refusal, got ${JSON.stringify(answer)}`),
@@ -69,7 +69,7 @@ export const progress = ({ handle }: Run): Promise<Progress> => handle.query<Pro
 export const control = ({ handle }: Pick<Run, 'handle'>, name: string, args: object = {}): Promise<string> =>
   handle.executeUpdate<string, [object]>(name, { args: [{ actor: 'bob', reason: 'because', ...args }] });
 
-/** Steps that an operation asked to be made, also those that it took back before a worker began them. */
+/** The steps whose creation was scheduled, including those cancelled before a worker started them. */
 export async function askedFor({ handle }: Run): Promise<string[]> {
   const { events } = await handle.fetchHistory();
   return (events ?? []).flatMap(({ activityTaskScheduledEventAttributes: scheduled }) => {
@@ -80,17 +80,17 @@ export async function askedFor({ handle }: Run): Promise<string[]> {
   });
 }
 
-/** Looks again and again until it is as wanted. */
+/** Polls until the value satisfies `wanted`, and returns it. */
 export async function eventually<T>(
-  look: () => T | Promise<T>,
+  read: () => T | Promise<T>,
   wanted: (seen: T) => boolean,
-  patienceMs = PATIENCE_MS,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<T> {
-  const deadline = Date.now() + patienceMs;
+  const deadline = Date.now() + timeoutMs;
   for (;;) {
-    const seen = await look();
+    const seen = await read();
     if (wanted(seen)) return seen;
-    if (Date.now() > deadline) assert.fail(`never as wanted, last: ${JSON.stringify(seen)}`);
+    if (Date.now() > deadline) assert.fail(`timed out; last value: ${JSON.stringify(seen)}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
@@ -112,7 +112,7 @@ export const asked = async (run: Pick<Run, 'handle'>): Promise<NonNullable<Expla
   return question;
 };
 
-/** A server in skipped time and a worker with toy operations and toy clouds; one for each test file. */
+/** A Temporal server and a worker that runs toy operations against toy clouds. Use one per test file. */
 export class Frame {
   readonly env: TestWorkflowEnvironment;
   readonly #clouds = new Map<string, ToyCloud>();
@@ -123,16 +123,16 @@ export class Frame {
     this.env = env;
   }
 
-  /** Time is skipped while a result is awaited. */
+  /** Uses the time-skipping server, which skips time while a result is awaited. */
   static async open(): Promise<Frame> {
     return new Frame(await skippingServer()).#ready();
   }
 
   /**
-   * The real server, for what the one in skipped time gets wrong: an update that cancels several activities, a
-   * worker that goes away, lists.
+   * Uses the real server, for cases that the time-skipping one gets wrong: an update that cancels several
+   * activities, a worker that stops, and list queries.
    *
-   * @param longAt events after which the server suggests a new run
+   * @param longAt number of events after which the server suggests continue-as-new
    */
   static async openReal(
     interceptors: readonly string[] = [],
@@ -178,7 +178,7 @@ export class Frame {
     return this.#stopWorker();
   }
 
-  /** The worker on a zone's border; `stop` is the death of it. */
+  /** Starts the Temporal worker of a zone's border. `stop` simulates the border's death. */
   async startBorder(zone: string): Promise<{ stop(): Promise<void> }> {
     const worker = await Worker.create({
       connection: this.env.nativeConnection,
@@ -193,7 +193,7 @@ export class Frame {
     return { stop };
   }
 
-  /** Starts a toy operation; `prepare` gives orders to its cloud beforehand. */
+  /** Starts a toy operation. `prepare` configures its cloud first. */
   async start(
     type: string,
     input: Partial<ToyInput> = {},
@@ -212,11 +212,11 @@ export class Frame {
     const cloud = this.cloudFor(workflowId, prepare);
     const options = { taskQueue: QUEUES.aws, workflowId, args: [input] };
     const handle = await this.env.client.workflow.start(type, options);
-    setImmediate(() => cloud.open()); // after what the test orders in the same breath
+    setImmediate(() => cloud.open()); // lets the test register holds first
     return { handle, cloud, workflowId };
   }
 
-  /** The cloud of an operation that somebody else starts. */
+  /** Creates the cloud for an operation that is started elsewhere. */
   cloudFor(workflowId: string, prepare?: (cloud: ToyCloud) => void): ToyCloud {
     const cloud = new ToyCloud(() => this.env.currentTimeMs());
     if (!this.env.supportsTimeSkipping) cloud.sweepAgainMs = 20;
@@ -235,18 +235,18 @@ export class Frame {
   #perform(activity: string, input: unknown): Promise<unknown> {
     const { workflowExecution } = Context.current().info;
     const cloud = this.#clouds.get(workflowExecution?.workflowId ?? '');
-    if (!cloud) throw ApplicationFailure.nonRetryable('Nobody started this operation');
+    if (!cloud) throw ApplicationFailure.nonRetryable('This operation has no toy cloud');
     return cloud.perform(activity, input);
   }
 }
 
-/** What a test still asked when its server was closed would throw where nobody can catch it. */
+/** Without this, a call that is pending when the server closes would throw an uncatchable error. */
 const closable: ConnectionPlugin = {
   name: 'calls end with their connection',
   configureConnection: (options) => ({ ...options, interceptors: GRPC_INTERCEPTORS }),
 };
 
-/** This server ends connections that are kept alive by pings: tests that take longer than a minute and a half would never end. */
+/** The time-skipping server closes connections that send keepalive pings, which hangs tests longer than 90 s. */
 const withoutPings: ConnectionPlugin = {
   name: 'without pings',
   configureConnection: ({ channelArgs, ...options }) => ({
@@ -255,11 +255,11 @@ const withoutPings: ConnectionPlugin = {
   }),
 };
 
-/** A server in skipped time that knows our search attributes. */
+/** Starts a time-skipping server with zonewright's search attributes. */
 export async function skippingServer(): Promise<TestWorkflowEnvironment> {
   quieten();
   const server = { executable: existing(await obtain('temporal-test-server')) };
-  const env = await started(() =>
+  const env = await startWithRetries(() =>
     TestWorkflowEnvironment.createTimeSkipping({ server, plugins: [withoutPings, closable] }),
   );
   const searchAttributes = Object.fromEntries(
@@ -270,9 +270,9 @@ export async function skippingServer(): Promise<TestWorkflowEnvironment> {
 }
 
 /**
- * The server that people run, for what the one in skipped time gets wrong; it knows our search attributes.
+ * Starts a real Temporal server with zonewright's search attributes.
  *
- * @param database file in which it keeps what it knows; in memory without it
+ * @param database SQLite file for its state; default: in memory
  */
 export async function realServer(
   options: readonly string[] = [],
@@ -286,15 +286,17 @@ export async function realServer(
   const kept = database === undefined ? [] : ['--db-filename', database];
   const server = { executable, ...ui, extraArgs: [...attributes, ...kept, ...options] };
   const isNew = database !== undefined && !existsSync(database);
-  return started(() => {
-    // One that was ended while it made its database leaves half of it, with which none starts.
+  return startWithRetries(() => {
+    // A start that was interrupted while creating the database leaves files that break the next attempt.
     if (isNew) for (const part of ['', '-wal', '-shm']) rmSync(`${database}${part}`, { force: true });
     return TestWorkflowEnvironment.createLocal({ server, plugins: [closable] });
   });
 }
 
-/** The SDK gives a server five seconds to start, which is too little on a computer that has other work. */
-async function started(start: () => Promise<TestWorkflowEnvironment>): Promise<TestWorkflowEnvironment> {
+/** Retries the start: the SDK allows five seconds, which is too short on a busy machine. */
+async function startWithRetries(
+  start: () => Promise<TestWorkflowEnvironment>,
+): Promise<TestWorkflowEnvironment> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await start();
@@ -306,7 +308,7 @@ async function started(start: () => Promise<TestWorkflowEnvironment>): Promise<T
 
 const existing = (path: string) => ({ type: 'existing-path' as const, path });
 
-/** What the SDK logs is not what a test prints. */
+/** Keeps the SDK's logs out of the test output. */
 export function quieten(): void {
   Runtime.install({
     logger: new DefaultLogger('ERROR', () => undefined),

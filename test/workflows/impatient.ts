@@ -1,4 +1,4 @@
-/** For the real server, which skips no time: who does not take up an activity within seconds is missed, not within minutes. */
+/** Shortens schedule-to-start timeouts to seconds, because the real server cannot skip time. */
 import type { WorkflowInterceptorsFactory } from '@temporalio/workflow';
 
 export const interceptors: WorkflowInterceptorsFactory = () => ({

@@ -1,4 +1,4 @@
-/** A zone's keeper at work: a real Temporal server, a real store, and operations that act when they are let. */
+/** Runs the zone lock manager with a real Temporal server, a zone store, and operations that the test releases. */
 import { Context } from '@temporalio/activity';
 import type { Client, WorkflowHandle, WorkflowHandleWithFirstExecutionRunId } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
@@ -20,10 +20,10 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
 
-/** How long a zone that was lost stays closed here. */
+/** How long a zone stays locked after its holder is lost. */
 export const QUIET_MS = 3_000;
 
-/** What outlives a Temporal: the zone store. */
+/** The zone store, which outlives a Temporal server. */
 export interface Store {
   readonly cloud: Cloud;
   readonly bucket: string;
@@ -42,9 +42,9 @@ export class KeeperStage {
   readonly #ownsStore: boolean;
   #workers: readonly Worker[] = [];
   #running: Promise<unknown> = Promise.resolve();
-  /** Of operations, by workflow id: that one is about to act, and that it may. */
-  readonly #acting = new Gates();
-  readonly #let = new Gates();
+  /** By workflow id: the operation has reached its mutation, and the test has released it. */
+  readonly #acting = new Latches();
+  readonly #let = new Latches();
 
   private constructor(env: TestWorkflowEnvironment, { cloud, bucket }: Store, ownsStore: boolean) {
     this.#env = env;
@@ -54,8 +54,8 @@ export class KeeperStage {
   }
 
   /**
-   * @param store one that is there already
-   * @param database file of a Temporal that goes on; without it one begins that knows nothing
+   * @param store an existing store; default: a new one
+   * @param database Temporal's database file; default: an empty database in memory
    */
   static async open(store?: Store, database?: string): Promise<KeeperStage> {
     const env = await realServer([], undefined, database);
@@ -99,7 +99,7 @@ export class KeeperStage {
     await registerVersion(env.client, versionOf(workflowBundle));
   }
 
-  /** Once it is admitted an operation is here until the test lets it act. */
+  /** The toy mutation. It blocks until the test releases it, and then checks its lease. */
   #act() {
     const readFence = fenceReader(this.#cloud.clients.s3, this.#bucket);
     return asActivity('act', async ({ lease }: { readonly lease: Fence }): Promise<number> => {
@@ -123,7 +123,7 @@ export class KeeperStage {
     return this.#env.client;
   }
 
-  /** Starts an operation that wants a zone for itself, or a service of it. */
+  /** Starts an operation that locks a zone, or one service of it. */
   begin(zone: string, name: string, service?: string, type = 'ToyHolder'): Promise<WorkflowHandle> {
     return this.client.workflow.start(type, {
       taskQueue: QUEUES.workflows,
@@ -132,12 +132,12 @@ export class KeeperStage {
     });
   }
 
-  /** Returns once an operation holds its zone. */
+  /** Waits until the operation holds the lock. */
   holds({ workflowId }: WorkflowHandle): Promise<void> {
     return this.#acting.opened(workflowId);
   }
 
-  /** Returns once an operation stands in a zone's line. */
+  /** Waits until the operation is queued for the lock. */
   async waitsFor(zone: string, handle: WorkflowHandle): Promise<void> {
     const operation = operationIdOf(handle.workflowId, firstRunOf(await handle.describe()));
     const keeper = this.client.workflow.getHandle(keeperId(zone));
@@ -149,7 +149,7 @@ export class KeeperStage {
     this.#let.open(workflowId);
   }
 
-  /** Operations that work under a zone's lease. */
+  /** The workflow ids of the operations that hold the zone's lease. */
   async holders(zone: string): Promise<readonly string[]> {
     return (await this.holding(zone)).holders.map(({ workflowId }) => workflowId);
   }
@@ -159,13 +159,13 @@ export class KeeperStage {
     return (await readLockRecord(this.#cloud.clients.s3, this.#bucket, zone, signal)).holding;
   }
 
-  /** Returns once nobody holds a zone. */
+  /** Waits until the zone is unlocked. */
   async isLetGo(zone: string): Promise<void> {
     const readFence = fenceReader(this.#cloud.clients.s3, this.#bucket);
     while ((await readFence(zone, new AbortController().signal))?.operation !== '') await sleep(50);
   }
 
-  /** Starts the keeper of a zone before anybody asks; returns its first run. */
+  /** Starts a zone's lock manager before any request, and returns its first run. */
   startKeeper(zone: string, maxEvents: number): Promise<WorkflowHandleWithFirstExecutionRunId> {
     return this.client.workflow.start(KEEPER_TYPE, {
       taskQueue: QUEUES.workflows,
@@ -176,8 +176,8 @@ export class KeeperStage {
   }
 }
 
-/** Each is opened once, and may be waited for before and after that. */
-class Gates {
+/** Named latches. Each opens once, and can be awaited before or after that. */
+class Latches {
   readonly #gates = new Map<string, PromiseWithResolvers<void>>();
 
   #gate(name: string): PromiseWithResolvers<void> {

@@ -9,7 +9,7 @@ import { KEEPER_MESSAGES, type Release, type QueuePosition } from '../../domain/
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { KeeperStage, QUIET_MS } from './keeper-stage.ts';
 
-suite('the keeper of a zone', () => {
+suite('the zone lock manager', () => {
   let stage: KeeperStage;
   before(async () => {
     stage = await KeeperStage.open();
@@ -21,18 +21,18 @@ suite('the keeper of a zone', () => {
     return String((error as Error).cause);
   };
 
-  test('goes on as a new run by itself, with those who stand in line', async () => {
+  test('continues as new on its own and keeps its queue', async () => {
     const keeper = await stage.startKeeper('long', 20);
     const first = await stage.begin('long', 'first');
     await stage.holds(first);
     const second = await stage.begin('long', 'second');
-    // Nobody says anything more until then.
+    // No further signal is sent until then.
     await assert.rejects(keeper.result(), WorkflowContinuedAsNewError);
     for (const handle of [first, second]) stage.letAct(handle);
     assert.deepEqual(await Promise.all([first.result(), second.result()]), [1, 3]);
   });
 
-  test('lets an operation act no more that is reset after its end, although nobody else holds the zone', async () => {
+  test('refuses the mutations of an operation that is reset after its end, even if the zone is unlocked', async () => {
     const handle = await stage.begin('reset', 'again');
     stage.letAct(handle);
     assert.equal(await handle.result(), 1);
@@ -44,9 +44,10 @@ suite('the keeper of a zone', () => {
     );
   });
 
-  test('lets others work while people think about a plan', async () => {
+  test('grants the lock to other operations while a plan awaits approval', async () => {
     const asking = await stage.begin('thought', 'asks', undefined, 'ToyAsker');
-    const question = () => asking.query<Explanation>('explain').then((said) => said.question?.id);
+    const question = () =>
+      asking.query<Explanation>('explain').then((explanation) => explanation.question?.id);
     while ((await question()) === undefined) await sleep(50);
     const other = await stage.begin('thought', 'other');
     stage.letAct(other);
@@ -57,7 +58,7 @@ suite('the keeper of a zone', () => {
     assert.equal(await asking.result(), 3);
   });
 
-  test('gives requests of an operation that was terminated their time before the next comes in', async () => {
+  test('waits for the in-flight requests of a terminated holder before granting the lock again', async () => {
     const lost = await stage.begin('lost', 'first');
     await stage.holds(lost);
     const next = await stage.begin('lost', 'next');
@@ -71,7 +72,7 @@ suite('the keeper of a zone', () => {
     );
   });
 
-  test('lets operations on different services work side by side, and the zone be changed when all have ended', async () => {
+  test('runs operations on different services concurrently, and a zone-wide operation after all of them', async () => {
     const web = await stage.begin('shared', 'web', 'web');
     const api = await stage.begin('shared', 'api', 'api');
     await Promise.all([stage.holds(web), stage.holds(api)]);
@@ -85,11 +86,11 @@ suite('the keeper of a zone', () => {
     for (const one of [again, zone, later]) stage.letAct(one);
     assert.equal(await again.result(), 1);
     stage.letAct(api);
-    // Who waits for the zone is not passed by.
+    // A later request does not overtake the queued zone-wide one.
     assert.deepEqual(await Promise.all([api.result(), zone.result(), later.result()]), [1, 3, 5]);
   });
 
-  test('gives requests of a service that was lost their time, and its neighbours notice nothing', async () => {
+  test('waits for the in-flight requests of a terminated service operation without affecting other services', async () => {
     const [lost, other] = [await stage.begin('part', 'web', 'web'), await stage.begin('part', 'api', 'api')];
     await Promise.all([stage.holds(lost), stage.holds(other)]);
     const next = await stage.begin('part', 'next', 'web');
@@ -102,7 +103,7 @@ suite('the keeper of a zone', () => {
     assert.equal(await other.result(), 1);
   });
 
-  test('lets nobody in who says that it works under the lease of an operation that has not started it', async () => {
+  test('refuses a request to share the lease of an operation that is not its parent', async () => {
     const holder = await stage.begin('forged', 'holder');
     const thief = await stage.begin('elsewhere', 'thief');
     await Promise.all([stage.holds(holder), stage.holds(thief)]);
@@ -123,7 +124,7 @@ suite('the keeper of a zone', () => {
     while ((await keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
     assert.deepEqual(await stage.holders('forged'), [holder.workflowId]);
-    // Nor is a holder let go because somebody says so.
+    // A forged release does not unlock the zone either.
     await keeper.signal(KEEPER_MESSAGES.release, {
       operation: operationIdOf(holder.workflowId, firstRunOf(await holder.describe())),
       last: true,
@@ -132,7 +133,7 @@ suite('the keeper of a zone', () => {
     assert.deepEqual(await Promise.all([holder.result(), thief.result()]), [1, 1]);
   });
 
-  /** To before it acted: it has its lease by then. */
+  /** Resets the workflow to just before its mutation, when it already has its lease. */
   async function reset({ workflowId }: WorkflowHandle): Promise<void> {
     const { events } = await stage.client.workflow.getHandle(workflowId).fetchHistory();
     const scheduled = events?.find(

@@ -1,4 +1,4 @@
-/** The activities that make and keep plans, with a zone store in memory. */
+/** The activities that compute and store plans, with an in-memory zone store. */
 import { planMutations } from '../../activities/operation/plan-mutations.ts';
 import type { PageWrite } from '../../activities/store/store-mutations.ts';
 import type { PlanStore } from '../../activities/cloud/store/plans.ts';
@@ -9,13 +9,13 @@ import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 
-const nothing = () => Promise.reject(new Error('Nobody said what there is'));
+const missing = () => Promise.reject(new Error('The test has not provided this plan source'));
 const SOURCES = {
-  manifest: nothing,
-  backup: nothing,
-  ground: nothing,
-  services: nothing,
-  recordSets: nothing,
+  manifest: missing,
+  backup: missing,
+  ground: missing,
+  services: missing,
+  recordSets: missing,
 };
 const USER_DATA = { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData };
 

@@ -38,24 +38,24 @@ async function assertAborted(run: Run, why = ' (bob: because)'): Promise<void> {
 
 const ENDINGS = {
   abort: async (run: Run) => void (await control(run, 'abort')),
-  'cancel from outside': async (run: Run) => void (await run.handle.cancel()),
+  'external cancellation': async (run: Run) => void (await run.handle.cancel()),
 } as const;
 
-// Each waits a second for its second sweep, so several run at the same time.
+// Each test waits a second for its second sweep, so they run concurrently.
 describe('controls', { concurrency: 6 }, () => {
   for (const { step, kind } of toyPlan) {
     const create = `${kind}.create ${step}`;
-    test(`abort during ${step}: its undo begins only after it has closed`, async () => {
+    test(`abort during ${step} starts the undo only after the step has ended`, async () => {
       const run = await frame.start('ToyZone');
       const held = run.cloud.hold(create);
       await held.began;
       assert.match(await control(run, 'abort'), /^aborting/);
       const begun = await askedFor(run);
       await new Promise((resolve) => setTimeout(resolve, 100));
-      assert.deepEqual(run.cloud.steps('delete'), [], 'undone while its do was at work');
+      assert.deepEqual(run.cloud.steps('delete'), [], 'undone while the step was still running');
       held.release();
       await assertAborted(run);
-      assert.deepEqual(await askedFor(run), begun, 'something was begun after the abort');
+      assert.deepEqual(await askedFor(run), begun, 'a step started after the abort');
       const at = (event: string) => run.cloud.events.indexOf(event);
       assert.ok(at(`ended ${create}`) < at(`began ${kind}.delete ${step}`));
     });
@@ -63,7 +63,7 @@ describe('controls', { concurrency: 6 }, () => {
 
   for (const [name, end] of Object.entries(ENDINGS)) {
     const why = name === 'abort' ? undefined : '';
-    test(`${name} reaches a step that heeds it`, async () => {
+    test(`${name} cancels a step that handles cancellation`, async () => {
       const run = await frame.start('ToyZone');
       const held = run.cloud.hold('instance.create machine', { heedsCancel: true });
       await held.began;
@@ -71,7 +71,7 @@ describe('controls', { concurrency: 6 }, () => {
       await assertAborted(run, why);
     });
 
-    test(`${name} while it waits`, async () => {
+    test(`${name} rolls back a waiting operation`, async () => {
       const run = await frame.start(
         'ToyZone',
         { wait: { giveUpMs: 100 * HOUR, progressMs: HOUR } },
@@ -87,7 +87,7 @@ describe('controls', { concurrency: 6 }, () => {
       assert.equal(run.cloud.count('toy.settled'), 1);
     });
 
-    test(`${name} while a question is open`, async () => {
+    test(`${name} rolls back an operation with an open question`, async () => {
       const run = await frame.start('ToyZone', {}, (cloud) =>
         cloud.fail('security-group.create group', { type: 'CloudRefused' }),
       );
@@ -97,7 +97,7 @@ describe('controls', { concurrency: 6 }, () => {
       assert.equal((await explain(run)).question, undefined);
     });
 
-    test(`${name} while it is paused`, async () => {
+    test(`${name} rolls back a paused operation`, async () => {
       const run = await frame.start('ToyZone');
       const vpc = run.cloud.hold('vpc.create vpc');
       await vpc.began;
@@ -109,7 +109,7 @@ describe('controls', { concurrency: 6 }, () => {
       assert.deepEqual(run.cloud.steps('create').toSorted(), ['role', 'vpc']);
     });
 
-    test(`${name} together with the last answer counts`, async () => {
+    test(`${name} during the last activity still rolls back`, async () => {
       const run = await frame.start('ToyZone', { look: true });
       const look = run.cloud.hold('toy.look');
       await look.began;
@@ -119,13 +119,13 @@ describe('controls', { concurrency: 6 }, () => {
     });
   }
 
-  test('while it is aborted it takes nothing more, and says so', async () => {
+  test('an aborting operation refuses further controls and reports its state', async () => {
     const run = await frame.start('ToyZone');
     const vpc = run.cloud.hold('vpc.create vpc');
     await vpc.began;
     await control(run, 'abort');
     assert.equal(await refusal(control(run, 'abort')), 'Cannot abort: it is being aborted already');
-    assert.match(await refusal(control(run, 'pause')), /while it undoes/);
+    assert.match(await refusal(control(run, 'pause')), /while it is rolling back/);
     const { state, headline, youCan, decisions } = await explain(run);
     assert.deepEqual([state, headline, youCan], ['undoing', 'aborted: undoing what was done', []]);
     assert.deepEqual(
@@ -136,11 +136,11 @@ describe('controls', { concurrency: 6 }, () => {
     await assertAborted(run);
   });
 
-  test('refuses an abort once success is certain', async () => {
+  test('abort is refused once success is certain', async () => {
     const run = await frame.start('ToyZone', { scaffold: true });
     const scaffold = run.cloud.hold('vpc.delete scaffold');
     await scaffold.began;
-    assert.equal((await explain(run)).headline, 'removing what is temporary');
+    assert.equal((await explain(run)).headline, 'deleting temporary resources');
     assert.match(await refusal(control(run, 'abort')), /Cannot change an operation/);
     await run.handle.cancel();
     scaffold.release();
@@ -149,7 +149,7 @@ describe('controls', { concurrency: 6 }, () => {
     assert.equal(run.cloud.records[0]?.content['outcome'], 'done');
   });
 
-  test('a second cancel from outside does not stop the undo', async () => {
+  test('a second external cancellation does not stop the rollback', async () => {
     const run = await frame.start('ToyZone');
     const machine = run.cloud.hold('instance.create machine');
     const undo = run.cloud.hold('subnet.delete subnet-b');
@@ -162,7 +162,7 @@ describe('controls', { concurrency: 6 }, () => {
     await assertAborted(run, '');
   });
 
-  test('pause lets what runs end and starts nothing; resume goes on', async () => {
+  test('pause lets running steps finish and starts no new ones until resume', async () => {
     const run = await frame.start('ToyZone');
     const vpc = run.cloud.hold('vpc.create vpc');
     await vpc.began;
@@ -180,7 +180,7 @@ describe('controls', { concurrency: 6 }, () => {
     assert.ok((await progress(run)).steps.every((view) => view.state === 'done'));
   });
 
-  test('a roll-back that is decided while paused is carried out, though steps wait for the resume', async () => {
+  test('a roll-back chosen while paused runs without a resume', async () => {
     const run = await frame.start('ToyZone', {}, (cloud) =>
       cloud.fail('role.create role', { type: 'CloudRefused' }),
     );
@@ -195,7 +195,7 @@ describe('controls', { concurrency: 6 }, () => {
     assert.deepEqual([...run.cloud.things], []);
   });
 
-  test('controls without an actor, without a cause to resume, or after the end are refused', async () => {
+  test('controls are refused with invalid arguments or after the end, and resume is refused unless paused', async () => {
     const run = await frame.start('ToyZone');
     const vpc = run.cloud.hold('vpc.create vpc');
     await vpc.began;

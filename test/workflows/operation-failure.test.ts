@@ -20,7 +20,7 @@ const needs = (step: string, other: string): boolean => {
 const createOf = (name: string): string =>
   `${toyPlan.find(({ step }) => step === name)?.kind}.create ${name}`;
 
-/** Everything that was begun is undone once, no step before one that needs it. */
+/** Asserts that every started step was undone once, in reverse dependency order. */
 function assertUndoneInReverse({ cloud }: Run): void {
   const undone = cloud.steps('delete');
   assert.deepEqual(undone.toSorted(), [...new Set(cloud.steps('create'))].toSorted());
@@ -30,7 +30,10 @@ function assertUndoneInReverse({ cloud }: Run): void {
     depths.toSorted((a, b) => b - a),
   );
   const firstUndo = cloud.events.findIndex((event) => /^began \S+\.delete /.test(event));
-  assert.ok(cloud.events.findLastIndex((event) => /\.create /.test(event)) < firstUndo, 'undone while doing');
+  assert.ok(
+    cloud.events.findLastIndex((event) => /\.create /.test(event)) < firstUndo,
+    'an undo started before the last creation ended',
+  );
 }
 
 for (const { step } of toyPlan) {
@@ -44,7 +47,7 @@ for (const { step } of toyPlan) {
       assert.equal(failure.type, 'CloudRefused');
       assert.equal(failure.message, `${call}: CloudRefused (everything was undone)`);
       assertUndoneInReverse(run);
-      assert.equal(run.cloud.count(call), 1, 'a final refusal is not tried again');
+      assert.equal(run.cloud.count(call), 1, 'a non-retryable failure must not be retried');
       for (const begun of run.cloud.steps('create')) assert.ok(!needs(begun, step), `${begun} was begun`);
       assert.deepEqual([...run.cloud.things], []);
       assert.ok(run.cloud.count('sweep') >= 2);
@@ -58,7 +61,7 @@ for (const { step } of toyPlan) {
   }
 }
 
-test('after a failure nothing starts any more, also what does not need the failed step', async () => {
+test('no step starts after a failure, even one that does not depend on the failed step', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) =>
     cloud.fail(createOf('role'), { type: 'CloudRefused' }),
   );
@@ -71,7 +74,7 @@ test('after a failure nothing starts any more, also what does not need the faile
   assertUndoneInReverse(run);
 });
 
-test('of several failures the first one is what the operation ends with', async () => {
+test('the operation fails with the first of several failures', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     for (const step of ['vpc', 'role']) cloud.fail(createOf(step), { type: 'CloudRefused' });
   });
@@ -81,7 +84,7 @@ test('of several failures the first one is what the operation ends with', async 
   assert.match((await failureOf(run)).message, /^role.create role: CloudRefused/);
 });
 
-test('an undo that fails for good is named, the others are undone all the same', async () => {
+test('an undo that fails permanently is reported, and the other steps are still undone', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.fail(createOf('machine'), { type: 'CloudRefused' });
     cloud.fail('subnet.delete subnet-a', { type: 'ForeignResource' });
@@ -100,7 +103,7 @@ test('an undo that fails for good is named, the others are undone all the same',
   assert.equal(view?.error, 'subnet.delete subnet-a: ForeignResource');
 });
 
-test('what is shared with other operations survives a roll-back', async () => {
+test('a shared resource survives a roll-back', async () => {
   const run = await frame.start('ToyZone', { shared: true, onFailure: 'roll-back' }, (cloud) =>
     cloud.fail(createOf('machine'), { type: 'CloudRefused' }),
   );
@@ -111,7 +114,7 @@ test('what is shared with other operations survives a roll-back', async () => {
   );
 });
 
-test('what is foreign is left alone by the sweep, too', async () => {
+test('the sweep does not delete a foreign resource', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.late.push(['vpc-planted']);
     cloud.fail(createOf('vpc'), { type: 'ForeignResource', details: { ids: ['vpc-planted'] } });
@@ -120,7 +123,7 @@ test('what is foreign is left alone by the sweep, too', async () => {
   assert.deepEqual([...run.cloud.things.keys()], ['vpc-planted']);
 });
 
-test('an undo is tried for hours while the cloud is unavailable', async () => {
+test('an undo keeps being retried while the cloud is unavailable', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.fail(createOf('group'), { type: 'CloudRefused' });
     cloud.fail('vpc.delete vpc', { type: 'CloudUnavailable', retryable: true, times: 40 });
@@ -130,7 +133,7 @@ test('an undo is tried for hours while the cloud is unavailable', async () => {
   assert.deepEqual([...run.cloud.things], []);
 });
 
-test('what turns up late is removed and looked for again', async () => {
+test('a resource that appears late is deleted, and the sweep is repeated', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.fail(createOf('vpc'), { type: 'CloudRefused' });
     cloud.late.push([], ['vpc-late']);
@@ -140,7 +143,7 @@ test('what turns up late is removed and looked for again', async () => {
   assert.deepEqual([...run.cloud.things], []);
 });
 
-test('nothing counts as gone before two looks in a row say so', async () => {
+test('the rollback ends only after two consecutive sweeps find nothing', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.fail(createOf('vpc'), { type: 'CloudRefused' });
     cloud.late.push(['vpc-1'], ['vpc-2'], ['vpc-3'], []);
@@ -149,7 +152,7 @@ test('nothing counts as gone before two looks in a row say so', async () => {
   assert.equal(run.cloud.count('sweep'), 5);
 });
 
-test('what never goes away is named', async () => {
+test('a resource that cannot be deleted is named in the failure', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.fail(createOf('vpc'), { type: 'CloudRefused' });
     cloud.late.push(['vpc-late']);
@@ -161,7 +164,7 @@ test('what never goes away is named', async () => {
   assert.deepEqual(run.cloud.records[0]?.content['left'], ['vpc vpc-late']);
 });
 
-test('a look for leftovers that fails is no proof that nothing is left', async () => {
+test('a failed sweep is reported as a possible leftover', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) => {
     cloud.fail(createOf('vpc'), { type: 'CloudRefused' });
     cloud.fail('sweep', { type: 'CloudRefused' });
@@ -181,7 +184,7 @@ test('a failure keeps its own type when its record cannot be written', async () 
   assert.deepEqual([...run.cloud.things], []);
 });
 
-test('undo begins when everything that runs has come to its end', async () => {
+test('the rollback starts only after all running steps have ended', async () => {
   const run = await frame.start('ToyTwins', { onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudRefused' }),
   );
@@ -194,7 +197,7 @@ test('undo begins when everything that runs has come to its end', async () => {
 });
 
 for (const type of ['MachineFailed', 'Broken'])
-  test(`what came to be and is ${type} is removed before the next one is made`, async () => {
+  test(`a resource whose readiness check fails with ${type} is deleted before it is recreated`, async () => {
     const run = await frame.start('ToyZone', {}, (cloud) => cloud.fail('instance.ready machine', { type }));
     const question = await asked(run);
     assert.deepEqual(run.cloud.calls.slice(-1), ['instance.delete machine']);
@@ -210,7 +213,7 @@ for (const type of ['MachineFailed', 'Broken'])
     );
   });
 
-test('what finds out that a machine failed leaves the decision to what made it', async () => {
+test('a machine failure found by a query is handled by the enclosing step that created the machine', async () => {
   const run = await frame.start('ToyBake', {}, (cloud) =>
     cloud.fail('toy.look', { type: 'MachineFailed', times: 1 }),
   );

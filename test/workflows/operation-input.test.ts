@@ -11,25 +11,25 @@ after(() => frame.close());
 const AT = '2026-01-01T00:00:00.000Z';
 const good = { actor: 'alice', environment: 'test' };
 const BAD: ReadonlyArray<readonly [what: string, input: unknown, path: string]> = [
-  ['nothing', undefined, '(whole)'],
-  ['no object', 'zone.yaml', '(whole)'],
-  ['no actor', { environment: 'test' }, 'actor'],
+  ['a missing input', undefined, '(whole)'],
+  ['an input that is not an object', 'zone.yaml', '(whole)'],
+  ['an input without an actor', { environment: 'test' }, 'actor'],
   ['an empty environment', { ...good, environment: '' }, 'environment'],
   ['a deadline in the past', { ...good, questionDeadlineMs: -1 }, 'questionDeadlineMs'],
   ['an unknown decision', { ...good, onFailure: 'ignore' }, 'onFailure'],
   ['a wait without its deadline', { ...good, wait: {} }, 'wait.giveUpMs'],
   [
-    'what no earlier run has left',
+    'saved state that no earlier run has written',
     { ...good, earlier: { runs: 1, pages: 1, sha256: '', startedAt: AT } },
     'earlier',
   ],
   ['a reason past the limit', { ...good, reason: 'x'.repeat(10_001) }, 'reason'],
   ['an unknown key', { ...good, whenHold: 'refuse' }, 'whenHold'],
-  ['an unknown key further in', { ...good, wait: { giveUpMs: 1, giveUp: 1 } }, 'wait.giveUp'],
+  ['an unknown nested key', { ...good, wait: { giveUpMs: 1, giveUp: 1 } }, 'wait.giveUp'],
 ];
 
 for (const [what, input, path] of BAD) {
-  test(`refuses ${what} before anything starts, also when no client looked at it`, async () => {
+  test(`refuses ${what} before anything starts, even without client-side validation`, async () => {
     const run = await frame.startRaw('ToyZone', input);
     const failure = await failureOf(run);
     assert.equal(failure.type, 'InvalidInput');
@@ -44,24 +44,24 @@ for (const [what, input, path] of BAD) {
   });
 }
 
-test('a plan that refers to what no step makes is the fault of the operation: it fails and is undone', async () => {
+test('an operation fails and rolls back if its plan refers to an output that does not exist', async () => {
   const run = await frame.start('ToyAstray');
   const failure = await failureOf(run);
   assert.equal(failure.type, 'GateFailed');
-  assert.match(failure.message, /Cannot use "arn" of step "vpc": it has none/);
+  assert.match(failure.message, /Cannot use "arn" of step "vpc": the step has no such output/);
   assert.deepEqual([...run.cloud.things], []);
   assert.deepEqual(run.cloud.steps('delete'), ['vpc']);
 });
 
-test('what only persons may start is refused to a schedule', async () => {
+test('a schedule cannot start an operation that is for users only', async () => {
   const run = await frame.start('ToyHasty', { actor: 'schedule:nightly' });
   const failure = await failureOf(run);
   assert.equal(failure.type, 'InvalidInput');
-  assert.match(failure.message, /actor: "schedule:nightly" — expected a person/);
+  assert.match(failure.message, /actor: "schedule:nightly" — expected a user/);
   assert.deepEqual(run.cloud.calls, []);
 });
 
-test('an operation whose plan must be approved changes nothing before, also where it forgets to ask', async () => {
+test('an operation that needs approval cannot mutate anything before it, even if it forgets to ask', async () => {
   for (const hasty of [undefined, 'mutate', 'mutateNonCancellable', 'waitFor'] as const) {
     const run = await frame.start('ToyHasty', hasty && { hasty });
     const failure = await failureOf(run);

@@ -1,4 +1,4 @@
-/** What an operation says of its end is what is there: some of it may stay for good before all is done. */
+/** The outcome of an operation that passes several commit points reports which work was kept. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { getOperationLiveness, markAbandonedAsLost } from '../../activities/lock/operation-liveness.ts';
@@ -6,19 +6,19 @@ import { control, explained, failureOf, Frame, progress, refusal, type Run } fro
 
 let frame: Frame;
 before(async () => {
-  // Each thing is a run's work.
+  // The low history limit gives each resource a run of its own.
   frame = await Frame.openReal([], undefined, 10);
 });
 after(() => frame.close());
 
-const standing = ({ cloud }: Run) => [...cloud.things.values()].map(({ step }) => step);
+const remainingSteps = ({ cloud }: Run) => [...cloud.things.values()].map(({ step }) => step);
 const recorded = ({ cloud }: Run) => {
   const { outcome, stays } = cloud.records[0]?.content ?? {};
   return [outcome, stays];
 };
 
-/** Holds the series while it settles a thing, and lets everything before that pass. */
-async function settling(run: Run, name: string) {
+/** Blocks the operation inside the commit point of the named resource. */
+async function holdAtCommit(run: Run, name: string) {
   const look = run.cloud.hold('toy.look');
   const { noReturn } = await explained(run, (seen) => seen.noReturn === `${name} has taken over`);
   assert.ok(noReturn);
@@ -26,8 +26,8 @@ async function settling(run: Run, name: string) {
   return look;
 }
 
-describe('what has taken over', { concurrency: 3 }, () => {
-  test('stays when the next thing is aborted, and the outcome says so', async () => {
+describe('committed work', { concurrency: 3 }, () => {
+  test('is kept when the next step is aborted, and the outcome says so', async () => {
     const run = await frame.start('ToySeries');
     const second = run.cloud.hold('vpc.create second');
     await second.began;
@@ -38,35 +38,35 @@ describe('what has taken over', { concurrency: 3 }, () => {
       [type, message],
       [
         'Aborted',
-        'Aborted; first has taken over, and that stays; what was begun after that was undone (bob: because)',
+        'Aborted; first has taken over, and that is not undone; later steps were undone (bob: because)',
       ],
     );
-    assert.deepEqual(standing(run), ['first']);
+    assert.deepEqual(remainingSteps(run), ['first']);
     assert.deepEqual(recorded(run), ['aborted', ['first has taken over']]);
   });
 
-  test('stays when the next thing fails', async () => {
+  test('is kept when the next step fails', async () => {
     const run = await frame.start('ToySeries', { onFailure: 'roll-back' }, (cloud) =>
       cloud.fail('vpc.create second', { type: 'CloudRefused' }),
     );
     const { type, message } = await failureOf(run);
     assert.equal(type, 'CloudRefused');
-    assert.match(message, /\(first has taken over, and that stays; what was begun after that was undone\)$/);
+    assert.match(message, /\(first has taken over, and that is not undone; later steps were undone\)$/);
     assert.deepEqual(recorded(run), ['rolled back', ['first has taken over']]);
   });
 
-  test('stays when the next thing is aborted before its run has read what the last one left', async () => {
+  test('is kept when the next run is aborted before it has read the saved state', async () => {
     const run = await frame.start('ToySeries');
     const read = run.cloud.hold('page.read');
     await read.began;
     await control(run, 'abort');
     read.release();
     const { message } = await failureOf(run);
-    assert.equal(message, 'Aborted; first has taken over, and that stays (bob: because)');
+    assert.equal(message, 'Aborted; first has taken over, and that is not undone (bob: because)');
     assert.deepEqual(recorded(run), ['aborted', ['first has taken over']]);
   });
 
-  test('is followed by the next in a run of its own, which knows all that was', async () => {
+  test('is carried over to the next run, with its steps and start time', async () => {
     const run = await frame.start('ToySeries');
     const write = run.cloud.hold('page.write');
     await write.began;
@@ -85,32 +85,32 @@ describe('what has taken over', { concurrency: 3 }, () => {
     const { content } = run.cloud.records[0] ?? {};
     assert.deepEqual([content?.['startedAt'], content?.['steps']], [startedAt, steps]);
 
-    // Its zone is free at once.
+    // The operation counts as ended, so its lock is released at once.
     const holder = { operation: 'series', workflowId: run.workflowId, firstRunId, type: 'ToySeries' };
     const lives = await getOperationLiveness(frame.env.client, [holder]);
     const certain = await markAbandonedAsLost(frame.env.client, [holder], lives, 1);
     assert.deepEqual([...certain], [['series', 'ended']]);
   });
 
-  test('is not cancelled from the Temporal UI while it settles; the next thing does not begin', async () => {
+  test('completes despite a cancellation during the commit, and the next step does not start', async () => {
     const run = await frame.start('ToySeries');
-    const look = await settling(run, 'first');
+    const look = await holdAtCommit(run, 'first');
     assert.match(await refusal(control(run, 'abort')), /first has taken over/);
     await run.handle.cancel();
     look.release();
     const { type, message } = await failureOf(run);
-    assert.deepEqual([type, message], ['Aborted', 'Aborted; first has taken over, and that stays']);
-    assert.deepEqual([standing(run), run.cloud.steps('create')], [['first'], ['first']]);
+    assert.deepEqual([type, message], ['Aborted', 'Aborted; first has taken over, and that is not undone']);
+    assert.deepEqual([remainingSteps(run), run.cloud.steps('create')], [['first'], ['first']]);
   });
 
-  test('is done when a cancel from the Temporal UI comes while the last thing settles', async () => {
+  test('ends as done if a cancellation arrives during the last commit', async () => {
     const run = await frame.start('ToySeries');
-    (await settling(run, 'first')).release();
-    const look = await settling(run, 'second');
+    (await holdAtCommit(run, 'first')).release();
+    const look = await holdAtCommit(run, 'second');
     await run.handle.cancel();
     look.release();
     await run.handle.result();
-    assert.deepEqual(standing(run), ['first', 'second']);
+    assert.deepEqual(remainingSteps(run), ['first', 'second']);
     assert.deepEqual(recorded(run)[0], 'done');
   });
 });

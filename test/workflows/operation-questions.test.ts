@@ -22,7 +22,7 @@ before(async () => {
 });
 after(() => frame.close());
 
-test('a failed step asks, and a retry goes on where it stopped', async () => {
+test('a failed step asks a question, and a retry continues from that step', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => cloud.fail('security-group.create group', REFUSED));
   const question = await asked(run);
   assert.equal(question.text, '"group" failed: security-group.create group: CloudRefused');
@@ -57,7 +57,7 @@ test('roll-back undoes everything', async () => {
   assert.deepEqual([failure.type, [...run.cloud.things]], ['CloudRefused', []]);
 });
 
-test('keep leaves what was made, and says so', async () => {
+test('keep leaves the created resources in place and says so', async () => {
   const run = await frame.start('ToyZone', { scaffold: true }, (cloud) =>
     cloud.fail('instance.create machine', REFUSED),
   );
@@ -65,13 +65,13 @@ test('keep leaves what was made, and says so', async () => {
   await control(run, 'decide', { question: id, choice: 'keep' });
   const failure = await failureOf(run);
   assert.equal(failure.type, 'CloudRefused');
-  assert.match(failure.message, /what was made is kept/);
+  assert.match(failure.message, /created resources were kept/);
   assert.equal(run.cloud.things.size, toyPlan.length - 1);
   assert.deepEqual(run.cloud.steps('delete'), ['scaffold']);
   assert.equal(run.cloud.records[0]?.content['outcome'], 'kept');
 });
 
-test('keep holds although another step fails while it is carried out', async () => {
+test('keep still applies if another step fails after the decision', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => {
     cloud.fail('vpc.create vpc', { ...REFUSED, when: 'after' });
     cloud.fail('role.create role', REFUSED);
@@ -81,11 +81,11 @@ test('keep holds although another step fails while it is carried out', async () 
   await control(run, 'decide', { question: id, choice: 'keep' });
   vpc.release();
   const failure = await failureOf(run);
-  assert.match(failure.message, /^role.create role: CloudRefused \(what was made is kept\)/);
+  assert.match(failure.message, /^role.create role: CloudRefused \(created resources were kept\)/);
   assert.equal(run.cloud.things.size, 1);
 });
 
-test('nobody answers: the default is taken after 24 hours', async () => {
+test('an unanswered question takes its default after 24 hours', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => cloud.fail('vpc.create vpc', REFUSED));
   assert.equal((await failureOf(run)).type, 'CloudRefused');
   const passed = tookMs(run);
@@ -93,7 +93,7 @@ test('nobody answers: the default is taken after 24 hours', async () => {
   assert.deepEqual([...run.cloud.things], []);
 });
 
-test('an approval that nobody gives is a no, and nothing was begun', async () => {
+test('an unanswered approval is a rejection, and no step starts', async () => {
   const run = await frame.start('ToyZone', { approval: true });
   const failure = await failureOf(run);
   assert.equal(failure.type, 'Declined');
@@ -109,7 +109,7 @@ test('an approval lets the plan begin', async () => {
   assert.equal(run.cloud.things.size, toyPlan.length);
 });
 
-test('a schedule is never asked', async () => {
+test('a scheduled operation never waits for an answer', async () => {
   const actor = 'schedule:nightly';
   const failing = await frame.start('ToyZone', { actor }, (cloud) => cloud.fail('vpc.create vpc', REFUSED));
   assert.equal((await failureOf(failing)).type, 'CloudRefused');
@@ -119,7 +119,7 @@ test('a schedule is never asked', async () => {
   assert.ok(tookMs(failing) + tookMs(unapproved) < HOUR, 'it waited for an answer');
 });
 
-test('onFailure decides beforehand', async () => {
+test('onFailure answers the question in advance', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'keep' }, (cloud) =>
     cloud.fail('instance.create machine', REFUSED),
   );
@@ -128,7 +128,7 @@ test('onFailure decides beforehand', async () => {
   assert.ok(tookMs(run) < HOUR, 'it waited for an answer');
 });
 
-test('refuses an answer to no question, to another question, with another choice, or after the end', async () => {
+test('an answer is refused if it is malformed, names another question or choice, or comes too late', async () => {
   const run = await frame.start('ToyZone', { approval: true });
   await asked(run);
   const decide = (args: object) => refusal(control(run, 'decide', args));
@@ -176,7 +176,7 @@ test('steps that fail at the same time ask one after the other, each with its ow
   for (const call of calls) assert.equal(run.cloud.count(call), 2);
 });
 
-test('after one roll-back the others that failed are not asked about', async () => {
+test('after a roll-back is chosen, other failed steps ask no question', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => {
     for (const call of ['subnet.create subnet-a', 'subnet.create subnet-b']) cloud.fail(call, REFUSED);
   });

@@ -14,7 +14,7 @@ before(async () => {
 });
 after(() => frame.close());
 
-/** Ids of the operations that a list by state finds. */
+/** The ids of the operations that a list query finds in this state. */
 async function listed(state: string): Promise<string[]> {
   const query = `${SEARCH_ATTRIBUTES.state} = '${state}' AND ${SEARCH_ATTRIBUTES.operation} = 'ToyZone'`;
   const found: string[] = [];
@@ -27,7 +27,7 @@ const listedAs = (run: Run, state: string) =>
     (ids) => ids.includes(run.workflowId),
   );
 
-test('can be found by what it does at the moment', async () => {
+test('an operation can be listed by its current state', async () => {
   const run = await frame.start('ToyZone', { approval: true, zone: 'zone07' });
   await listedAs(run, 'blocked');
   const vpc = run.cloud.hold('vpc.create vpc');
@@ -67,7 +67,7 @@ test("a deprecated input field is noted once in the worker's log", async (t) => 
   ]);
 });
 
-test('its explanation can be read while no worker answers, and of two answers to it one counts', async () => {
+test('the explanation is readable without a worker, and only one of two concurrent answers is accepted', async () => {
   const run = await frame.start('ToyZone', { approval: true });
   const question = await asked(run);
   await frame.stopWorker();
@@ -91,7 +91,7 @@ test('its explanation can be read while no worker answers, and of two answers to
   assert.equal((await explain(run)).decisions.length, 1);
 });
 
-/** Why the server had to ask for a workflow task again. */
+/** The message of the first failed workflow task. */
 async function taskFailure({ handle }: Run): Promise<string> {
   const events = await eventually(
     async () => (await handle.fetchHistory()).events ?? [],
@@ -101,7 +101,7 @@ async function taskFailure({ handle }: Run): Promise<string> {
   return failed?.workflowTaskFailedEventAttributes?.failure?.message ?? '';
 }
 
-test('a deadline that ends an attempt at work says what the one before has found', async () => {
+test('a deadline that interrupts an attempt reports the failure of the previous attempt', async () => {
   const input = { wait: { giveUpMs: 10_000 }, onFailure: 'roll-back' } as const;
   const run = await frame.start('ToyZone', input, (cloud) =>
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 100 }),
@@ -146,7 +146,7 @@ test('deadlines and intervals of any length neither fire at once nor block an op
   await schedule.delete();
 });
 
-test('a bug undoes nothing, also when a step fails beside it', async () => {
+test('a bug in workflow code undoes nothing, even if a step fails at the same time', async () => {
   const run = await frame.start('ToyBug', { onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudRefused' }),
   );
@@ -156,7 +156,7 @@ test('a bug undoes nothing, also when a step fails beside it', async () => {
   await run.handle.terminate('shown');
 });
 
-test('a bug in workflow code undoes nothing, and the operation goes on once it is mended', async () => {
+test('a bug in workflow code undoes nothing, and the operation continues once it is fixed', async () => {
   const run = await frame.start('ToyBroken');
   assert.match(await taskFailure(run), /undefined/);
   assert.deepEqual(run.cloud.steps('delete'), []);

@@ -9,7 +9,7 @@ before(async () => {
 });
 after(() => frame.close());
 
-test('does a plan in the order of its needs, side by side where nothing is needed', async () => {
+test('runs steps in dependency order, and independent steps concurrently', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => {
     cloud.meet('vpc.create vpc', 'role.create role');
     cloud.meet('subnet.create subnet-a', 'subnet.create subnet-b', 'security-group.create group');
@@ -29,7 +29,7 @@ test('does a plan in the order of its needs, side by side where nothing is neede
   assert.deepEqual(result, { machine });
 });
 
-test('starts a step as soon as its own needs are met, not when a whole layer is', async () => {
+test('starts a step as soon as its own dependencies are done, without waiting for the whole layer', async () => {
   const run = await frame.start('ToyZone');
   const role = run.cloud.hold('role.create role');
   const group = run.cloud.hold('security-group.create group');
@@ -41,7 +41,7 @@ test('starts a step as soon as its own needs are met, not when a whole layer is'
   assert.ok(at('ended role.create role') > at('began security-group.create group'));
 });
 
-test('says what it does while it does it, and what it did afterwards', async () => {
+test('reports its state and steps while running and after the end', async () => {
   const run = await frame.start('ToyZone', { reason: 'a toy is needed', zone: 'zone01' });
   const vpc = run.cloud.hold('vpc.create vpc');
   await vpc.began;
@@ -78,7 +78,7 @@ test('writes one record: input, steps, outcome', async () => {
   assert.equal((steps as unknown[]).length, toyPlan.length);
 });
 
-test('undoes what is temporary after success, looks twice, and keeps the rest', async () => {
+test('deletes temporary resources after success, sweeps twice, and keeps the rest', async () => {
   const run = await frame.start('ToyZone', { scaffold: true, shared: true });
   await run.handle.result();
   assert.deepEqual(run.cloud.steps('delete'), ['scaffold']);
@@ -88,7 +88,7 @@ test('undoes what is temporary after success, looks twice, and keeps the rest', 
   assert.equal(run.cloud.records[0]?.content['outcome'], 'done');
 });
 
-test('what is temporary and cannot be undone fails the operation, and nothing else is undone for it', async () => {
+test('fails without a rollback if a temporary resource cannot be deleted', async () => {
   const run = await frame.start('ToyZone', { scaffold: true }, (cloud) => {
     cloud.fail('vpc.delete scaffold', { type: 'CloudRefused' });
     cloud.sticky = true;
@@ -102,7 +102,7 @@ test('what is temporary and cannot be undone fails the operation, and nothing el
   assert.deepEqual(run.cloud.records[0]?.content['left'], ['scaffold', 'vpc scaffold-1']);
 });
 
-test('a record that cannot be written undoes nothing', async () => {
+test('does not roll back if the record cannot be written', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) =>
     cloud.fail('record.write', { type: 'CloudRefused' }),
   );

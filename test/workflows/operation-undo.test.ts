@@ -1,4 +1,4 @@
-/** What becomes of an operation whose undo gets no further. */
+/** Operations whose rollback is stuck. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { asked, control, explain, explained, failureOf, Frame, tookMs } from './frame.ts';
@@ -12,7 +12,7 @@ before(async () => {
 });
 after(() => frame.close());
 
-test('an undo that gets no further tells people, and asks after an hour', async () => {
+test('a stuck undo marks the operation as blocked, and asks a question after an hour', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => {
     cloud.fail('subnet.create subnet-a', { type: 'CloudRefused' });
     cloud.fail('vpc.delete vpc', UNAVAILABLE);
@@ -30,7 +30,7 @@ test('an undo that gets no further tells people, and asks after an hour', async 
   assert.deepEqual((await explain(run)).question, undefined);
 });
 
-test('without an answer what cannot be undone is left, and the zone is free after two hours', async () => {
+test('without an answer, a stuck undo is abandoned and the operation ends within three hours', async () => {
   const run = await frame.start('ToyZone', { questionDeadlineMs: 48 * HOUR }, (cloud) => {
     cloud.fail('subnet.create subnet-a', { type: 'CloudRefused' });
     cloud.fail('vpc.delete vpc', UNAVAILABLE);

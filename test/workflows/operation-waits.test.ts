@@ -19,7 +19,7 @@ const notYet = (nextDelayMs: number, times?: number) => ({
   ...(times === undefined ? {} : { times }),
 });
 
-test('what the cloud could not answer is tried again, with growing pauses', async () => {
+test('a call is retried with exponential backoff while the cloud is unavailable', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudUnavailable', retryable: true, times: 4 }),
   );
@@ -33,7 +33,7 @@ test('what the cloud could not answer is tried again, with growing pauses', asyn
   }
 });
 
-test('a cloud that stays unavailable ends in a question after ten minutes', async () => {
+test('a call fails after ten minutes if the cloud stays unavailable', async () => {
   const run = await frame.start('ToyZone', { onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudUnavailable', retryable: true }),
   );
@@ -44,7 +44,7 @@ test('a cloud that stays unavailable ends in a question after ten minutes', asyn
   assert.deepEqual([...run.cloud.things], []);
 });
 
-test('waits 30 days, looking again when it was told to', async () => {
+test('a wait can last 30 days, polling at the interval that the activity requests', async () => {
   const run = await frame.start('ToyZone', { wait: { giveUpMs: 40 * DAY } }, (cloud) =>
     cloud.fail('toy.settled', notYet(DAY, 30)),
   );
@@ -56,11 +56,11 @@ test('waits 30 days, looking again when it was told to', async () => {
   assert.ok((events?.length ?? 0) < 100, `${events?.length} events`);
 });
 
-/** Waits before it, such as that for a machine to be ready, are over soon. */
+/** True during the toy's own wait, as opposed to earlier ones such as an instance's readiness check. */
 const isSettling = ({ waits }: Explanation): boolean =>
   waits.length === 1 && waits[0]?.what === 'the toy to settle';
 
-test('says what it waits for, since when, until when and what then', async () => {
+test('a wait reports its subject, its start, its deadline and what happens then', async () => {
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR } }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
   );
@@ -69,13 +69,13 @@ test('says what it waits for, since when, until when and what then', async () =>
   const [wait] = waits;
   assert.equal(wait?.what, 'the toy to settle');
   assert.equal(Date.parse(wait?.until ?? '') - Date.parse(wait?.since ?? ''), HOUR);
-  assert.match(wait?.then ?? '', /decides|default/);
+  assert.match(wait?.then ?? '', /you are asked|default/);
   run.cloud.heal('toy.settled');
   await run.handle.result();
   assert.deepEqual((await explain(run)).waits, []);
 });
 
-test('a wait without progress is blocked, and at work again once it has ended', async () => {
+test('a wait without progress blocks the operation, which runs again once the wait ends', async () => {
   const wait = { giveUpMs: 10 * HOUR, progressMs: HOUR };
   const run = await frame.start('ToyZone', { wait, look: true }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
@@ -86,9 +86,9 @@ test('a wait without progress is blocked, and at work again once it has ended', 
   assert.deepEqual([state, question], ['blocked', undefined]);
   run.cloud.heal('toy.settled');
   const look = run.cloud.hold('toy.look');
-  const slept = frame.env.sleep(HOUR); // stands still while the look is held
+  const slept = frame.env.sleep(HOUR); // time is not skipped while the query is held
   await look.began;
-  assert.deepEqual((await explain(run)).headline, 'at work');
+  assert.deepEqual((await explain(run)).headline, 'running');
   const { memo, searchAttributes } = await run.handle.describe();
   assert.equal((memo?.['explain'] as Explanation | undefined)?.state, 'running');
   assert.deepEqual(searchAttributes[SEARCH_ATTRIBUTES.state], ['running']);
@@ -97,7 +97,7 @@ test('a wait without progress is blocked, and at work again once it has ended', 
   await run.handle.result();
 });
 
-test('a wait that is given up asks, and a retry waits anew', async () => {
+test('a wait that times out asks a question, and a retry waits again', async () => {
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR } }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
   );
@@ -112,7 +112,7 @@ test('a wait that is given up asks, and a retry waits anew', async () => {
   assert.equal(view?.state, 'done');
 });
 
-test('a wait that is given up for good is no refusal', async () => {
+test('a wait that times out and is rolled back fails with GaveUp', async () => {
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR }, onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
   );
@@ -121,7 +121,7 @@ test('a wait that is given up for good is no refusal', async () => {
   assert.deepEqual([...run.cloud.things], []);
 });
 
-test('a wait that is refused is not given up: it says who said no, at once', async () => {
+test('a wait ends at once on a non-retryable failure, and keeps its type', async () => {
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR }, onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('toy.settled', { type: 'GateFailed' }),
   );
@@ -130,7 +130,7 @@ test('a wait that is refused is not given up: it says who said no, at once', asy
   assert.ok(tookMs(run) < HOUR);
 });
 
-test('a wait that nobody could answer in all its time is given up, with the last reason', async () => {
+test('a wait whose attempts all fail times out with the last reason', async () => {
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR }, onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('toy.settled', { type: 'CloudUnavailable', retryable: true }),
   );
@@ -144,7 +144,7 @@ test('a wait that nobody could answer in all its time is given up, with the last
   assert.ok(attempts > 50 && attempts < 120, `${attempts} attempts in an hour`);
 });
 
-test('a look-up that fails asks as a step does', async () => {
+test('a failed query asks a question, like a failed step', async () => {
   const run = await frame.start('ToyZone', { look: true }, (cloud) =>
     cloud.fail('toy.look', { type: 'GateFailed' }),
   );
@@ -155,18 +155,18 @@ test('a look-up that fails asks as a step does', async () => {
   await run.handle.result();
 });
 
-test('a step of a zone cannot be placed without a zone', async () => {
+test('an in-cluster step fails if the operation has no zone', async () => {
   const run = await frame.start('ToyAdmission', { onFailure: 'keep' });
   const failure = await failureOf(run);
   assert.deepEqual([failure.type, failure.message.includes('it needs a zone')], ['InvalidInput', true]);
 });
 
-test('a wait that follows another costs the history one note, not two', async () => {
+test('back-to-back waits write one memo update each', async () => {
   const run = await frame.start('ToyWaits');
   await run.handle.result();
   const { events } = await run.handle.fetchHistory();
   const notes = (events ?? []).filter((event) => event.workflowPropertiesModifiedEventAttributes);
-  // "At work" at the beginning if at all, five waits, the end.
+  // One for each of the five waits, one at the end, and possibly one at the start.
   assert.ok(notes.length >= 6 && notes.length <= 7, `${notes.length} notes`);
   const states = (events ?? []).filter((event) => event.upsertWorkflowSearchAttributesEventAttributes);
   assert.ok(states.length <= 4, `${states.length} changes of search attributes`);

@@ -1,4 +1,4 @@
-/** What an operation does follows from the plan that was approved, whatever a later release would plan. */
+/** An operation runs the approved plan, even if a later release would compute a different one. */
 import { MockActivityEnvironment } from '@temporalio/testing';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -15,7 +15,7 @@ import { keptPlans } from './kept-plans.ts';
 
 const kept = new Map<string, string>();
 
-/** Activities of a release that adds something to what machines are told. */
+/** The plan activities of a release that appends `more` to the user data. */
 function release(more: string) {
   let rendered = 0;
   const userData = {
@@ -37,7 +37,7 @@ before(async () => {
 });
 after(() => frame.close());
 
-test('an approved operation goes on by its plan although the next release renders one byte more', async () => {
+test('an approved operation keeps its plan even if the next release renders different user data', async () => {
   const [old, next] = [release(''), release('\n')];
   await frame.startWorker(undefined, [], old.activities);
   const run = await frame.startRaw('ToyPlanned', { actor: 'alice', environment: 'test', ...input });
@@ -53,10 +53,10 @@ test('an approved operation goes on by its plan although the next release render
 
   const other = await frame.startRaw('ToyPlanned', { actor: 'alice', environment: 'test', ...input });
   assert.match((await failureOf(other)).message, /plan \w{12} was approved, but plan \w{12} would run/);
-  assert.deepEqual(other.cloud.steps('create'), [], 'refused before anything is made');
+  assert.deepEqual(other.cloud.steps('create'), [], 'it must be refused before anything is created');
 });
 
-test('an approval is of one plan and of one run: given for an earlier run, it meets no question of the next', async () => {
+test('an approval for an earlier run does not answer the question of the next run', async () => {
   const { approvedPlan: _, ...unapproved } = { actor: 'alice', environment: 'test', ...input };
   const start = () => frame.startRaw('ToyPlanned', unapproved, undefined, 'create-zone03');
   const first = await start();
@@ -70,7 +70,7 @@ test('an approval is of one plan and of one run: given for an earlier run, it me
   await next.handle.terminate();
 });
 
-test('what was approved before others worked on the zone holds as long as the zone is as it was', async () => {
+test('an approval given before the lock was acquired stays valid only if the zone is unchanged', async () => {
   const request = (changed: object, again: object) =>
     ({
       operation: 'create-zone03.2',
@@ -83,14 +83,18 @@ test('what was approved before others worked on the zone holds as long as the zo
   const make = (more: string, changed: object, again: object) =>
     new MockActivityEnvironment().run(release(more).activities['plan.make'], request(changed, again));
   const first = await make('', {}, {});
-  assert.deepEqual(await make('\n', {}, { again: true }), first, 'another release plans otherwise');
+  assert.deepEqual(
+    await make('\n', {}, { again: true }),
+    first,
+    'a different release must not change the plan',
+  );
   await assert.rejects(make('', { spec: zoneSpec({ zone: 4 }) }, { again: true }), {
     type: 'Declined',
     message: /the zone has changed since/,
   });
 });
 
-test('a plan that is asked for again, of a worker of another release, is the one that is kept', async () => {
+test('a retry of the planning on a worker of another release returns the stored plan', async () => {
   const request = {
     operation: 'create-zone03.1',
     type: 'CreateZone',
@@ -104,7 +108,7 @@ test('a plan that is asked for again, of a worker of another release, is the one
   assert.deepEqual(await make('\n'), first);
 });
 
-test('a plan for a hundred workers never asks the store more than its client has connections for', async () => {
+test('storing a plan for 100 workers uses fewer concurrent requests than the client has connections', async () => {
   let [open, most, all] = [0, 0, 0];
   const write = async () => {
     most = Math.max(most, ++open);

@@ -18,7 +18,7 @@ const TASK_FAILED = 9;
 const ENTRY = 'test/workflows/toys-listener.ts';
 const program = join(import.meta.dirname, 'toy-worker-process.ts');
 const workers = new Set<ChildProcess>();
-/** What lets the first activity of each toy end. */
+/** Functions that end the first activity of each toy, by workflow id. */
 const releases = new Map<string, () => void>();
 let env: TestWorkflowEnvironment;
 let notes: Worker;
@@ -60,7 +60,7 @@ async function kill(worker: ChildProcess): Promise<void> {
   await once(worker, 'exit');
 }
 
-/** Until a worker waits for what comes on the queue. */
+/** Waits until the worker polls the queue. */
 async function polls(queue: string, { pid }: ChildProcess): Promise<void> {
   const ask = { namespace: 'default', taskQueue: { name: queue }, taskQueueType: 1 };
   await eventually(
@@ -76,11 +76,11 @@ const activitiesOf = async (handle: WorkflowHandle) =>
   );
 
 /**
- * Somebody asks while no worker is at hand, and the toy's activity ends before one answers. The query is handed over
- * outside the sticky queue, in which the task of the activity's end still lies, and the toy is told before that task
- * begins. All of it happens while the worker that is to answer is frozen, so its speed does not matter.
+ * Reproduces a query that overtakes a workflow task. The query is sent while the worker is frozen, and then the
+ * toy's activity ends. The query leaves the sticky queue first, while the task for the activity's result is still
+ * in it, and the toy is signalled before that task starts. Freezing the worker makes this independent of its speed.
  */
-async function askedInBetween(
+async function queryBetweenTasks(
   queue: string,
   codePath: string,
   { hasItCached }: { readonly hasItCached: boolean },
@@ -121,12 +121,12 @@ async function replayed(handle: WorkflowHandle, codePath: string): Promise<Error
 }
 
 for (const [who, hasItCached] of [
-  ['a worker that does not have it in memory', false],
-  ['the worker that has it in memory', true],
+  ['a worker without cached state', false],
+  ['a worker with cached state', true],
 ] as const) {
-  test(`an operation that ${who} was asked about in between does what its history says`, async () => {
+  test(`an operation follows its history after ${who} answers a query between tasks`, async () => {
     const { codePath } = await toyBundle(ENTRY);
-    const handle = await askedInBetween(`guarded-${hasItCached}`, codePath, { hasItCached });
+    const handle = await queryBetweenTasks(`guarded-${hasItCached}`, codePath, { hasItCached });
     assert.deepEqual(await activitiesOf(handle), ['hold', 'told']);
     await handle.signal(endSignal);
     await handle.result();
@@ -134,19 +134,20 @@ for (const [who, hasItCached] of [
     const failed = (await eventsOf(handle)).filter(({ eventType }) => eventType === TASK_FAILED);
     const messages = failed.map((event) => event.workflowTaskFailedEventAttributes?.failure?.message);
     assert.deepEqual(messages, [
-      'A query had brought this state ahead of its history; replayed in the next task',
+      'A query advanced the cached workflow state beyond its history; the next task replays it',
     ]);
   });
 
-  test(`without the guard it could not go on after ${who} was asked; when this fails, the SDK needs it no more`, async () => {
+  // If this test fails, the SDK has been fixed and the guard can be removed.
+  test(`without the guard, replay fails after ${who} answers a query between tasks`, async () => {
     const { codePath } = await toyBundle(ENTRY, []);
-    const handle = await askedInBetween(`unguarded-${hasItCached}`, codePath, { hasItCached });
+    const handle = await queryBetweenTasks(`unguarded-${hasItCached}`, codePath, { hasItCached });
     assert.deepEqual(await activitiesOf(handle), ['hold', 'untold']);
     assert.ok((await replayed(handle, codePath)) instanceof DeterminismViolationError);
   });
 }
 
-test('queries to a worker that has the operation in memory fail no task', async () => {
+test('ordinary queries to a worker with cached state fail no workflow task', async () => {
   const { codePath } = await toyBundle(ENTRY);
   await startWorker('asked', codePath);
   for (const [workflowId, end] of [

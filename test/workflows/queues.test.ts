@@ -4,7 +4,7 @@ import { QUEUES } from '../../domain/queues.ts';
 import { kinds, PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { queueOf } from '../../workflows/runtime/queues.ts';
 
-test('each kind is placed where what it may touch can be reached', () => {
+test('each resource kind runs on the task queue that has access to it', () => {
   for (const kind of PKI_KINDS) assert.equal(queueOf(kind, 'zone03'), QUEUES.pki);
   for (const kind of ZONE_KINDS) assert.equal(queueOf(kind, 'zone03'), 'zonewright-zone-zone03');
   const special: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];

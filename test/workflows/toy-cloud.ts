@@ -4,32 +4,32 @@ import type { PageWrite } from '../../activities/store/store-mutations.ts';
 import { pageKey, type PageName } from '../../domain/store/operation-text.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 
-/** What a call shall do instead of succeeding. */
+/** A failure to inject into a call. */
 export interface Trouble {
-  /** Before or after the effect has happened. */
+  /** Whether the call fails before or after it has taken effect. Default: before. */
   readonly when?: 'before' | 'after';
   readonly type: string;
   readonly retryable?: boolean;
   readonly nextDelayMs?: number;
   readonly details?: Readonly<Record<string, unknown>>;
-  /** How often; for ever without it. */
+  /** How many attempts fail. Default: all. */
   readonly times?: number;
 }
 
-/** A call that is kept from going on. */
+/** A blocked call. */
 export interface Held {
   /** Resolves when the call has begun. */
   readonly began: Promise<void>;
   release(): void;
 }
 
-interface Thing {
+interface Resource {
   readonly kind: Kind;
   readonly step: string;
   readonly incarnation: number;
 }
 
-interface SweepLook {
+interface SweepInput {
   readonly kept: readonly string[];
   readonly kinds?: readonly Kind[];
 }
@@ -37,7 +37,7 @@ interface SweepLook {
 const MEET_MS = 5_000;
 
 /**
- * The cloud of one toy operation: remembers what exists and every call, and fails or holds calls on order.
+ * The cloud of one toy operation. It tracks resources and calls, and fails or blocks calls on request.
  * Calls are named as in `vpc.create vpc` or `sweep`.
  */
 export class ToyCloud {
@@ -47,13 +47,13 @@ export class ToyCloud {
   readonly events: string[] = [];
   /** When each call began, in the server's skipped time. */
   readonly times: number[] = [];
-  readonly things = new Map<string, Thing>();
+  readonly things = new Map<string, Resource>();
   readonly records: Array<{ operation: string; content: Record<string, unknown> }> = [];
-  /** Ids that each sweep shall find although no step made them; taken from the front. */
+  /** Ids of resources that appear without a step. Each sweep takes the first entry. */
   readonly late: string[][] = [];
-  /** How long a sweep asks to be done again after. */
+  /** The delay that a sweep requests before the next one. */
   sweepAgainMs = 60_000;
-  /** True to let a sweep find without being able to remove. */
+  /** If true, sweeps find resources but cannot delete them. */
   sticky = false;
   readonly #troubles = new Map<string, { trouble: Trouble; left: number }>();
   readonly #gates = new Map<string, { began: () => void; open: Promise<void>; heedsCancel: boolean }>();
@@ -67,7 +67,7 @@ export class ToyCloud {
     this.#now = now;
   }
 
-  /** No call is answered before. */
+  /** Calls block until this is called. */
   open(): void {
     this.#open.resolve();
   }
@@ -80,7 +80,7 @@ export class ToyCloud {
     this.#troubles.delete(call);
   }
 
-  /** Keeps a call from its effect until released; one that heeds cancellation ends when it is cancelled. */
+  /** Blocks a call before it takes effect, until released. With `heedsCancel`, cancellation also ends it. */
   hold(call: string, options: { readonly heedsCancel?: boolean } = {}): Held {
     const began = Promise.withResolvers<void>();
     const open = Promise.withResolvers<void>();
@@ -109,7 +109,7 @@ export class ToyCloud {
   async perform(activity: string, input: unknown): Promise<unknown> {
     const call = nameOf(activity, input);
     await this.#open.promise;
-    const now = await this.#now(); // stands still while an activity runs
+    const now = await this.#now(); // time is not skipped while an activity runs
     this.calls.push(call);
     this.times.push(now);
     this.events.push(`began ${call}`);
@@ -129,7 +129,11 @@ export class ToyCloud {
     meeting?.come.add(call);
     const deadline = Date.now() + MEET_MS;
     while (meeting && meeting.come.size < meeting.expected.size) {
-      if (Date.now() > deadline) throw ApplicationFailure.nonRetryable(`${call} was left alone`, 'LeftAlone');
+      if (Date.now() > deadline)
+        throw ApplicationFailure.nonRetryable(
+          `${call} did not run concurrently with the others`,
+          'LeftAlone',
+        );
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
     const gate = this.#gates.get(call);
@@ -159,7 +163,7 @@ export class ToyCloud {
   }
 
   #effect(activity: string, input: unknown): unknown {
-    if (activity === 'sweep') return this.#sweep(input as SweepLook);
+    if (activity === 'sweep') return this.#sweep(input as SweepInput);
     if (activity === 'page.write') return void this.#pages.set(keyOf(input), (input as PageWrite).text);
     if (activity === 'page.read') return this.#pages.get(keyOf(input));
     if (activity === 'record.write') return void this.records.push(input as (typeof this.records)[number]);
@@ -178,11 +182,12 @@ export class ToyCloud {
   }
 
   #idsOf({ owner }: { readonly owner: Pick<HandlerInput['owner'], 'step' | 'incarnation'> }): string[] {
-    const mine = ({ step, incarnation }: Thing) => step === owner.step && incarnation === owner.incarnation;
+    const mine = ({ step, incarnation }: Resource) =>
+      step === owner.step && incarnation === owner.incarnation;
     return [...this.things].filter(([, thing]) => mine(thing)).map(([id]) => id);
   }
 
-  #sweep({ kept, kinds: wanted }: SweepLook) {
+  #sweep({ kept, kinds: wanted }: SweepInput) {
     for (const id of this.late.shift() ?? [])
       this.things.set(id, { kind: 'vpc', step: 'late', incarnation: 1 });
     const left = [...this.things].filter(

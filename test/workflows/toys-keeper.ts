@@ -1,4 +1,4 @@
-/** Operations that have their zone, or a service of it, for themselves, and its keeper. */
+/** Toy operations that lock a zone or one service of it, and the real lock manager. */
 import { scheduleActivity } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
@@ -12,7 +12,7 @@ export { zoneKeeper as ZoneKeeper } from '../../workflows/lock/zone-keeper.ts';
 const input = operationInput.extend({ zone: z.string(), service: z.string().optional() });
 const row = { ...toyRowOf(input), conflicts: 'services' as const };
 
-/** The same, once somebody has approved it. */
+/** Like `ToyHolder`, but waits for approval first. */
 export const ToyAsker = (raw: unknown): Promise<number> =>
   runOperation({ ...row, approval: true }, raw, async (operation) => {
     await approve(operation, 'a plan', 'act');
@@ -22,7 +22,7 @@ export const ToyAsker = (raw: unknown): Promise<number> =>
     });
   });
 
-/** Acts once under its lease; returns the number of that. */
+/** Runs one mutation under its lease, and returns the fence number. */
 export const ToyHolder = (raw: unknown): Promise<number> =>
   runOperation(row, raw, (operation) =>
     scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
@@ -31,10 +31,10 @@ export const ToyHolder = (raw: unknown): Promise<number> =>
     }),
   );
 
-/** The same, known by its type as one that adopts its zone. */
+/** `ToyHolder` under the workflow type that the lock manager treats as an adoption. */
 export const AdoptZone = ToyHolder;
 
-/** The same, and with it ends the zone. */
+/** Like `ToyHolder`, but also marks the zone as destroyed. */
 export const ToyLast = (raw: unknown): Promise<number> =>
   runOperation(row, raw, (operation) => {
     operation.markZoneEnded();

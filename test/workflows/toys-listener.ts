@@ -1,4 +1,4 @@
-/** What a toy does depends on whether it is told before its first activity ends. */
+/** A toy whose second activity depends on whether it is signalled before its first activity ends. */
 import {
   CancellationScope,
   condition,

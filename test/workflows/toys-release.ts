@@ -1,29 +1,29 @@
-/** The same workflows in two releases: each says which one it ends on. */
+/** The same workflows in two releases. Each returns the name of the release on which it ends. */
 import { condition, defineSignal, patched, setHandler, setWorkflowOptions } from '@temporalio/workflow';
 
 export const goOnSignal = defineSignal('go-on');
 
-const saying = (release: string) => async (): Promise<string> => {
-  let goesOn = false;
+const returning = (release: string) => async (): Promise<string> => {
+  let mayContinue = false;
   setHandler(goOnSignal, () => {
-    goesOn = true;
+    mayContinue = true;
   });
-  await condition(() => goesOn);
+  await condition(() => mayContinue);
   return release;
 };
 
-/** An operation, and what goes on for ever, as a release has them. */
+/** The workflows of one release: a pinned operation, and long-running workflows that upgrade automatically. */
 export function released(release: string) {
-  const lasting = saying(release);
+  const lasting = returning(release);
   setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, lasting);
   // The old release cannot replay a run of the new one.
   const patchedInNew = async (): Promise<string> => {
     if (release === 'new') patched('only-in-new');
-    return saying(release)();
+    return returning(release)();
   };
   setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, patchedInNew);
   return {
-    ToyOperation: saying(release),
+    ToyOperation: returning(release),
     ToyKeeper: lasting,
     ZoneKeeper: patchedInNew,
     ZoneWatch: patchedInNew,

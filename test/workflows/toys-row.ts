@@ -1,4 +1,4 @@
-/** What toy operations take, and their row: they are in no table. */
+/** The input schema and the definition of toy operations, which are not in the product's table of operations. */
 import { z } from 'zod';
 import {
   operationInput,
@@ -8,17 +8,17 @@ import {
 
 const toyInput = operationInput.extend({
   zone: z.string().optional(),
-  /** Asks before anything is made. */
+  /** Ask for approval before creating anything. */
   approval: z.boolean().default(false),
-  /** Makes something temporary first. */
+  /** Create a temporary resource first. */
   scaffold: z.boolean().default(false),
-  /** Makes something first that is shared with others and outlives every operation. */
+  /** Create a shared resource first, which outlives the operation. */
   shared: z.boolean().default(false),
-  /** Waits for something after the plan. */
+  /** Wait for the toy after the plan. */
   wait: z.strictObject({ giveUpMs: z.number(), progressMs: z.number().optional() }).optional(),
-  /** Looks something up at the end. */
+  /** Run a query at the end. */
   look: z.boolean().default(false),
-  /** Changes something in this way before anybody has approved its plan. */
+  /** Attempt this kind of mutation before the plan is approved. */
   hasty: z.enum(['mutate', 'mutateNonCancellable', 'waitFor']).optional(),
 });
 export type ToyInput = z.input<typeof toyInput>;

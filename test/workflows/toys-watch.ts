@@ -1,4 +1,4 @@
-/** The watch of a zone, and what it starts: here it says only by what it was started. */
+/** The real zone watch, with stubs for the operations that it starts. */
 import { ApplicationFailure, condition, defineSignal, setHandler } from '@temporalio/workflow';
 import type { StartInput } from '../../domain/operations.ts';
 
@@ -8,7 +8,7 @@ export async function NodeReplace({ machine }: StartInput<'NodeReplace'>): Promi
   let mayEnd = machine !== 'director-0';
   setHandler(defineSignal('end'), () => void (mayEnd = true));
   await condition(() => mayEnd);
-  if (machine === 'border-0') throw ApplicationFailure.nonRetryable('none can be had', 'Conflict');
+  if (machine === 'border-0') throw ApplicationFailure.nonRetryable('no capacity', 'Conflict');
 }
 
 export async function CheckDrift(): Promise<void> {}

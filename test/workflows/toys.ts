@@ -1,4 +1,4 @@
-/** Toy operations: real kinds' names, toy plans. Bundled for the tests of the frame that every operation runs in. */
+/** Toy operations with real resource kinds and small plans, for the tests of the operation runtime. */
 import { ApplicationFailure } from '@temporalio/workflow';
 import { operations } from '../../domain/operations.ts';
 import { output, type PlannedStep } from '../../domain/plan.ts';
@@ -82,14 +82,14 @@ const sharedStep: readonly PlannedStep[] = [
   },
 ];
 
-/** Activities of the toys are in no table, so their names are not known to the types. */
+/** The toy activities are not in the product's tables, so they need types of their own. */
 interface ToyOperation {
   readonly read: { readonly 'toy.look': (input: unknown, summary: string) => Promise<unknown> };
   readonly waitFor: { readonly 'toy.settled': (input: unknown, options: WaitOptions) => Promise<unknown> };
 }
 const asToy = (operation: Operation): ToyOperation => operation as unknown as ToyOperation;
 
-/** Approval, six steps, a wait, a look. */
+/** Runs the six-step plan, with an optional approval before it and an optional wait and query after it. */
 export function ToyZone(raw: unknown): Promise<{ machine: string | undefined }> {
   return runOperation(toyRow, raw, async (operation, input) => {
     if (input.approval) await approved(operation);
@@ -122,7 +122,7 @@ async function waitForToy(operation: Operation, wait: NonNullable<ToyInput['wait
   );
 }
 
-/** Two plans at the same time, as an operation may do it. */
+/** Applies two plans concurrently. */
 export function ToyTwins(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     const left = toyPlan.filter(({ step }) => step === 'vpc');
@@ -131,7 +131,7 @@ export function ToyTwins(raw: unknown): Promise<void> {
   });
 }
 
-/** Makes the beginning of a zone, asks whether to go on, and makes a little more. */
+/** Creates the VPC of a real zone plan, asks whether to continue, and creates the subnets. */
 export function ToyPlanned(raw: unknown): Promise<string> {
   return runOperation(toyRowOf(operations.CreateZone.input), raw, async (operation, input) => {
     const plan = await makePlan(operation, 'CreateZone', input);
@@ -167,7 +167,7 @@ function assertStep(step: PlannedStep | undefined): asserts step is PlannedStep 
   if (!step) throw new Error('The toy plan is empty');
 }
 
-/** Has a bug that meets a step which fails. */
+/** Has a bug in its ledger callback, for use with a step that fails at the same time. */
 export function ToyBug(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     const note = ({ step }: { readonly step: string }) => {
@@ -178,7 +178,7 @@ export function ToyBug(raw: unknown): Promise<void> {
   });
 }
 
-/** As a bake does it: what fails is the machine, so its maker decides, and a retry takes a new one. */
+/** Like a bake: a query finds that the machine failed, the enclosing step asks, and a retry creates a new one. */
 export function ToyBake(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, (operation) =>
     operation.askOnFailure('bake', async (retries) => {
@@ -188,7 +188,7 @@ export function ToyBake(raw: unknown): Promise<void> {
   );
 }
 
-/** Its only step belongs to a worker inside the zone. */
+/** Its only step runs on the zone's Temporal worker. */
 export function ToyAdmission(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     const plan = { node: 'i-toy', instanceId: 'i-toy', labels: {} };
@@ -203,7 +203,7 @@ export function ToyAdmission(raw: unknown): Promise<void> {
   });
 }
 
-/** Forgets to have its plan approved, and is nothing for a schedule. */
+/** Needs approval but never asks for it. Schedules may not start it. */
 export function ToyHasty(raw: unknown): Promise<void> {
   const row = { ...toyRow, approval: true, startedBy: ['person'] as const };
   return runOperation(row, raw, async (operation, { hasty }) => {
@@ -214,7 +214,7 @@ export function ToyHasty(raw: unknown): Promise<void> {
   });
 }
 
-/** A VPC, and two layers that only a worker inside the zone can make and undo. Then it looks. */
+/** Creates a VPC and two in-cluster resources in sequence, and then runs a query. */
 export function ToyBorder(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     const [vpc] = toyPlan;
@@ -236,7 +236,7 @@ export function ToyBorder(raw: unknown): Promise<void> {
   });
 }
 
-/** Two things, one after the other; each stays once it has taken over. */
+/** Creates two resources in sequence, with a commit point after each. */
 export function ToySeries(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     const names = (operation.carriedState ?? ['first', 'second']) as readonly string[];
@@ -252,7 +252,7 @@ export function ToySeries(raw: unknown): Promise<void> {
   });
 }
 
-/** Waits for one thing after the other. */
+/** Runs five waits in sequence. */
 export function ToyWaits(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     for (let thing = 1; thing <= 5; thing++)

@@ -23,36 +23,39 @@ const names = Object.fromEntries(
 );
 const stopped = (machine: string) => ({ machine, instanceId: `i-${machine}`, state: 'stopped' });
 
-/** What EC2 and a border say of a zone at this moment. */
-interface Said {
+/** What EC2 and a border currently report about a zone. */
+interface Reported {
   active: boolean;
-  /** False once the store says so; only a look that returns reads it. */
+  /** False once the approval is withdrawn in the store. The watch learns it only when a query returns. */
   approved?: false;
-  /** Looks at EC2 that are at work now see nothing any more, as if their process had died. */
+  /** Changing this makes the running EC2 queries hang, as if their worker had died. */
   deaths?: number;
   off: string[];
   silent: ClusterHealth['silent'];
 }
 
-suite('the watch of a zone', () => {
+suite('the zone watch', () => {
   let env: TestWorkflowEnvironment;
   let working: Promise<void>;
   const over = Promise.withResolvers<void>();
-  const zones = new Map<string, Said>();
+  const zones = new Map<string, Reported>();
   const machines = async ({ zone, known, limitMs }: MachineWatchInput): Promise<MachineStates> => {
-    for (const born = zones.get(zone)?.deaths; ;) {
+    for (const initialDeaths = zones.get(zone)?.deaths; ;) {
       const { active, approved = true, off, deaths } = zones.get(zone)!;
       const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
-      const isNews = deaths === born && knownProblemKeys(seen).join() !== known.join();
+      const isNews = deaths === initialDeaths && knownProblemKeys(seen).join() !== known.join();
       if (!active || limitMs === 0 || isNews) return seen;
       await Context.current().sleep(20);
     }
   };
   const cluster =
-    (said: Said) =>
+    (reported: Reported) =>
     async ({ known }: ClusterWatchInput) => {
       for (;;) {
-        const health = { layers: [layerHealth('kubelets', Object.keys(said.silent))], silent: said.silent };
+        const health = {
+          layers: [layerHealth('kubelets', Object.keys(reported.silent))],
+          silent: reported.silent,
+        };
         if (healthKey(health) !== known) return health;
         await Context.current().sleep(20);
       }
@@ -77,15 +80,15 @@ suite('the watch of a zone', () => {
     await env.teardown();
   });
 
-  /** At the end of the test the zone is no more, and its watch ends by itself. */
+  /** Starts a watch. After the test the zone becomes inactive, which ends the watch. */
   async function watch(t: TestContext, zone: string, rules = {}) {
-    const said: Said = { active: true, off: [], silent: {} };
-    zones.set(zone, said);
+    const reported: Reported = { active: true, off: [], silent: {} };
+    zones.set(zone, reported);
     const { client, nativeConnection: connection } = env;
     const border = await Worker.create({
       connection,
       taskQueue: zoneQueue(zone),
-      activities: { 'cluster.watch': cluster(said) },
+      activities: { 'cluster.watch': cluster(reported) },
     });
     const options = {
       taskQueue: QUEUES.aws,
@@ -94,7 +97,7 @@ suite('the watch of a zone', () => {
     };
     const ended = border.runUntil((await client.workflow.start(WATCH_TYPE, options)).result());
     t.after(() => {
-      said.active = false;
+      reported.active = false;
       return ended;
     });
     const says = (holds: (watched: WatchStatus) => boolean) =>
@@ -107,7 +110,7 @@ suite('the watch of a zone', () => {
         },
         50,
       );
-    return { said, says, ended };
+    return { said: reported, says, ended };
   }
   const inputOf = (workflowId: string) =>
     until(
@@ -123,53 +126,53 @@ suite('the watch of a zone', () => {
       50,
     );
 
-  test('replaces a machine that stays off, in the name of who allowed it, and goes on', async (t) => {
-    const { said, says } = await watch(t, 'zone01', { afterMs: 500 });
-    said.off = ['worker-1'];
+  test('replaces a machine that stays stopped, names the approver, and keeps watching', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone01', { afterMs: 500 });
+    reported.off = ['worker-1'];
     await says(({ done }) => done.length === 1);
     const { actor, reason, onlyOff, machine, doubt } = await inputOf('replace-zone01-worker-1');
     assert.deepEqual([actor, onlyOff, machine, doubt], ['watch:zone01', true, 'worker-1', undefined]);
-    assert.match(reason ?? '', /^stopped since .*; alice lets the watch replace it$/);
-    said.off = [];
+    assert.match(reason ?? '', /^stopped since .*; alice approved automatic replacement$/);
+    reported.off = [];
     await says(({ off }) => off.length === 0);
   });
 
-  test('does not try again what failed, until the machine was on', async (t) => {
-    const { said, says } = await watch(t, 'zone02', { most: 3 });
-    said.off = ['border-0'];
+  test('does not retry a failed replacement until the machine has run again', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone02', { most: 3 });
+    reported.off = ['border-0'];
     const { done, failed } = await says((watched) => 'i-border-0' in watched.failed);
     assert.equal(done.length, 1);
-    assert.match(failed['i-border-0'] ?? '', /none can be had/);
-    said.off = [];
+    assert.match(failed['i-border-0'] ?? '', /no capacity/);
+    reported.off = [];
     assert.deepEqual((await says((watched) => !('i-border-0' in watched.failed))).done, done);
   });
 
-  test('reports what one witness says, and replaces by the word of two', async (t) => {
-    const { said, says } = await watch(t, 'zone03');
-    said.silent = { border: ['i-worker-1'] };
+  test('reports a machine that one source finds unresponsive, and replaces it once two do', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone03');
+    reported.silent = { border: ['i-worker-1'] };
     const { done, unhealthy } = await says(({ because = '' }) => because.includes('two witnesses'));
     assert.deepEqual([done, unhealthy], [[], 'kubelets: border']);
-    said.silent = { ...said.silent, Kubernetes: ['i-worker-1'] };
+    reported.silent = { ...reported.silent, Kubernetes: ['i-worker-1'] };
     const { reason, orSilent } = await inputOf('replace-zone03-worker-1');
     assert.equal(orSilent, true);
-    assert.match(reason ?? '', /^silent for Kubernetes and border since/);
+    assert.match(reason ?? '', /^silent according to Kubernetes and border since/);
   });
 
-  test('asks where too many are off, and counts that as no replacement', async (t) => {
-    const { said, says } = await watch(t, 'zone04');
-    said.off = ['worker-0', 'worker-1'];
+  test('asks before replacing if too many machines are down, and does not count that as a replacement', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone04');
+    reported.off = ['worker-0', 'worker-1'];
     assert.match((await inputOf('replace-zone04-worker-0')).doubt ?? '', /^2 of 4 machines are off/);
     assert.deepEqual((await says(({ off }) => off.length === 2)).done, []);
   });
 
   test('reports a second machine while the first is replaced, and replaces one at a time', async (t) => {
-    const { said, says } = await watch(t, 'zone06', { most: 3 });
-    said.off = ['director-0'];
+    const { said: reported, says } = await watch(t, 'zone06', { most: 3 });
+    reported.off = ['director-0'];
     await inputOf('replace-zone06-director-0');
-    said.off = ['director-0', 'worker-1'];
+    reported.off = ['director-0', 'worker-1'];
     const during = await says(({ off }) => off.length === 2);
     assert.deepEqual([during.because, during.done], ['director-0 is being replaced', []]);
-    said.off = ['worker-1'];
+    reported.off = ['worker-1'];
     await says(({ off }) => off.length === 1);
     await assert.rejects(env.client.workflow.getHandle('replace-zone06-worker-1').describe(), /not found/);
     await env.client.workflow.getHandle('replace-zone06-director-0').signal('end');
@@ -177,27 +180,27 @@ suite('the watch of a zone', () => {
     assert.ok(reason.includes(`since ${during.off[1]?.since}`), reason);
   });
 
-  test('asks EC2 anew once a border misses a machine, since who looked there may have died', async (t) => {
-    const { said, says } = await watch(t, 'zone08', { afterMs: HOUR });
-    said.off = ['worker-0'];
+  test('queries EC2 again when a border reports a machine missing, in case the earlier query has hung', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone08', { afterMs: HOUR });
+    reported.off = ['worker-0'];
     await says(({ off }) => off.length === 1);
-    const looks = async () =>
+    const pendingQueries = async () =>
       (await env.client.workflow.getHandle(watchId('zone08')).describe()).raw.pendingActivities;
-    const isAtWork = async () => (await looks())?.every(({ lastStartedTime }) => lastStartedTime);
-    await until('its looks to be at work', 60, isAtWork, 200);
-    Object.assign(said, { deaths: 1, off: ['worker-0', 'worker-1'], silent: { border: ['i-worker-1'] } });
+    const allStarted = async () => (await pendingQueries())?.every(({ lastStartedTime }) => lastStartedTime);
+    await until('its queries to start', 60, allStarted, 200);
+    Object.assign(reported, { deaths: 1, off: ['worker-0', 'worker-1'], silent: { border: ['i-worker-1'] } });
     await says(({ off }) => off.some(({ machine, state }) => machine === 'worker-1' && state === 'stopped'));
   });
 
   test('ends instead of replacing once its approval is withdrawn', async (t) => {
-    const { said, says, ended } = await watch(t, 'zone07', { afterMs: 3_000 });
-    const approvedUntilOff = says(({ off }) => off.length === 1).then(() => (said.approved = false));
-    said.off = ['worker-1'];
+    const { said: reported, says, ended } = await watch(t, 'zone07', { afterMs: 3_000 });
+    const approvedUntilOff = says(({ off }) => off.length === 1).then(() => (reported.approved = false));
+    reported.off = ['worker-1'];
     await Promise.all([approvedUntilOff, ended]);
     await assert.rejects(env.client.workflow.getHandle('replace-zone07-worker-1').describe(), /not found/);
   });
 
-  test('has the zone compared with its manifest once a day', async (t) => {
+  test('starts a drift check once a day', async (t) => {
     await watch(t, 'zone05', { comparedAt: Date.now() - DAY - HOUR });
     assert.equal((await inputOf('drift-zone05')).actor, 'watch:zone05');
     await assert.rejects(env.client.workflow.getHandle('drift-zone01').describe(), /not found/);
