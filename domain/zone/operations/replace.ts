@@ -15,27 +15,27 @@ import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
-  /** Name of the new machine. Default: the same slot if it has a volume or an Elastic IP, otherwise a free one. */
+  /** Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one. */
   readonly joining?: string | undefined;
-  /** Index of its pool in `spec.workers`. Required if several pools have this instance type. */
+  /** Index of the new machine's node pool in `spec.workers`. Required if several pools have its instance type. */
   readonly pool?: number | undefined;
 }
 
-/** A join followed by a removal, or the reverse if the new machine needs the old one's slot. Plain JSON. */
+/** A machine replacement: a join followed by a removal, or the reverse if the IP address is reused. Plain JSON. */
 export interface ReplacePlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
-  /** Set if the new machine takes over the old one's slot. */
+  /** Set if the new machine takes over the old one's name and IP address. */
   readonly inSlot?: InSlotPlan['inSlot'];
-  /** Set if all director slots are taken and the director has no etcd volume. The replacement is a new etcd member. */
+  /** Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over. */
   readonly goesFirst?: true;
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
 /**
- * Plans the replacement of one machine as a join and a removal. Both are planned as usual, unless the new machine takes
- * over the old one's slot.
+ * Plans the replacement of one machine as a join and a removal. A machine with a data volume or an Elastic IP is
+ * replaced under the same name and IP address by default, so that the new machine can take these over.
  *
  * @throws {ZonewrightError} `Conflict` if the join or the removal is refused; `InvalidInput` if the pool is ambiguous
  */
@@ -54,7 +54,7 @@ export function planReplace(
   const parts = selectEntries(manifest, machineSelector(machine));
   const like = { pool: pool ?? poolOf(manifest, machine, parts), labels: labelsOf(machine, parts) };
   if (role === 'worker' && hasSlotResources(parts))
-    mustKeepData(manifest, machine, joining ?? machine, like.pool);
+    assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
   if (hasSlotResources(parts) && (joining ?? machine) === machine)
     return planReplaceInSlot(manifest, parts, { machine, ...request }, userDataOf, like);
   const about = zoneOverview(manifest);
@@ -88,8 +88,8 @@ export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: str
   return isEqualJson(has?.volume ?? null, placeMachine(spec, 'worker', 0, pool).dataVolume ?? null);
 }
 
-/** @throws {ZonewrightError} `Conflict` if the replacement could not take over the data volume */
-function mustKeepData(manifest: ZoneManifest, machine: string, joining: string, pool = -1): void {
+/** Throws `Conflict` if the replacement machine could not take over the old machine's data volume. */
+function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joining: string, pool = -1): void {
   // An unknown pool is reported when the join is planned.
   if (
     joining === machine &&
@@ -101,7 +101,7 @@ function mustKeepData(manifest: ZoneManifest, machine: string, joining: string, 
   throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
 }
 
-/** The only pool that matches the machine's type, data volume and `pods` setting, or `undefined` if there is not just one. */
+/** Returns the index of the node pool that matches the machine's type, data volume and `pods` setting, if exactly one does. */
 function poolOf(
   manifest: ZoneManifest,
   machine: string,
@@ -112,7 +112,7 @@ function poolOf(
   const pools = [...manifest.spec.workers.entries()].filter(([at]) =>
     dataVolumeMatchesPool(manifest, machine, at),
   );
-  // For a slot without an instance, only the volume can be compared.
+  // If the machine has no instance, only its data volume can be compared.
   const like = pools.filter(
     ([, { pods = true, ...pool }]) =>
       instanceType === undefined || (pool.instanceType === instanceType && pods === hasPods),

@@ -36,20 +36,20 @@ export interface RestorePlan {
   readonly steps: readonly PlannedStep[];
   /** The existing resources that the steps use, by step id. */
   readonly uses: Readonly<Record<string, ResourceRef>>;
-  /** When the zone was created. It distinguishes the zone from an earlier one with the same name. */
+  /** When the zone was created. This timestamp distinguishes the zone from an earlier one with the same name. */
   readonly zoneCreatedAt: string;
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
-/** More revisions than can be written between the last backup and the end of a restore. */
+/** Safety margin for the etcd revision bump: more revisions than etcd can write between a backup and its restore. */
 const REVISION_MARGIN = 1_000_000_000;
 
 /**
- * How much to bump etcd's revision in a restore. Kubernetes clients watch from revisions that they have seen, so etcd must
- * never reuse one (https://github.com/etcd-io/etcd/issues/16028). A zone that was restored before has used higher revisions
- * than an older backup contains. If it failed again before its next backup, no record of them exists, so the clock sets a
- * lower bound too: etcd never writes a million revisions per second.
+ * Returns how much to bump etcd's revision in a restore. Kubernetes clients watch from revisions that they have seen, so
+ * etcd must never reuse one (https://github.com/etcd-io/etcd/issues/16028). An earlier restore can have raised the
+ * revision without any backup recording that. The new revision is therefore also at least the current time in
+ * microseconds, which is safe because etcd never writes a million revisions per second.
  *
  * @param seen revisions that the zone's etcd is known to have had
  * @param nowMs the time of the restore, in milliseconds since the epoch
@@ -122,8 +122,9 @@ function freshDirector({ zone, spec, machines }: ZoneOverview): MachinePlan {
 }
 
 /**
- * The new director boots and gets its certificates while the old one is still serving. Then the old one is stopped, and the
- * snapshot is copied to the new one. An abort deletes the new director and then starts the old one again.
+ * Plans the steps that swap directors in a restore. The new director boots and gets its certificates while the old one
+ * is still serving. Then the old one is stopped, and the snapshot is copied to the new one. An abort deletes the new
+ * director and then starts the old one again.
  */
 function directorSteps(
   { spec, facts, zone, imageId, machines }: ZoneOverview,
@@ -168,7 +169,7 @@ function directorSteps(
         from: { key, versionId },
         sha256,
         bytes,
-        // The workflow raises this with the revisions that are known when the step runs.
+        // A minimum. The workflow increases the bump if it knows of higher etcd revisions when the step runs.
         bumpRevision: revisionBump({ lastRevision }, []),
         roleId: output(roleStep('director')),
         instanceId: output(instanceStep(machine.name)),
@@ -180,9 +181,9 @@ function directorSteps(
 }
 
 /**
- * The snapshot to restore from. A partly proven backup is accepted, because it may be the only one left.
+ * Returns the snapshot of a backup to restore from. A partly proven backup is accepted, because it might be the only one.
  *
- * @throws {ZonewrightError} `InvalidInput` unless it is a proven backup of this zone
+ * @throws {ZonewrightError} `InvalidInput` unless the backup belongs to this zone and has passed a test restore
  */
 export function provenSnapshot(
   { zone, domain, createdAt }: Pick<ZoneOverview, 'zone' | 'domain' | 'createdAt'>,

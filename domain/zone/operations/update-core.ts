@@ -17,17 +17,18 @@ import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-
 export interface UpdateMove {
   readonly join?: JoinPlan;
   readonly remove?: RemovePlan;
-  /** Set if the joining machine takes over the slot of the removed one. */
+  /** Set if the joining machine takes over the name and IP address of the removed one. */
   readonly inSlot?: InSlotPlan['inSlot'];
 }
 
-/** The replacement of a machine in its own slot. */
+/** The replacement of a machine by one with the same name and IP address. */
 export type SlotMove = Omit<InSlotPlan, 'hash'>;
 
 type Role = 'director' | 'border';
 
 /**
- * Plans in this order: repair incomplete slots, add missing machines, replace outdated ones, remove surplus ones.
+ * Plans the joins and removals that make the directors or borders match the spec, in this order: replace half-created
+ * machines, add missing ones, replace outdated ones, remove surplus ones.
  *
  * @param next the manifest with the new spec
  * @returns the moves, and an approximation of the resulting manifest for planning further moves
@@ -46,7 +47,7 @@ export function directorOrBorderMoves(next: ZoneManifest, role: Role, userDataOf
   return { moves: planner.moves, then: planner.manifest };
 }
 
-/** Replaces the borders that do not match the manifest, incomplete ones first. Does not change their number. */
+/** Plans replacements for half-created borders, then for outdated ones. The number of borders does not change. */
 export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): SlotMove[] {
   const planner = new MovePlanner(next, 'border', userDataOf);
   const broken = planner.machines.filter((machine) => !isComplete(next, machine));
@@ -56,7 +57,7 @@ export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserDat
   return [...broken, ...outdated].map((machine) => planner.replaceInSlot(machine));
 }
 
-/** False if the slot's last join or replacement was interrupted. */
+/** Whether a machine was fully set up. False if its last join or replacement was interrupted. */
 function isComplete({ made }: ZoneManifest, machine: string): boolean {
   const refs = refsOf(made);
   const member = made.find(({ step }) => step === discoveryStep(machine))?.plan as
@@ -67,7 +68,7 @@ function isComplete({ made }: ZoneManifest, machine: string): boolean {
   return isKnown && refs.has(certificatesStep(machine));
 }
 
-/** Plans each move against the manifest that the previous moves produce. */
+/** Plans a sequence of machine joins and removals, each against the manifest that the previous ones would produce. */
 class MovePlanner {
   readonly moves: UpdateMove[] = [];
   manifest: ZoneManifest;
@@ -124,7 +125,7 @@ class MovePlanner {
     return { machine, instanceId: instanceOf(this.manifest, machine), force: false };
   }
 
-  /** Records a planned join. Later joins depend only on its certificates step, so a placeholder for that is enough. */
+  /** Adds a planned machine to the simulated manifest. Later joins only need a dummy entry for its certificates step. */
   #has({ machine, environment }: JoinPlan): void {
     const step = certificatesStep(machine.name);
     const owner = { environment, operation: '', step, incarnation: 1, name: machine.name };

@@ -47,7 +47,8 @@ export function workerMoves(next: ZoneManifest, userDataOf: RenderUserData): Upd
 }
 
 /**
- * Replaces a worker node that has a data volume in its own slot, and removes the chosen pool from `lacking`.
+ * Plans the replacement of a worker node under the same name, so that it keeps its data volume. Removes the chosen node
+ * pool from `lacking`, the list of pools that need a node.
  *
  * @throws {ZonewrightError} `Conflict` if no pool can take the volume: an update never deletes data
  */
@@ -97,7 +98,7 @@ function surge(
     free = free.filter((name) => name !== machine);
     if (machine !== undefined) joined.push(machine);
     const remove = old === undefined ? {} : { remove: removal(next, old, joined) };
-    // Slots freed by earlier moves are reused only when no other slot is free.
+    // Names freed by earlier removals are reused only when no other name is free.
     if (old !== undefined) free.push(old);
     if (pool === undefined) return remove;
     const labels = old !== undefined && hasPoolLabels(next, old, pool) ? labelsOf(old, next.made) : undefined;
@@ -112,7 +113,7 @@ interface Pair {
   readonly pool?: number | undefined;
 }
 
-/** Pairs each leaving node with its own pool if possible, so that its replacement keeps the labels that users added. */
+/** Pairs each node to remove with a pool that needs one. Prefers its own pool, so the replacement inherits its labels. */
 function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
   const open = [...lacking];
   return leaving.map((old) => {
@@ -122,7 +123,7 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
   });
 }
 
-/** The manifest without a machine whose slot is about to be reused. */
+/** Returns the manifest without the entries of one machine, so that its name can be reused. */
 const withoutMachine = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
   ...manifest,
   made: manifest.made.filter(({ step }) => !step.startsWith(machineStepPrefix(machine))),
@@ -200,7 +201,7 @@ export interface UpdateRequest {
 export interface UpdatePlan {
   readonly zone: string;
   readonly domain: string;
-  /** Changes to security group rules and load balancer ports. They are applied before any machine changes. */
+  /** Changes to security group rules and load balancer ports. They are applied before machines are added or removed. */
   readonly rules: readonly Amendment[];
   readonly labels: readonly LabelPlan[];
   /** Changes to AWS tags. Absent if there are none. */
@@ -208,7 +209,7 @@ export interface UpdatePlan {
   readonly moves: readonly UpdateMove[];
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
@@ -218,11 +219,11 @@ export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash' | 'wat
   readonly labels?: number;
   /** Number of security groups whose rules change. Absent in plans of earlier releases. */
   readonly rules?: number;
-  /** etcd is backed up first. */
+  /** True if etcd is backed up before the update, because a director will be removed. */
   readonly backsUp?: boolean;
-  /** Index range of the consecutive moves that only add worker nodes. `to` is exclusive. */
+  /** The index range in `moves` of the entries that only add a worker node. `to` is exclusive. */
   readonly adds?: { readonly from: number; readonly to: number };
-  /** Names of machines. */
+  /** For each machine change, the names of the machine that joins and the machine that is removed. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
 
@@ -234,7 +235,7 @@ type SpecPath =
 
 const MACHINE_KEYS = ['count', 'instanceType', 'rootVolume', ...INSTANCE_OPTION_NAMES] as const;
 
-/** The keys that can be changed in an existing zone. */
+/** The zone file keys that can be changed in an existing zone. */
 const CHANGEABLE: readonly string[] = [
   'workers',
   'selfReplace',
@@ -252,8 +253,9 @@ const CHANGEABLE: readonly string[] = [
 ] satisfies SpecPath[];
 
 /**
- * Compares the new spec with each resource in the manifest, so the next update finishes an interrupted one. Directors come
- * before worker nodes: no kubelet may be newer than an API server (https://kubernetes.io/releases/version-skew-policy/).
+ * Plans the changes that make a zone match a new spec. It compares the spec with each resource in the manifest, so a
+ * rerun finishes an interrupted update. Directors change before worker nodes, because a kubelet must not be newer than
+ * an API server (https://kubernetes.io/releases/version-skew-policy/).
  *
  * @throws {InvalidInput} listing the keys that cannot be changed
  * @throws {ZonewrightError} `Conflict` if the zone is not active or has no free slot
@@ -291,7 +293,7 @@ export function planUpdate(
   return { zone, domain, rules, labels, tags, moves, watch, hash };
 }
 
-/** Machines get the list of director addresses at boot, so the number of director slots is fixed. */
+/** Rejects a director count that changes the number of director addresses, which machines read only at boot. */
 function directorSlotIssues(before: ZoneSpec, wanted: ZoneSpec): InputIssue[] {
   if (directorSlots(before) === directorSlots(wanted)) return [];
   const counts = directorSlots(before) > 3 ? '5' : '1 or 3';
@@ -317,7 +319,7 @@ export const updateOutline = ({
   tags,
   rules: rules.length,
   labels: labels.length,
-  // An empty slot has no data to lose, and etcd may be unavailable until the slot has a machine again.
+  // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),
   adds: { from: moves.findIndex(onlyAdds), to: moves.findLastIndex(onlyAdds) + 1 },
   moves: moves.map(({ join, remove }) => ({

@@ -1,4 +1,4 @@
-/** The zone watch: decides when a stopped or unresponsive machine is replaced automatically. */
+/** Logic of the ZoneWatch workflow: decides when a stopped or unresponsive machine is replaced automatically. */
 import { z } from 'zod';
 import { DAY, MINUTE, formatDuration } from '../../durations.ts';
 import { QUEUES } from '../../queues.ts';
@@ -24,7 +24,7 @@ export const watchRulesSchema = z.strictObject({
 });
 export type WatchRules = z.output<typeof watchRulesSchema>;
 
-/** The rules, and the user who approved them. */
+/** The limits on automatic machine replacement, and the user who approved them. */
 export type StandingApproval = WatchRules & { readonly approvedBy: string };
 export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): StandingApproval => ({
   approvedBy,
@@ -49,24 +49,25 @@ export const trackDownMachines = (
 
 export interface ReplacementDecision {
   readonly replace?: MachineOff;
-  /** A machine that is replaced only if a user approves. */
+  /** A down machine whose replacement needs a user's approval. */
   readonly ask?: MachineOff;
   /** Why a machine that is down is not replaced automatically now. */
   readonly because?: string;
-  /** When to evaluate again even if nothing changes, in milliseconds from now. */
+  /** When to evaluate the decision again even if nothing changes, in milliseconds from now. */
   readonly againMs?: number;
 }
 
 interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
   readonly off: readonly MachineOff[];
-  /** True if no API server is reachable. An unresponsive machine may then only be cut off by the network. */
+  /** True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition. */
   readonly isBlind?: boolean;
 }
 
 /**
  * Decides which machine to replace now, if any.
  *
- * The watch compares the `because` texts with its memo during replay, so they must not change. `displayText` rewords them.
+ * Do not change the `because` texts: the ZoneWatch workflow compares them with its memo during replay. `displayText`
+ * rewords them for users.
  *
  * @param done the times of earlier replacements, ISO 8601
  * @param failed errors of failed replacements, by instance id; these machines are left to an operator
@@ -108,7 +109,7 @@ export function decideReplacement(
   };
 }
 
-/** The input of a watch, saved as `watches/<zone>.json` in the zone store so that it survives the loss of Temporal. */
+/** The input of a ZoneWatch workflow. It is saved as `watches/<zone>.json` in the zone store, in case Temporal loses its data. */
 export const storedWatchSchema = z.object({
   ...watchRulesSchema.shape,
   zone: z.string().min(1),
@@ -116,17 +117,17 @@ export const storedWatchSchema = z.object({
   bucket: z.string().min(3),
   /** The user who approved automatic replacements. */
   approvedBy: z.string().min(1),
-  /** When the zone was created. It distinguishes the zone from an earlier one with the same name. */
+  /** When the zone was created. This timestamp distinguishes the zone from an earlier one with the same name. */
   createdAt: z.iso.datetime(),
 });
 export type StoredWatch = z.output<typeof storedWatchSchema>;
 
-/** Serializes a watch for the zone store. */
+/** Serializes the input of a ZoneWatch workflow for the zone store. */
 export const watchText = (watch: StoredWatch): string => JSON.stringify({ format: 1, ...watch });
 
 export const watchKey = (zone: string): string => `watches/${zone}.json`;
 
-/** Temporal start options for a watch. They terminate any watch that is already running for the zone. */
+/** Returns the Temporal options for starting a ZoneWatch workflow. Starting one terminates the zone's previous one. */
 export const watchOptions = (watch: StoredWatch) => ({
   taskQueue: QUEUES.workflows,
   workflowId: watchId(watch.zone),
@@ -138,13 +139,13 @@ export const watchOptions = (watch: StoredWatch) => ({
 export const watchId = (zone: string): string => `watch-${zone}`;
 export const WATCH_TYPE = 'ZoneWatch';
 
-/** The status that a watch publishes in its memo. */
+/** The status that the ZoneWatch workflow publishes in its memo. */
 export interface WatchStatus extends StandingApproval {
   readonly off: readonly MachineOff[];
   readonly because?: string;
-  /** The first health problem, in the order of `zone health`. */
+  /** The zone's first health problem, in the order in which `zone health` lists them. */
   readonly unhealthy?: string;
-  /** The times of its replacements, ISO 8601. */
+  /** The times of past automatic replacements, ISO 8601. */
   readonly done: readonly string[];
   readonly failed: Readonly<Record<string, string>>;
 }

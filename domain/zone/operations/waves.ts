@@ -1,4 +1,7 @@
-/** The worker nodes of a large zone join in waves. That bounds the workflow history, and how much one failure undoes. */
+/**
+ * The worker nodes of a large zone join in batches ("waves"). This limits the size of the workflow history, and how many
+ * nodes are rolled back after a failure.
+ */
 import { chunksOf } from '../../pagination.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { withNodeStep } from '../steps/node-step.ts';
@@ -8,10 +11,10 @@ import type { ZoneSpec } from '../spec/spec.ts';
 
 /** Maximum number of worker nodes that join before the zone becomes active. */
 export const FIRST_WORKERS = 30;
-/** Number of worker nodes per wave. Each adds up to 100 events to the history. */
+/** Number of worker nodes that join in one batch. Each node adds up to 100 events to the workflow history. */
 export const WAVE_SIZE = 10;
 
-/** Workers that join together. */
+/** A batch of worker nodes that join together. */
 export interface Wave {
   readonly machines: readonly MachinePlan[];
   readonly steps: readonly PlannedStep[];
@@ -27,20 +30,20 @@ export const joinsLater = ({ role, slot }: MachinePlan): boolean =>
 const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.filter(({ step }) => step.startsWith(machineStepPrefix(name)));
 
-/** The steps of a new zone's machines, with the extra Node step for those that join later. */
+/** Returns the steps of a new zone's machines. A worker node that joins after the zone is active also gets a Node step. */
 export const withJoins = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   layout.machines.flatMap((machine) =>
     joinsLater(machine) ? withNodeStep(layout, machine, stepsOf(machine, steps)) : stepsOf(machine, steps),
   );
 
-/** The work that remains after the zone becomes active. */
+/** The batches of worker nodes that still have to join after the zone becomes active. */
 export interface RemainingWaves {
   readonly waves: number;
-  /** The steps of the active zone that the waves depend on. */
+  /** Ids of the already completed steps that the remaining batches depend on. */
   readonly needs: readonly string[];
 }
 
-/** Splits a plan into the part that makes the zone active and the waves that follow. */
+/** Splits a zone plan into the part that makes the zone active and the batches of worker nodes that join afterwards. */
 export function splitIntoWaves<P extends Wave>(
   plan: P,
 ): { outline: P & { later: RemainingWaves }; waves: Wave[] } {

@@ -4,7 +4,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Kind } from '../../resources/index.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
 
-/** Identifies a zone without a manifest by its tag values. */
+/** A zone that has no manifest, identified by the values of its AWS tags. */
 export interface LostZone {
   readonly zone: string;
   readonly environment: string;
@@ -14,14 +14,14 @@ export interface LostZone {
 export interface TaggedResource {
   readonly kind: Kind;
   readonly id: string;
-  /** The operation that created it, according to its tags. */
+  /** The operation that created the resource, according to the resource's tags. */
   readonly operation?: string;
 }
 
 /** The tagged resources that a wipe deletes. */
 export interface WipePlan {
   readonly count: number;
-  /** The first resources, as many as fit into a workflow history. */
+  /** The resources to delete, truncated so that the list fits into a workflow history. */
   readonly shown: readonly TaggedResource[];
   readonly hash: string;
 }

@@ -1,4 +1,4 @@
-/** The `network.acl` section of the zone file. All internet traffic passes through the public subnets that it covers. */
+/** The `network.acl` section of the zone file: the network ACL of the public subnets, which all internet traffic crosses. */
 import { z } from 'zod';
 import { anyRange, wholeNumber } from './fields.ts';
 
@@ -28,7 +28,7 @@ const entry = z
     path: ['protocol'],
   });
 
-/** AWS allows 20 rules per direction by default, and zonewright adds three. */
+/** The user's ACL rules for one direction. At most 17: AWS allows 20 by default, and zonewright adds three. */
 const entries = z.array(entry).max(17).default([]);
 
 export const aclSchema = z
@@ -42,7 +42,7 @@ export const aclSchema = z
       'Network ACL of the public subnets. The first matching rule applies, also to response traffic. Traffic within the zone and traffic that matches no rule is allowed. Default: no restrictions.',
   });
 
-/** @param own the zone's own CIDR blocks, which are always allowed */
+/** Returns the complete ACL for one direction: allow the zone's `own` CIDR blocks, then the user's rules, then allow all. */
 export function aclEntries(
   given: z.output<typeof entries>,
   own: readonly string[],

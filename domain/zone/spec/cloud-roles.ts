@@ -15,15 +15,15 @@ interface Statement {
 export const CLOUD_ROLES = ['cloud-controller', 'ebs-csi'] as const;
 export type CloudRole = (typeof CLOUD_ROLES)[number];
 
-/** Its value is `owned` on resources that controllers create, and `shared` on those that they only use. */
+/** The Kubernetes cluster tag key. Its value is `owned` on resources that controllers create, and `shared` on those they use. */
 export const clusterTag = (domain: string): string => `kubernetes.io/cluster/${domain}`;
 
 const ec2 = (...actions: string[]) => actions.map((action) => `ec2:${action}`);
 const elb = (...actions: string[]) => actions.map((action) => `elasticloadbalancing:${action}`);
 
 /**
- * Actions by IAM condition. `reads`: none. `makes`: the request sets the cluster tag. `owns`: the resource is tagged
- * `owned`. `uses`: the resource is tagged `owned` or `shared`.
+ * The IAM actions of each controller, grouped by their condition. `reads`: no condition. `makes`: the request sets the
+ * cluster tag. `owns`: the resource is tagged `owned`. `uses`: the resource is tagged `owned` or `shared`.
  */
 const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'uses', string[]>>> = {
   // Network load balancers only: https://cloud-provider-aws.sigs.k8s.io/prerequisites/#iam-policies
@@ -60,6 +60,8 @@ const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'u
 };
 
 /**
+ * Builds the IAM policy statements that the given in-cluster controllers need.
+ *
  * @param domain the zone's domain. Omit it for the permissions boundary that all zones share, which only prevents
  *   controllers from deleting resources that zonewright created.
  */
@@ -99,7 +101,7 @@ export function cloudStatements(
   ];
 }
 
-/** The first load balancer of an account creates this role. */
+/** Allows creating the service-linked role that Elastic Load Balancing needs for an account's first load balancer. */
 const serviceLinkedRole = (region: string, accountId: string): Statement => ({
   Effect: 'Allow',
   Action: ['iam:CreateServiceLinkedRole'],

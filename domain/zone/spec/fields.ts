@@ -11,17 +11,17 @@ export const wholeNumber = (from: number, to: number) => {
   return z.number({ error }).int({ error }).min(from, { error }).max(to, { error });
 };
 
-/** A key for a feature that is not supported yet. It may only be omitted or `false`. */
+/** The schema of a key for a feature that is not supported yet. It accepts only `false` or no value. */
 export const notYet = (what: string) =>
   z
     .unknown()
     .refine((value) => value === undefined || value === false, {
-      error: `nothing or false: ${what} not supported yet`,
+      error: `false or no value: ${what} not supported yet`,
     })
     .optional()
     .meta({ description: `Not supported yet: ${what.replace(/ (is|are)$/, '')}.` });
 
-/** Only odd counts: two etcd members tolerate no more failures than one. */
+/** The allowed numbers of directors. They are odd, because an even etcd member count adds no fault tolerance. */
 const DIRECTORS = [1, 3, 5];
 export const directorCount = z
   .number({ error: '1, 3 or 5' })
@@ -46,7 +46,7 @@ export const router = z
       'Where routers (HAProxy) run. "every-node" adds one to each worker node, for traffic inside the zone. Default: "border".',
   });
 
-// RFC 1123; at most 48 characters, since IAM gives role names 64 and ours are `zoneNN.<domain>-<role>`.
+// An RFC 1123 domain of at most 48 characters, so that `zoneNN.<domain>-<role>` fits IAM's 64-character role names.
 export const domainName = z
   .string({ error: 'a domain, e.g. "prod.example.com"' })
   .regex(
@@ -61,9 +61,9 @@ const LABEL_KEY = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z
 const LABEL_VALUE = /^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$/;
 const RESERVED = /^([a-z0-9.-]+\.)?(kubernetes\.io|k8s\.io|zonewright\.dev)\//;
 
-const reserved = 'outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
+const reserved = 'a label key outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
 
-/** @param except matches reserved keys that users may set anyway */
+/** The schema of a node label key. It rejects keys with a reserved prefix, unless `except` returns true for them. */
 export const labelKey = (except: (key: string) => boolean = () => false, but = '') =>
   text(LABEL_KEY, 'a Kubernetes label key, e.g. "example.com/team"').refine(
     (key) => !RESERVED.test(key) || except(key),
@@ -75,7 +75,7 @@ export const labelValue = text(
 );
 export const labels = z.record(labelKey(), labelValue).default({});
 
-/** A name for a service's `scheduling_group`. It becomes the last part of a label key. */
+/** The schema of a scheduling group's name. The name becomes the last part of a node label key. */
 export const groupName = text(
   /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/,
   'the name of a group of workers, e.g. "frontends"',
@@ -94,7 +94,7 @@ export const privateRange = (shortest: number, longest: number, example: string)
 /** Any IPv4 CIDR block. */
 export const anyRange = range('an IPv4 range, e.g. "192.0.2.0/24"', () => undefined);
 
-/** @param problem returns what was expected if a well-formed CIDR block is not acceptable */
+/** Builds a schema for a CIDR block. `problem` returns the "expected" text if a well-formed block is not acceptable. */
 function range(expected: string, problem: (cidr: Cidr, expected: string) => string | undefined) {
   return z.string({ error: expected }).superRefine((value, context) => {
     const message = parseProblem(value, expected) ?? problem(parseCidr(value), expected);
@@ -113,7 +113,7 @@ function parseProblem(value: string, expected: string): string | undefined {
   }
 }
 
-/** An HTTP proxy. Credentials are not allowed, because files that contain it are saved in the zone store. */
+/** The schema of an HTTP proxy setting. It rejects credentials, because the setting is saved in the zone store. */
 export const proxy = z.strictObject({
   url: text(
     /^https?:\/\/[\w.-]+(:\d+)?\/?$/,
@@ -126,7 +126,7 @@ export const proxy = z.strictObject({
     .meta({ description: 'Domains and CIDR blocks that bypass the proxy. Default: none.' }),
 });
 
-/** Checks only the format. Whether a version is supported is checked only for new zones and images. */
+/** The schema of a Kubernetes version. It checks only the format, so that existing zones can keep unsupported versions. */
 export const kubernetesVersion = z
   .string({ error: 'a version, e.g. "1.36.3"' })
   .regex(/^\d+\.\d+\.(0|[1-9]\d*)$/, { error: 'a version in three parts without "v", e.g. "1.36.3"' });

@@ -1,8 +1,8 @@
-/** Paths of a worker node that a zone can open to containers. */
+/** Validates the directories on worker nodes that a zone allows containers to mount. */
 import { z } from 'zod';
 
-/** Containers must not mount these or their parent directories, which hold the machine's keys and state. */
-const CLOSED = [
+/** Directories with the machine's keys and state. Containers must not mount them or their parent directories. */
+const PROTECTED_PATHS = [
   '/dev',
   '/etc',
   '/proc',
@@ -22,10 +22,13 @@ export const isWithin = (path: string, folders: readonly string[]): boolean =>
 export const isPath = (path: string): boolean =>
   /^(\/[^/\0]+)+$/.test(path) && path.split('/').every((part) => part !== '..' && part !== '.');
 
-/** A path that a zone file may list in `hostVolumes`. Whether a zone lists it is checked when a service is planned. */
+/** The schema of a directory in the zone file's `hostVolumes`, the list of host paths that services can mount. */
 export const hostPath = z
   .string()
   .refine(isPath, { error: 'an absolute path without "..", e.g. "/srv/data"' })
-  .refine((path) => !isWithin(path, CLOSED) && !CLOSED.some((folder) => isWithin(folder, [path])), {
-    error: `a path of the machine that is neither in nor above ${CLOSED.join(', ')}`,
-  });
+  .refine(
+    (path) => !isWithin(path, PROTECTED_PATHS) && !PROTECTED_PATHS.some((folder) => isWithin(folder, [path])),
+    {
+      error: `a host path that is neither in nor above ${PROTECTED_PATHS.join(', ')}`,
+    },
+  );

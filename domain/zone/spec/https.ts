@@ -17,7 +17,7 @@ export const httpsSchema = z
       .url({ protocol: /^https$/, error: 'an https URL of an ACME directory' })
       .default(LETS_ENCRYPT)
       .meta({ description: 'ACME directory URL of the certificate authority. Default: Let’s Encrypt.' }),
-    authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a certificate, PEM, after "|"')
+    authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a PEM certificate, written as a YAML block ("|")')
       .optional()
       .meta({
         description:

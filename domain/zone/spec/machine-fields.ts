@@ -12,7 +12,10 @@ const hardware = {
   spot: notYet('spot instances are'),
 };
 
-/** Each needs a route in every route table: https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html */
+/**
+ * Maximum number of worker nodes in a pool. Each node needs a route in every route table, and AWS limits those:
+ * https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html
+ */
 const MAX_WORKERS = 990;
 
 export const border = z
@@ -32,7 +35,7 @@ export const border = z
       description:
         'Put a Network Load Balancer in front of the borders. It stops sending traffic to a failed border within seconds. Default: false.',
     }),
-    /** CIDR blocks that may connect by SSH. */
+    /** CIDR blocks that are allowed to connect by SSH. */
     sshFrom: z
       .array(anyRange)
       .max(20)

@@ -12,12 +12,12 @@ type Labels = Readonly<Record<string, string>>;
 const namesBelow = (prefix: string, labels: Labels): string[] =>
   Object.keys(labels).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length)] : []));
 
-/** One label for each scheduling group of a node. */
+/** Returns the node labels that mark membership in the given scheduling groups. */
 export const groupLabels = (groups: readonly string[]): Labels =>
   Object.fromEntries(groups.map((group) => [`${GROUP_LABEL_PREFIX}${group}`, 'true']));
 export const groupsIn = (labels: Labels): string[] => namesBelow(GROUP_LABEL_PREFIX, labels);
 
-/** Label key of the nodes that a service is placed on. Its value is the group that they were chosen from. */
+/** Returns the label key that marks the nodes chosen for a service. The label's value is their scheduling group. */
 export const placementLabel = (service: string): string => `${SERVICE}${service}`;
 export const servicesIn = (labels: Labels): string[] => namesBelow(SERVICE, labels);
 

@@ -20,7 +20,7 @@ export const signInSchema = z
       .meta({
         description: 'E-mail domains of the users who may sign in. "*" allows every user of the provider.',
       }),
-    authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a certificate, PEM, after "|"')
+    authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a PEM certificate, written as a YAML block ("|")')
       .optional()
       .meta({
         description:
@@ -34,5 +34,5 @@ export const signInSchema = z
 
 /** Name of the secret that holds the zone's OAuth client secret. */
 export const signInSecret = (zone: string): string => `${zone}-sign-in`;
-/** Name of the secret that holds the token for registering services' clients, if the provider requires one. */
+/** Name of the secret with the token for registering OAuth clients for services, if the OpenID provider requires one. */
 export const registrationSecret = (zone: string): string => `${zone}-registration`;

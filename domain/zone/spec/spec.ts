@@ -158,7 +158,7 @@ const dns = z
         error: 'no domain both in "allow" and in "deny"',
       })
       .refine(({ allow, deny }) => ![...allow, ...deny].some((domain) => /(^|\.)zone\.local$/.test(domain)), {
-        error: 'no domain of the zone itself, "zone.local"',
+        error: 'only external domains: "zone.local" and its subdomains belong to the zone',
       })
       .prefault({})
       .meta({
@@ -219,18 +219,18 @@ function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementC
 /** The spec of a new zone; see `examples/zone.yaml`. Parsing is idempotent. */
 export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_INVALID);
 
-/** A zone that exists stays readable and can be updated after its version of Kubernetes is no longer supported. */
+/** The spec of an existing zone. It accepts any Kubernetes version, so zones on unsupported versions can still be managed. */
 export const existingZoneSpecSchema = fields
   .extend({ kubernetes: kubernetes.extend({ version: kubernetesVersion }) })
   .superRefine(checkAcrossFields, EVEN_IF_INVALID);
 
-/** The zone file as editors validate it. `zone` may be omitted until the zone has been created. */
+/** The zone file's schema for editors. The `zone` number is optional, because `zone create` can choose it. */
 export const zoneFileSchema = fields.partial({ zone: true });
 
 export type ZoneSpec = z.output<typeof zoneSpecSchema>;
 export type ZoneSpecInput = z.input<typeof zoneSpecSchema>;
 
-/** `zone03.prod.example.com` */
+/** Returns a zone's DNS domain, e.g. `zone03.prod.example.com`. */
 export const zoneDomain = (spec: Pick<ZoneSpec, 'environment' | 'zone'>): string =>
   `${zoneName(spec.zone)}.${spec.environment.domain}`;
 
@@ -253,7 +253,7 @@ interface Fields {
 
 export interface CrossFieldError {
   readonly path: readonly PropertyKey[];
-  /** What was expected. */
+  /** A description of the expected value, printed after the word "expected". */
   readonly message: string;
 }
 
@@ -314,7 +314,7 @@ function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields)
     }));
 }
 
-/** Port 80 is needed for ACME challenges and for clients that start with plain HTTP. */
+/** Checks that ports 80 and 443 are public if `https` is set. Port 80 serves ACME challenges and plain HTTP clients. */
 function httpsProblems({ border: { publicPorts }, https }: Fields): CrossFieldError[] {
   if (https === undefined || [80, 443].every((port) => publicPorts.includes(port))) return [];
   return [

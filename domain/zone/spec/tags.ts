@@ -5,7 +5,7 @@ import { text } from './fields.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 
-/** AWS allows 50 tags per resource, and zonewright needs some of them. */
+/** Maximum number of user-defined tags. AWS allows 50 per resource, and zonewright needs some of those. */
 const MAX_TAGS = 20;
 
 // Characters that all AWS services accept: https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
@@ -25,7 +25,7 @@ export const tagsSchema = z
   .refine(
     (tags) => new Set(Object.keys(tags).map((name) => name.toLowerCase())).size === Object.keys(tags).length,
     {
-      error: 'keys that differ in more than their case, which IAM ignores',
+      error: 'tag keys that are unique regardless of case, because IAM ignores case',
     },
   )
   .optional()

@@ -1,9 +1,9 @@
 /** The Kubernetes versions that new zones support, and the versions of the other cluster components. */
 
-/** Any patch release of these minor versions. A zone that exists is never checked against this list. */
+/** The Kubernetes minor versions that new zones can use, with any patch release. Existing zones are not checked. */
 const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
 
-/** For an image that is baked without a zone file, and whose recipe names no version. */
+/** The Kubernetes version of an image when neither a zone file nor the recipe specifies one. */
 export const DEFAULT_KUBERNETES = '1.36.3';
 
 export const SUPPORTED_KUBERNETES = `a supported version: any patch of ${SUPPORTED_MINORS[0]} to ${SUPPORTED_MINORS.at(-1)}`;
@@ -11,13 +11,16 @@ export const SUPPORTED_KUBERNETES = `a supported version: any patch of ${SUPPORT
 export const isSupportedKubernetes = (version: string): boolean =>
   SUPPORTED_MINORS.some((minor) => version.startsWith(`${minor}.`));
 
-/** The same for every supported version of Kubernetes. */
+/** The etcd and containerd versions. They are the same for every supported version of Kubernetes. */
 export const COMPONENT_VERSIONS = { etcd: '3.7.3', containerd: '1.6.20' } as const;
 
-/** Returns 36 for `1.36` and `1.36.3`. */
+/** Returns the minor number of a version: 36 for `1.36` and `1.36.3`. */
 export const minorOf = (version: string): number => Number(version.split('.')[1]);
 
-/** Returns what was expected if an image's Kubernetes minor version differs from the zone file's. Unknown versions pass. */
+/**
+ * Returns the "expected" text of a validation error if an image's Kubernetes minor version differs from the zone
+ * file's. Returns `undefined` if they match or the image's version is unknown.
+ */
 export const kubernetesMismatch = (
   imageVersion: string | undefined,
   specVersion: string,

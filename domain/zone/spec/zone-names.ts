@@ -1,10 +1,10 @@
-/** A zone's name and number as users give them. */
+/** Formats and validates zone names (`zone03`) and zone numbers (3). */
 import { z } from 'zod';
 import { zoneNumbers } from '../../input/written-forms.ts';
 import { ZONES } from '../layout/addresses.ts';
 import { wholeNumber } from './fields.ts';
 
-/** `zone03` */
+/** Returns the name of a zone number, e.g. `zone03` for 3. */
 export const zoneName = (index: number): string => `zone${String(index).padStart(2, '0')}`;
 const NAMES = Array.from({ length: ZONES }, (_, index) => zoneName(index));
 
@@ -15,7 +15,7 @@ function expectedName(given: unknown): string {
   return meant === undefined ? range : `${range}; did you mean "${meant}"?`;
 }
 
-/** A file may give the zone's name instead. */
+/** The schema of a zone number. A user's file can give the zone's name (`zone03`) in place of the number. */
 export const zoneNumber = wholeNumber(0, ZONES - 1).register(zoneNumbers, { isZoneNumber: true });
 
 /** Validates zone names in filters and rules, where a misspelled name would silently never match. */

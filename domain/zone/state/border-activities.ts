@@ -5,7 +5,7 @@
 
 const names = (text: string): string[] => text.trim().split(/\s+/);
 
-/** A resource handler has four activities. */
+/** Returns the four activity names (create, delete, describe, ready) of each resource kind in a space-separated list. */
 export const handlers = (kinds: string): string[] =>
   names(kinds).flatMap((kind) => ['create', 'delete', 'describe', 'ready'].map((verb) => `${kind}.${verb}`));
 
@@ -15,7 +15,10 @@ interface Change {
   readonly removed?: readonly string[];
 }
 
-/** Oldest first. A release that changes nothing needs no row, and the row of a published release is never edited. */
+/**
+ * The border activities that each release added and removed, oldest first. A release that changes none needs no row.
+ * Never edit the row of a published release.
+ */
 const CHANGES: readonly Change[] = [
   {
     release: '0.1.0',
@@ -42,11 +45,11 @@ const CHANGES: readonly Change[] = [
   { release: '0.3.0', added: ['cluster.bootstrap', 'resources.apply', 'resources.ready'] },
 ];
 
-/** Compares two versions such as `0.2.0` and `0.10.1`. */
+/** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */
 export const isOlder = (release: string, than: string): boolean =>
   release.localeCompare(than, 'en', { numeric: true }) < 0;
 
-/** The activities of a border of this release, sorted. A release that is newer than this code gets the newest list. */
+/** Returns the sorted activity names that a border of this release serves. An unknown newer release gets the latest list. */
 export function borderActivities(release: string): string[] {
   const served = new Set<string>();
   for (const change of CHANGES.filter((each) => !isOlder(release, each.release))) {

@@ -1,6 +1,6 @@
 /**
- * What each operation needs from the borders of its zone. Requests and planning activities check it before anything changes.
- * test/decisions/server.ts and test/domain/border-needs.test.ts compare it with what the workflows schedule.
+ * The activities that each operation needs the zone's borders to serve. They are checked before anything changes.
+ * test/decisions/server.ts and test/domain/border-needs.test.ts compare this list with what the workflows schedule.
  */
 import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';
@@ -10,40 +10,41 @@ import type { ZoneManifest } from './manifest.ts';
 import { oldestPossibleBorders, type MachineRelease } from './releases.ts';
 
 export interface BorderNeeds {
-  /** Required activities, apart from those that borders of every release serve. */
+  /** The activities that the border must serve, not counting those that every release has. */
   readonly activities?: readonly string[];
   /** Activities that the operation tries, and skips if the border lacks them. */
   readonly optional?: readonly string[];
-  /** The operation changes the zone through the border, so the border must check its lease. */
+  /** True if the operation changes the zone through the border, which must then check that the operation holds the lock. */
   readonly fenced?: true;
 }
 
-/** Borders of 0.1.0 look for the lease under another name, so they check none. */
+/** The first release whose borders check the zone lock. Those of 0.1.0 look for the lease under another name and skip it. */
 const CHECKS_FENCE_SINCE = '0.2.0';
 
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 const ROLLING = [...handlers('service-placement service-growth'), 'service.gate', 'service.reached'];
 
 /**
- * Replacing a border is how a zone gets a newer one, so it must work with every old release. `cluster.watch` is used only
- * by a watch that has already called it successfully, and `restored.*` run on the new border.
+ * What replacing a border needs: no required activities, because replacement is how old borders get upgraded.
+ * `cluster.watch` is only called where it has already succeeded, and `restored.*` run on the new border.
  */
 const REPLACING_BORDER: BorderNeeds = { optional: ['cluster.watch', 'restored.add', 'restored.forget'] };
 
-/** An operation that is not listed works with every border. */
+/** What each operation requires of a zone's borders. An operation that is not listed works with every release. */
 export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>> = {
-  // Its plan has stages of resources only if the image serves `resources.*`.
+  // `resources.*` are optional: the plan uses them only if the border's image serves them.
   CreateZone: {
     fenced: true,
     activities: ['objects.apply', 'objects.ready'],
     optional: ['resources.apply', 'resources.ready'],
   },
-  // A zone can be destroyed with any border, even a dead one. It releases only what `cluster.made` has found.
+  // Nothing is required, so even a zone with a dead border can be destroyed. `cluster.released` is only called for
+  // resources that `cluster.made` has listed.
   DestroyZone: { optional: ['cluster.made', 'cluster.released'] },
   UpdateZone: { fenced: true, activities: [...REMOVING, ...handlers('node-labels'), 'node.labels'] },
-  // Everything else happens in the new zone.
+  // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },
-  // It installs cluster DNS through a border that it has replaced.
+  // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
   MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
   NodeJoin: { fenced: true },
   NodeRemove: { fenced: true, activities: REMOVING },
@@ -57,7 +58,7 @@ export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>>
   },
 };
 
-/** An operation, and the machine that its input names. */
+/** An operation type, and the machine that the operation targets, if any. */
 export interface OperationOn {
   readonly type: OperationType;
   readonly machine?: string | undefined;
@@ -68,10 +69,10 @@ export function borderNeeds({ type, machine = '' }: OperationOn): BorderNeeds {
   return BORDER_NEEDS[type] ?? {};
 }
 
-/** The command that gives a zone a border of this release. */
+/** Returns the CLI command that upgrades a zone's borders to this release. */
 export const migrateCommand = (zone: string): string => `zonewright migrate ${zone}`;
 
-/** Why a border cannot serve these needs, or `undefined` if it can. */
+/** Returns why a border is too old for an operation's requirements, or `undefined` if it meets them. */
 function shortcoming(border: MachineRelease, { activities = [], fenced }: BorderNeeds): string | undefined {
   const missing = activities.filter((name) => border.activities?.includes(name) !== true);
   if (missing.length > 0) {
@@ -79,7 +80,7 @@ function shortcoming(border: MachineRelease, { activities = [], fenced }: Border
     return `lacks the activities ${missing.slice(0, 3).join(', ')}${more}`;
   }
   return fenced && isOlder(border.release, CHECKS_FENCE_SINCE)
-    ? 'does not check which operation holds the zone'
+    ? 'does not check which operation holds the zone lock'
     : undefined;
 }
 
@@ -91,10 +92,10 @@ export function refusedOperations(border: MachineRelease): string[] {
 }
 
 /**
- * Every border must qualify, because all of them poll the same task queue.
+ * Throws if any border of the zone is too old for the operation. All borders poll the same task queue, so all must qualify.
  *
- * @param readBorders asks AWS for the borders' releases. It is called only if the manifest alone leaves a doubt.
- * @throws {ZonewrightError} `Conflict`, naming the command that fixes it
+ * @param readBorders looks up the borders' releases in AWS. It is called only if the manifest is inconclusive.
+ * @throws {ZonewrightError} `Conflict`, naming the command that upgrades the borders
  */
 export async function mustHaveCapableBorders(
   manifest: Pick<ZoneManifest, 'zone' | 'made'>,

@@ -6,7 +6,7 @@ export type Layer =
 
 export interface LayerHealth {
   readonly layer: Layer;
-  /** `unknown` if the layer can be checked only through an earlier one, which is not responding. */
+  /** The layer's health. `unknown` if it cannot be checked because a layer that it depends on is not responding. */
   readonly state: 'healthy' | 'unhealthy' | 'unknown';
   /** One sentence per problem. */
   readonly problems: readonly string[];
@@ -32,32 +32,32 @@ export interface ClusterHealth {
 /** Extra time that a health check may take per machine, in milliseconds. */
 export const HEALTH_MS_PER_MACHINE = 40;
 
-/** Maximum number of down machines to list. If there are more, the cause is elsewhere and none is replaced. */
+/** Maximum number of down machines to list. More than this indicates a wider outage, so no machine is replaced. */
 export const MAX_DOWN_MACHINES = 50;
 
-/** Truncates a list to one more than the limit, so that callers can tell that it was exceeded. */
+/** Truncates a list of down machines to one more than the maximum, so that callers can tell that it was exceeded. */
 export const capDownMachines = <T>(machines: readonly T[]): T[] => machines.slice(0, MAX_DOWN_MACHINES + 1);
 
-/** Limits on the problems of one layer, so that the health of any zone fits into a workflow history. */
+/** Limits on the problem messages per health layer, so that any zone's health report fits into a workflow history. */
 const PROBLEM_LIMITS = { lines: 5, characters: 200 };
 
-/** @param problems `undefined` if the layer could not be checked */
+/** Builds the health of one layer from its problems. Pass `undefined` if the layer could not be checked. */
 export function layerHealth(layer: Layer, problems: readonly string[] | undefined): LayerHealth {
   if (problems === undefined) return { layer, state: 'unknown', problems: [] };
   const state = problems.length === 0 ? 'healthy' : 'unhealthy';
   return { layer, state, problems: truncateLines(problems, PROBLEM_LIMITS) };
 }
 
-/** A key that is equal for two health checks that differ only in their messages. */
+/** Returns a key for detecting changes in a zone's health. It ignores the wording of the problem messages. */
 export const healthKey = ({ layers, silent }: ClusterHealth): string =>
   JSON.stringify([layers.map(({ state }) => state), WITNESSES.map((one) => silent[one]?.toSorted() ?? [])]);
 
-/** For example `kubelets: worker-1 does not answer`, or `undefined` for a healthy zone. */
+/** Returns the first problem of the first unhealthy layer as `<layer>: <problem>`, or `undefined` for a healthy zone. */
 export function firstProblem({ layers }: ClusterHealth): string | undefined {
   const first = layers.find(({ state }) => state === 'unhealthy');
   return first && `${first.layer}: ${first.problems[0]}`;
 }
 
-/** False if the nodes could not be listed because no API server responded. */
+/** Whether the health check could list the zone's nodes. False if no API server responded. */
 export const canListNodes = ({ layers }: ClusterHealth): boolean =>
   layers.some(({ layer, state }) => layer === 'kubelets' && state !== 'unknown');

@@ -16,16 +16,16 @@ const entrySchema = z.object({
   step: z.string().min(1),
   kind: z.enum(kinds),
   owner: ownerSchema,
-  /** The plan as the activity received it, with the outputs of other steps resolved. */
+  /** The resource's settings as passed to its create activity, with references to other steps' outputs resolved. */
   plan: z.unknown(),
-  /** During an in-place change: the earlier plans, which may still be partly in effect. */
+  /** The resource's previous settings, kept during an in-place update because they might still be partly in effect. */
   former: z.array(z.unknown()).optional(),
-  /** Identifies the resource. Absent until it is known to exist. */
+  /** The resource's id and other outputs. Absent until the resource is known to exist. */
   ref: z.looseObject({ id: z.string() }).optional(),
 });
 export type ManifestEntry = z.output<typeof entrySchema>;
 
-/** The refs of the created resources, by step id. Unfinished resources are left out. */
+/** Returns the id and outputs of each created resource, keyed by step id. Unfinished resources are left out. */
 export const refsOf = (parts: readonly ManifestEntry[]): Map<string, ResourceRef> =>
   new Map(parts.flatMap(({ step, ref }) => (ref === undefined ? [] : [[step, ref] as const])));
 
@@ -34,7 +34,10 @@ export type ResourceRef = NonNullable<ManifestEntry['ref']>;
 export const ZONE_STATES = ['creating', 'active', 'destroying', 'destroyed'] as const;
 export type ZoneState = (typeof ZONE_STATES)[number];
 
-/** `zones/<zone>/manifest.json`: written only by the operation that holds the zone. Fields are added, never repurposed. */
+/**
+ * The zone manifest, `zones/<zone>/manifest.json`, which lists all resources of a zone. Only the operation that holds the
+ * zone lock writes it. New fields can be added, but existing ones must keep their meaning.
+ */
 export const zoneManifestSchema = z.object({
   format: z.literal(1),
   zone: z.string().min(1),
@@ -44,9 +47,9 @@ export const zoneManifestSchema = z.object({
   region: z.string(),
   imageId: z.string(),
   spec: existingZoneSpecSchema,
-  /** The plan's inputs other than the spec. Absent in zones that an early version created. */
+  /** The planning inputs that do not come from the zone file. Absent in zones that an early version created. */
   facts: zoneFactsSchema.optional(),
-  /** Set by `zonewright migrate` once it has installed what the directors of 0.1.0 did not. */
+  /** Set once `zonewright migrate` has installed cluster DNS and user RBAC roles in a zone created by 0.1.0. */
   bootstrapped: z.literal(true).optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
@@ -60,7 +63,7 @@ export const zoneManifestSchema = z.object({
   made: z.array(entrySchema),
   /** The dependencies of each step. Resources are deleted in reverse dependency order. */
   needs: z.record(z.string(), z.array(z.string())),
-  /** Steps whose resources are shared with other zones and outlive this one. */
+  /** Ids of the steps whose resources are shared with other zones, and so are not deleted with this zone. */
   shared: z.array(z.string()),
 });
 storedFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] });
@@ -115,7 +118,7 @@ export function withoutEntries(manifest: ZoneManifest, steps: readonly string[],
   return { ...manifest, made: manifest.made.filter(({ step }) => !gone.has(step)), needs, updatedAt: at };
 }
 
-/** What a migration records. */
+/** The values that `zonewright migrate` writes to the zone manifest. */
 export type MigrationResult = Pick<ZoneFacts, 'imageId' | 'temporal'> & Pick<ZoneManifest, 'bootstrapped'>;
 
 export const withMigrated = (
@@ -134,7 +137,7 @@ export const machineNames = ({ made }: Pick<ZoneManifest, 'made'>): string[] =>
     a.localeCompare(b, 'en', { numeric: true }),
   );
 
-/** A manifest with machine names in place of its resource list. Later operations plan from it. */
+/** A summary of a zone manifest for planning operations. It lists machine names instead of all resources. */
 export type ZoneOverview = Pick<
   ZoneManifest,
   'zone' | 'environment' | 'domain' | 'state' | 'imageId' | 'spec' | 'facts' | 'operation' | 'createdAt'
@@ -186,17 +189,17 @@ const TRANSITIONS: Readonly<Record<ZoneState, readonly ZoneState[]>> = {
   // A zone goes straight to `destroyed` if its creation is rolled back.
   creating: ['creating', 'active', 'destroying', 'destroyed'],
   active: ['active', 'destroying'],
-  // It can return to its previous state if nothing has been deleted yet.
+  // A zone that is being destroyed can return to its previous state if nothing has been deleted yet.
   destroying: ['creating', 'active', 'destroying', 'destroyed'],
   destroyed: ['destroyed'],
 };
 
-/** @throws {ZonewrightError} `Conflict` if the state transition is not allowed */
+/** Returns the manifest with a new zone state. Throws `Conflict` if the state transition is not allowed. */
 export function withState(manifest: ZoneManifest, state: ZoneState, at: string): ZoneManifest {
   if (!TRANSITIONS[manifest.state].includes(state)) {
     throw new ZonewrightError(
       'Conflict',
-      `Cannot make zone "${manifest.zone}" ${state}: it is ${manifest.state}`,
+      `Cannot change the state of zone "${manifest.zone}" to ${state}: it is ${manifest.state}`,
       { details: { zone: manifest.zone, from: manifest.state, to: state } },
     );
   }

@@ -16,31 +16,31 @@ import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.
 export type Tags = Readonly<Record<string, string>>;
 
 export interface MachineRelease {
-  /** `border-0` */
+  /** The machine's name, e.g. `border-0`. */
   readonly machine: string;
   readonly role: string;
   /** The machine's own image, which can differ from the zone's. Null for a host outside EC2. */
   readonly imageId: string | null;
-  /** `0.2.0` */
+  /** The zonewright version that the machine runs, e.g. `0.2.0`. */
   readonly release: string;
-  /** Where the release comes from: the machine's own report, the tags of its image, or how the manifest lists it. */
+  /** How the release was determined: from the machine's own report, from its image's tags, or inferred from the manifest. */
   readonly source: 'report' | 'image' | 'manifest';
-  /** Its agents. Null if neither the machine nor its image names them. */
+  /** The zonewright agents that run on the machine. Null if neither the machine nor its image lists them. */
   readonly agents: readonly string[] | null;
   /** The activities that a border serves. Null for other roles. */
   readonly activities: readonly string[] | null;
 }
 
 export interface ReleaseSources {
-  /** Tags by image id. An image that has been deregistered is left out. */
+  /** Returns the tags of the given images, keyed by image id. Deregistered images are left out. */
   readonly imageTags: (ids: readonly string[]) => Promise<ReadonlyMap<string, Tags>>;
   /** The text of an object in the zone store, or `undefined` if there is none. */
   readonly text: (name: { readonly bucket: string; readonly key: string }) => Promise<string | undefined>;
 }
 
 /**
- * The release that baked an image, or `undefined` if it has no tags of a bake (a copy, or an image of another account).
- * 0.2.0 tagged the agents but not the release, and 0.1.0 tagged neither.
+ * Returns the zonewright release that baked an image, or `undefined` if the image has no zonewright tags (a copy, or an
+ * image of another account). Older releases are inferred: 0.2.0 tagged only the list of agents, and 0.1.0 not even that.
  */
 export function imageRelease(tags: Tags): string | undefined {
   if (tags[RELEASE_TAG] !== undefined) return tags[RELEASE_TAG];
@@ -48,13 +48,13 @@ export function imageRelease(tags: Tags): string | undefined {
   return tags[BAKE_TAG] === undefined ? undefined : '0.1.0';
 }
 
-/** Returns what was expected if the image's join agent would reject the current `machine.json`, otherwise `undefined`. */
+/** Returns the "expected" text of a validation error if an image is too old to read the current `machine.json`. */
 export function outdatedImage(imageId: string, tags: Tags): string | undefined {
   if (imageRelease(tags) !== '0.1.0') return undefined;
   return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
 }
 
-/** @throws {InvalidInput} if machines of one of these images could not join */
+/** Throws `InvalidInput` if any of the images is too old for its machines to join the zone. */
 export function mustNotBeOutdated(zone: string, images: ReadonlyMap<string, Tags>): void {
   const issues = [...images].flatMap(([id, tags]) => {
     const expected = outdatedImage(id, tags);
@@ -95,7 +95,7 @@ export async function findReleases(
   return releases;
 }
 
-/** Each border with the oldest release that its entry in the manifest allows. The real release can only be newer. */
+/** Returns each border with the oldest release that it could be running, judging from the zone manifest alone. */
 export function oldestPossibleBorders(manifest: Pick<ZoneManifest, 'made'>): MachineRelease[] {
   return listedMachines(manifest)
     .filter(({ role }) => role === 'border')
@@ -133,7 +133,7 @@ async function releaseOf(
 ): Promise<MachineRelease> {
   const { machine, role, imageId } = listed;
   const tagged = imageRelease(tags);
-  // One request per machine would be slow in a large zone, and a report adds to the tags only for a border.
+  // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large zone.
   const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
   const report = wantsReport ? await readReport(listed, sources) : undefined;
   const release = report?.release ?? tagged ?? releaseInManifest(listed.instance);
@@ -148,15 +148,16 @@ async function releaseOf(
   };
 }
 
-/** An image has the agents of all roles. One that this release does not know counts for every role. */
+/** Whether an agent runs on machines of a role. An agent that this release does not know is assumed to run on all roles. */
 function runsOn(role: string, agent: string): boolean {
   const on: readonly string[] | 'every boot' = (AGENTS as Agents)[agent]?.on ?? 'every boot';
   return on === 'every boot' || on.includes(role);
 }
 
 /**
- * For a machine with neither a report nor image tags. Machines report since 0.3.0, so it is older. Only 0.1.0 recorded
- * user data inline with neither its version nor a root volume, and no later release can boot an image of 0.1.0.
+ * Infers a machine's release from its manifest entry. Used if the machine has neither image tags nor a report, which
+ * means that it predates 0.3.0. Only 0.1.0 recorded inline user data without a version or a root volume, and later
+ * releases cannot boot an image of 0.1.0.
  */
 export function releaseInManifest({ owner, plan }: ManifestEntry): string {
   const { root, userData } = (plan ?? {}) as Partial<PlanOf<'instance'>>;
@@ -166,7 +167,7 @@ export function releaseInManifest({ owner, plan }: ManifestEntry): string {
 
 const reportSchema = z.object({ software: softwareSchema });
 
-/** The machine writes the report itself, so a malformed one counts as none. */
+/** Reads a machine's report of its installed software from the zone store. A malformed report is treated as missing. */
 async function readReport(
   { certificates }: ListedMachine,
   sources: ReleaseSources,

@@ -3,7 +3,7 @@ import { validateSteps, type PlannedStep } from '../../plan.ts';
 import { refsOf, type ManifestEntry, type ResourceRef } from './manifest.ts';
 
 /**
- * The refs of the existing resources that the steps use, by step id.
+ * Returns the ids and outputs of the existing resources that the steps depend on, keyed by step id.
  *
  * @param refusal the start of the error message, e.g. `Cannot join worker-2 to zone "zone03"`
  * @throws {ZonewrightError} `Conflict` if the manifest lacks a required resource

@@ -5,7 +5,7 @@ import { minorOf } from '../spec/versions.ts';
 const KUBELETS = 'a kubelet must not be newer than an API server, or more than three minor versions older';
 
 /**
- * How many minor versions a joining machine may be ahead of an existing one.
+ * The allowed Kubernetes version skew: how many minor versions a joining machine can be ahead of an existing one.
  * https://kubernetes.io/releases/version-skew-policy/
  */
 const SKEWS = [
@@ -21,7 +21,8 @@ const SKEWS = [
 ] as const;
 
 /**
- * Returns what was expected if a machine with this Kubernetes version would violate the version skew policy.
+ * Returns the "expected" text of a validation error if a joining machine's Kubernetes version would violate the version
+ * skew policy, or `undefined` if it is allowed.
  *
  * @param running the versions of the existing machines, by machine name
  */

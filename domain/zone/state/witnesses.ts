@@ -14,11 +14,11 @@ import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 
 /** State of a machine that EC2 reports as running but that does not respond. */
 export const SILENT = 'silent';
-/** State of a director slot whose instance is gone. The machine name is used in place of the instance id. */
+/** State of a director that is in the manifest but has no instance. Its name is then used in place of an instance id. */
 export const NO_MACHINE = 'without a machine';
 
 const off = {
-  /** `worker-2` */
+  /** The machine's name, e.g. `worker-2`. */
   machine: z.string(),
   instanceId: z.string(),
   /** The EC2 state, such as `stopped` or `terminated`, or `silent` if it is running but unresponsive. */
@@ -32,13 +32,13 @@ export type MachineOff = z.output<typeof machineOffSchema>;
 
 /** The state of a zone's machines according to EC2 and the manifest. */
 export interface MachineStates {
-  /** False if the zone is being destroyed or is gone. For a watch, also false if its approval was revoked. */
+  /** False if the zone is being destroyed or is gone, or if the approval of its automatic replacements was revoked. */
   readonly active: boolean;
-  /** Distinguishes the zone from another with the same name. Absent if the zone does not exist. */
+  /** When the zone was created, to tell it from another zone with the same name. Absent if the zone does not exist. */
   readonly createdAt?: string;
   readonly machines: number;
   readonly off: readonly Omit<MachineOff, 'since'>[];
-  /** Machine names by instance id. Temporal workers of earlier releases omit this field and the next two. */
+  /** Machine names, keyed by instance id. Temporal workers of earlier releases omit this, `directors` and `impaired`. */
   readonly names?: Readonly<Record<string, string>>;
   readonly directors?: readonly Director[];
   /** Running instances that fail the EC2 status checks. */
@@ -54,7 +54,7 @@ export function directorsOf(manifest: ZoneManifest): Director[] {
   });
 }
 
-/** Keys of the problems that are already known, so that the next EC2 poll reports only changes. */
+/** Returns one key per instance already known to be down or impaired, so that the next EC2 poll reports only changes. */
 export const knownProblemKeys = ({ off, impaired = [] }: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
   [...off.map(({ instanceId }) => instanceId), ...impaired.map((id) => `?${id}`)].toSorted();
 
@@ -80,7 +80,7 @@ export function findDownMachines(
   ]);
 }
 
-/** A running machine needs two reports, because a single source may itself be cut off. */
+/** Whether a machine counts as down. If it is running, two sources must report it, since one might itself be cut off. */
 export const isConfirmedDown = ({ state, witnesses = [] }: MachineStates['off'][number]): boolean =>
   state !== SILENT || witnesses.length >= 2;
 
@@ -88,8 +88,8 @@ export const isConfirmedDown = ({ state, witnesses = [] }: MachineStates['off'][
 const OUTAGE_FRACTION = 0.3;
 
 /**
- * Why these failures look like a wider outage, or `undefined` if they may be independent. The watch compares these texts
- * with its memo during replay, so they must not change.
+ * Returns why the down machines look like a wider outage, or `undefined` if they could be independent failures. Do not
+ * change the texts: the ZoneWatch workflow compares them with its memo during replay.
  */
 export function outageReason({
   machines,
@@ -106,6 +106,6 @@ export function outageReason({
   return lost && `all ${lost.length} machines of one availability zone are off, so something else is wrong`;
 }
 
-/** For example `stopped`, or `silent according to Kubernetes and border`. */
+/** Formats the state of a down machine, e.g. `stopped` or `silent according to Kubernetes and border`. */
 export const machineStateText = ({ state, witnesses }: MachineStates['off'][number]): string =>
   witnesses === undefined ? state : `${state} according to ${witnesses.join(' and ')}`;

@@ -75,7 +75,7 @@ const ownPrefix = ({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'][nu
   ],
 });
 
-/** Lets the border's Temporal worker read the fence, to check before each mutation that the operation holds the lock. */
+/** Lets the border's Temporal worker read the zone's fencing token, to check before each mutation who holds the lock. */
 const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][number] => ({
   Effect: 'Allow',
   Action: ['s3:GetObject'],
@@ -83,8 +83,8 @@ const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][
 });
 
 /**
- * Lets the border's Temporal worker upload and read snapshots, to take and prove backups. It cannot list or delete backups
- * or write their records, so it has no control over which backups count as proven or are retained.
+ * Lets the border's Temporal worker upload and read etcd snapshots, to take and verify backups. It cannot list or delete
+ * backups or write their records, so it has no control over which backups count as verified or are retained.
  */
 const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'] => {
   const folder = `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${backupsPrefix(zone, facts.storePrefix)}`;
@@ -98,7 +98,7 @@ const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'
   ];
 };
 
-/** Lets the border read exactly the rendered resources that the plan names. */
+/** Lets the border read the zone's rendered Kubernetes manifests and charts, and only those that the plan names. */
 function initialResources({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   const Resource = (facts.resources ?? [])
     .filter(({ stages }) => stages !== undefined)
@@ -217,7 +217,10 @@ function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements
 
 export type Statements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;
 
-/** Lets a border read but not write invitations, and access the prefixes of the zone's hosts but not of its instances. */
+/**
+ * Lets a border relay zone store requests for hosts outside EC2. It can read but not write their join invitations, and
+ * can access their prefixes but not those of EC2 instances.
+ */
 function relayAccess({ spec, facts, zone }: ZoneLayout, workerRoleId: Output<string>): Statements {
   if (spec.hosts === undefined) return [];
   const arn = (key: string) => `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${key}`;

@@ -31,8 +31,8 @@ export const joiningConfig = (config: MachineConfigInput): MachineConfigInput =>
 });
 
 /**
- * Adds the etcd steps of a joining director: it becomes a learner before its instance starts, and is promoted last. In an
- * undo, the voter is therefore removed while it is still running. A two-member cluster would otherwise lose quorum.
+ * Adds the etcd steps of a joining director: it becomes a learner before its instance starts, and is promoted last. A
+ * rollback therefore removes the voting member while it still runs, so that a two-member cluster does not lose quorum.
  */
 export function withEtcdMemberSteps(
   layout: ZoneLayout,

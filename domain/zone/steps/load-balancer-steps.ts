@@ -38,7 +38,7 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
     role,
     summary: `creating the load balancer of the ${role}s`,
     plan: {
-      // Environments may share an account.
+      // The name includes a hash of the domain, because several environments can share an account.
       name: `${BALANCER_PREFIX}${layout.zone}-${sha256Hex(layout.domain).slice(0, 7)}-${role}`,
       vpcId: output(VPC),
       subnetIds: AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`))),
@@ -49,7 +49,7 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
     after: [PUBLIC_ROUTE, rulesStep(`${role}-balancer`)],
   }));
 
-/** Borders are registered and drained as they join and leave. All director slots are always targets, even empty ones. */
+/** Returns a load balancer's targets: the current borders, or all director addresses, whether or not they are in use. */
 const targetsOf = (layout: ZoneLayout, role: BalancedRole) =>
   role === 'border'
     ? { targets: machinesOf(layout, role).map(({ privateIp }) => privateIp), showsClients: true }
