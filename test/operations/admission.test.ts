@@ -1,4 +1,4 @@
-/** Never two at work on one zone: thirty requests at once, while everything that admits them is taken away. */
+/** Only one operation holds a zone's lock at a time, even with thirty requests while workers and the lock manager die. */
 import type { ApplicationFailure, WorkflowFailedError, WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -13,24 +13,24 @@ import { QUEUES } from '../../domain/queues.ts';
 import { begin, Stage, type Act } from './admission/storm.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 suite('admission to a zone', () => {
   let lab: Laboratory;
-  let stage: Stage;
+  let fixture: Stage;
   before(async () => {
     lab = await openLaboratory();
-    stage = await Stage.open(2);
+    fixture = await Stage.open(2);
   });
   after(async () => {
-    await stage.close();
+    await fixture.close();
     await closeLaboratory(lab);
   });
 
   const newZone = () => `toy${randomUUID().slice(0, 6)}`;
-  const keeper = (zone: string) => lab.temporal.workflow.getHandle(keeperId(zone));
-  /** A keeper that goes on as a new run every few answers. */
-  const startKeeper = (zone: string, maxEvents: number) =>
+  const lockManager = (zone: string) => lab.temporal.workflow.getHandle(keeperId(zone));
+  /** Starts a lock manager that continues as new after `maxEvents` history events. */
+  const startLockManager = (zone: string, maxEvents: number) =>
     lab.temporal.workflow.start(KEEPER_TYPE, {
       taskQueue: QUEUES.workflows,
       workflowId: keeperId(zone),
@@ -43,26 +43,26 @@ suite('admission to a zone', () => {
       () => explain(handle),
       ({ waits }) => waits.length > 0,
     );
-  const actsOf = (zone: string): Act[] =>
-    stage.acts().filter(({ operation }) => operation.startsWith(`${zone}-`));
+  const mutationsOf = (zone: string): Act[] =>
+    fixture.acts().filter(({ operation }) => operation.startsWith(`${zone}-`));
 
-  /** By what has acted, in its order. */
+  /** Checks that the fence numbers of the logged mutations never decrease, and that each belongs to one lease. */
   function assertOneAtATime(zone: string): void {
-    const numbers = actsOf(zone).map(({ number }) => number);
+    const numbers = mutationsOf(zone).map(({ number }) => number);
     assert.deepEqual(
       numbers,
       numbers.toSorted((a, b) => a - b),
-      'two acted at the same time',
+      'two operations mutated at the same time',
     );
-    const leases = new Set(actsOf(zone).map(({ number, operation }) => `${number} ${operation}`));
-    assert.equal(leases.size, new Set(numbers).size, 'each number is of one lease');
+    const leases = new Set(mutationsOf(zone).map(({ number, operation }) => `${number} ${operation}`));
+    assert.equal(leases.size, new Set(numbers).size, 'each fence number belongs to one lease');
   }
 
-  test('who comes second waits, says for whom, and comes in when the first has ended', async () => {
+  test('a second operation waits, names the holder, and gets the lock when the first ends', async () => {
     const zone = newZone();
     const first = await begin(lab, zone, 'first', { acts: 30, everyMs: 100 });
     await eventually(
-      () => actsOf(zone),
+      () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
     const second = await begin(lab, zone, 'second');
@@ -73,14 +73,14 @@ suite('admission to a zone', () => {
     assert.deepEqual(await Promise.all([first.result(), second.result()]), [1, 3]);
     assertOneAtATime(zone);
     const { events } = await first.fetchHistory();
-    console.log(`an operation of one activity and one effect: ${events?.length ?? 0} events`);
+    console.log(`an operation with one activity and one resource: ${events?.length ?? 0} events`);
   });
 
-  test('who does not want to wait is refused, and told by whom', async () => {
+  test("an operation that must not wait is refused with the holder's name", async () => {
     const zone = newZone();
     const first = await begin(lab, zone, 'first', { acts: 20, everyMs: 100 });
     await eventually(
-      () => actsOf(zone),
+      () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
     const { type, message } = await failureOf(await begin(lab, zone, 'second', { whenHeld: 'refuse' }));
@@ -88,17 +88,17 @@ suite('admission to a zone', () => {
     assert.match(
       message,
       new RegExp(
-        `^Cannot work on "${zone}": "${zone}-first" \\(NodeJoin\\) holds it since .*nothing was made`,
+        `^Cannot lock zone "${zone}": "${zone}-first" \\(NodeJoin\\) has held it since .*nothing was created`,
       ),
     );
     assert.equal(await first.result(), 1);
   });
 
-  test('an abort while it waits takes it out of the line', async () => {
+  test('aborting a waiting operation removes it from the queue', async () => {
     const zone = newZone();
     const first = await begin(lab, zone, 'first', { acts: 30, everyMs: 100 });
     await eventually(
-      () => actsOf(zone),
+      () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
     const second = await begin(lab, zone, 'second');
@@ -108,14 +108,14 @@ suite('admission to a zone', () => {
     await second.executeUpdate('abort', { args: [{ actor: 'bob', reason: 'changed my mind' }] });
     assert.equal((await failureOf(second)).type, 'Aborted');
     assert.deepEqual(await Promise.all([first.result(), third.result()]), [1, 3]);
-    assert.deepEqual([...new Set(actsOf(zone).map(({ number }) => number))], [1, 3]);
+    assert.deepEqual([...new Set(mutationsOf(zone).map(({ number }) => number))], [1, 3]);
   });
 
-  test('children work under the lease of their parent, while others wait for all of them', async () => {
+  test("child operations run under their parent's lease, and others wait for all of them", async () => {
     const zone = newZone();
     const parent = await begin(lab, zone, 'parent', { type: 'ApplyServices', acts: 5, everyMs: 50 });
     await eventually(
-      () => actsOf(zone),
+      () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
     const other = await begin(lab, zone, 'other');
@@ -124,21 +124,21 @@ suite('admission to a zone', () => {
     assertOneAtATime(zone);
   });
 
-  test('a holder that stood still while it was terminated is found, and acts no more when it goes on', async () => {
+  test('a holder that is terminated while its worker is frozen loses the lock and mutates no more', async () => {
     const zone = newZone();
     const lost = await begin(lab, zone, 'lost', { acts: 400, everyMs: 100 });
-    const [act] = await eventually(
-      () => actsOf(zone),
+    const [mutation] = await eventually(
+      () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
-    const worker = stage.workers.find(({ pid }) => pid === act?.pid);
+    const worker = fixture.workers.find(({ pid }) => pid === mutation?.pid);
     assert.ok(worker);
     worker.freeze();
     try {
-      await lost.terminate('as a person may do it in the UI');
+      await lost.terminate('as a user would in the Temporal UI');
       const next = await begin(lab, zone, 'next', { acts: 30, everyMs: 100 });
       await eventually(
-        () => actsOf(zone),
+        () => mutationsOf(zone),
         (acts) => acts.some(({ number }) => number === 3),
       );
       worker.thaw();
@@ -149,11 +149,11 @@ suite('admission to a zone', () => {
     assertOneAtATime(zone);
   });
 
-  test('an operation that lost its lease makes nothing more, undoes nothing, and says so', async () => {
+  test('an operation that lost its lease fails as Fenced', async () => {
     const zone = newZone();
     const first = await begin(lab, zone, 'first', { acts: 20, everyMs: 100 });
     await eventually(
-      () => actsOf(zone),
+      () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
     await adopt(zone, 7);
@@ -164,10 +164,10 @@ suite('admission to a zone', () => {
     assert.equal(await next.result(), 8);
   });
 
-  test('thirty requests at once, while keeper and workers are taken away: never two at work', async () => {
+  test('thirty concurrent operations never overlap while the lock manager and workers are killed', async () => {
     const zone = newZone();
     const { temporal } = lab;
-    await startKeeper(zone, 60);
+    await startLockManager(zone, 60);
     const names = Array.from({ length: 30 }, (_, n) => `op${n}`);
     const handles = await Promise.all(names.map((name) => begin(lab, zone, name, { acts: 5, everyMs: 40 })));
     const over = new AbortController();
@@ -178,35 +178,35 @@ suite('admission to a zone', () => {
     const numbers = results.map((one) =>
       one.status === 'fulfilled' ? one.value : String(one.reason.cause ?? one.reason),
     );
-    assert.deepEqual(new Set(numbers).size, 30, `each has a number of its own: ${numbers.join(', ')}`);
+    assert.deepEqual(new Set(numbers).size, 30, `each has its own fence number: ${numbers.join(', ')}`);
     assertOneAtATime(zone);
     const runs: string[] = [];
     for await (const { status } of temporal.workflow.list({ query: `WorkflowId = '${keeperId(zone)}'` }))
       runs.push(status.name);
-    console.log(`${kills} kills, ${terminations} terminations; runs of the keeper: ${runs.join(', ')}`);
+    console.log(`${kills} kills, ${terminations} terminations; lock manager runs: ${runs.join(', ')}`);
     assert.ok(kills >= 2 && terminations >= 2);
     assert.ok(runs.includes('CONTINUED_AS_NEW') && runs.includes('TERMINATED'));
   });
 
   /**
-   * Four times: one worker is killed, the keeper is terminated, and one worker stands still until it is given up, so
-   * that what it was about to do comes late. The terminated keeper is started by whoever asks next, or at once.
+   * Four times: kills one worker, terminates the lock manager, and freezes the other worker until its activities time out,
+   * so that their mutations arrive late. The lock manager is restarted by the next request, or directly.
    */
   async function disturb(zone: string, over: AbortSignal) {
     let [kills, terminations] = [0, 0];
     for (let round = 0; round < 4 && !over.aborted; round++) {
-      const [first, second] = round % 2 === 0 ? stage.workers : stage.workers.toReversed();
+      const [first, second] = round % 2 === 0 ? fixture.workers : fixture.workers.toReversed();
       await first?.kill();
       await first?.start();
       kills += 1;
       if (over.aborted) break;
       await eventually(
-        () => keeper(zone).describe(),
+        () => lockManager(zone).describe(),
         ({ status }) => status.name === 'RUNNING',
       );
-      await keeper(zone).terminate('disturbed');
+      await lockManager(zone).terminate('disturbed');
       terminations += 1;
-      if (round > 0) await startKeeper(zone, 60).catch(() => undefined);
+      if (round > 0) await startLockManager(zone, 60).catch(() => undefined);
       await sleep(1_000);
       second?.freeze();
       await sleep(6_000);
@@ -215,14 +215,14 @@ suite('admission to a zone', () => {
     return { kills, terminations };
   }
 
-  /** Ends whatever lease there is, as the adoption of a zone does it. */
+  /** Revokes the current lease, as adopting a zone does. */
   const adopt = (zone: string, number: number): Promise<unknown> =>
     withAws(lab.context, async ({ s3 }) => {
       const { bucket } = lab.context.store;
       const { signal } = new AbortController();
-      const seen = await readLockRecord(s3, bucket, zone, signal);
-      const adopted = { ...seen.holding, epoch: 2, number, operation: '', holders: [] };
-      return writeLockRecord(s3, bucket, adopted, seen, signal);
+      const current = await readLockRecord(s3, bucket, zone, signal);
+      const adopted = { ...current.holding, epoch: 2, number, operation: '', holders: [] };
+      return writeLockRecord(s3, bucket, adopted, current, signal);
     });
 });
 
@@ -235,10 +235,10 @@ async function failureOf(handle: WorkflowHandle): Promise<{ type: string; messag
   return { type: cause.type ?? '', message: cause.message };
 }
 
-async function eventually<T>(look: () => T | Promise<T>, wanted: (seen: T) => boolean): Promise<T> {
-  for (const deadline = Date.now() + PATIENCE_MS; ; await sleep(50)) {
-    const seen = await look();
-    if (wanted(seen)) return seen;
-    if (Date.now() > deadline) assert.fail(`never as wanted, last: ${JSON.stringify(seen)}`);
+async function eventually<T>(read: () => T | Promise<T>, wanted: (current: T) => boolean): Promise<T> {
+  for (const deadline = Date.now() + TIMEOUT_MS; ; await sleep(50)) {
+    const current = await read();
+    if (wanted(current)) return current;
+    if (Date.now() > deadline) assert.fail(`timed out; last value: ${JSON.stringify(current)}`);
   }
 }

@@ -24,23 +24,26 @@ import { zoneIdentity } from './harness/zone-identity.ts';
 const KILL_ROUNDS = 5;
 const EXHAUSTIVE = onlyIfSampled(isExhaustive);
 
-suite('operations that are disturbed', () => {
+suite('disturbed operations', () => {
   let chain: Chain;
   before(async () => {
     chain = await Chain.open();
   });
   after(() => chain.close());
 
-  test('nothing disturbs them: they succeed', () => {
+  test('succeed when nothing disturbs them', () => {
     const { reference } = chain;
     assert.deepEqual(problems(reference, reference), []);
     const types = reference.flatMap(({ ended }) => ended.map(({ type }) => type));
     assert.deepEqual(types, SCENARIO_TYPES);
     assert.ok(
       reference[0]?.endState.some((line) => line.includes('"kind":"vpc"')),
-      'a zone was made',
+      'a zone was created',
     );
-    assert.ok(!reference.at(-1)?.endState.some((line) => line.includes('"kind":"vpc"')), 'and is gone');
+    assert.ok(
+      !reference.at(-1)?.endState.some((line) => line.includes('"kind":"vpc"')),
+      'the zone was destroyed',
+    );
   });
 
   test('all at once: activities run twice, calls fail before and after their effect, workers are killed', async (t) => {
@@ -48,10 +51,10 @@ suite('operations that are disturbed', () => {
       variant: 'twice',
       faults: (n) => faultsOf(chain.callsOf(n), 'dropped'),
     });
-    const struck = struckIn(phases);
+    const struck = countFaults(phases);
     assert.ok(
       struck.every((count) => count > 30),
-      `${struck.join(' and ')} calls were struck`,
+      `${struck.join(' and ')} calls failed`,
     );
     assert.deepEqual(await zoneHosts(chain.lab.temporal, workflowsOf(phases)), [zoneIdentity('twice')]);
   });
@@ -62,7 +65,7 @@ suite('operations that are disturbed', () => {
 
   for (const lost of Object.keys(LOST) as Lost[]) {
     for (const shift of [0, 1, 2]) {
-      test(`calls fail: ${lost}, the first after ${shift}`, EXHAUSTIVE, async () => {
+      test(`calls fail (${lost}), starting after ${shift} successful ones`, EXHAUSTIVE, async () => {
         await chain.comesToTheSame({ faults: (n) => faultsOf(chain.callsOf(n), lost, shift) });
       });
     }
@@ -70,19 +73,19 @@ suite('operations that are disturbed', () => {
 
   for (let round = 0; round < KILL_ROUNDS; round++) {
     test(`workers are killed at every ${KILL_ROUNDS}th point from ${round + 1} on`, EXHAUSTIVE, async (t) => {
-      const moments = new Map<string, readonly number[]>();
+      const killPoints = new Map<string, readonly number[]>();
       for (const { type, workflowId } of chain.reference.flatMap(({ ended }) => ended))
-        moments.set(type, await momentsOf(chain.lab.temporal, workflowId));
-      t.diagnostic([...moments].map(([type, all]) => `${type}: ${all.length} points`).join(', '));
-      assert.ok([...moments.values()].every((all) => all.length > KILL_ROUNDS));
+        killPoints.set(type, await momentsOf(chain.lab.temporal, workflowId));
+      t.diagnostic([...killPoints].map(([type, all]) => `${type}: ${all.length} points`).join(', '));
+      assert.ok([...killPoints.values()].every((all) => all.length > KILL_ROUNDS));
       await chain.killed(
         (text) => t.diagnostic(text),
-        ({ type }) => (moments.get(type) ?? []).filter((_, n) => n % KILL_ROUNDS === round),
+        ({ type }) => (killPoints.get(type) ?? []).filter((_, n) => n % KILL_ROUNDS === round),
       );
     });
   }
 
-  test('each undo succeeds on nothing, and touches nothing', async () => {
+  test('each undo succeeds and changes nothing if its resource does not exist', async () => {
     const { lab, reference } = chain;
     await withWorker('plain', () => restore(lab));
     const creations = await Promise.all(workflowsOf(reference).map((id) => creationsOf(lab.temporal, id)));
@@ -91,7 +94,7 @@ suite('operations that are disturbed', () => {
     await undo(lab, undone);
     assert.deepEqual(await lab.front.inventory(), before_);
     const tried = new Set(creations.flat().map(({ kind }) => kind));
-    // Other kinds are made on a zone that is there, where each undo runs twice, the second time on nothing.
+    // Other kinds are covered by the tests on an existing zone, where each undo runs twice.
     assert.ok(tried.size > 20, `only these kinds were tried: ${[...tried].join(', ')}`);
   });
 });
@@ -99,8 +102,8 @@ suite('operations that are disturbed', () => {
 const workflowsOf = (phases: readonly Phase[]): string[] =>
   phases.flatMap(({ ended }) => ended.map(({ workflowId }) => workflowId));
 
-/** How many calls failed before their effect, and how many after it. */
-function struckIn(phases: readonly Phase[]): number[] {
+/** Counts the calls that failed before they took effect, and those that failed after. */
+function countFaults(phases: readonly Phase[]): number[] {
   const struck = phases.flatMap(({ calls }) => calls.flatMap(({ fault }) => fault ?? []));
   const before_ = struck.filter((fault) => fault === 'timeout-before').length;
   return [before_, struck.length - before_];

@@ -1,6 +1,6 @@
 /**
- * Operations that fail or are aborted leave nothing, whatever happens late; and what others planted under their tags is
- * neither adopted nor deleted. All run side by side, under a worker that runs each activity, so each undo, twice.
+ * Failed or aborted operations leave nothing behind, even if a request takes effect late. Foreign resources with their
+ * tags are neither adopted nor deleted. All cases run concurrently, on a worker that runs every activity and undo twice.
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -27,16 +27,16 @@ import { createOtherZone, createZone, type Prepare } from './harness/scenarios.t
 
 interface Case {
   readonly prepare: Prepare;
-  /** Armed for the calls that bear this run's names. */
+  /** Faults for the AWS calls that contain this run's names. */
   readonly faults?: (start: Start) => readonly FaultInput[];
   readonly during?: (handle: WorkflowHandle, lab: Laboratory) => Promise<void>;
   readonly outcome: 'aborted' | 'rolled back';
-  readonly says: RegExp;
+  readonly message: RegExp;
 }
 
-/** Up to these they make; then a bake removes what is temporary, and a zone boots machines. */
+/** Up to these history events the operations create resources. Then a bake cleans up, and a zone boots its machines. */
 const EVENTS_OF_BAKE = 140;
-const EVENTS_OF_GROUND = 330;
+const EVENTS_OF_NETWORK = 330;
 const abortAt =
   (events: number) =>
   async (handle: WorkflowHandle): Promise<void> => {
@@ -44,7 +44,7 @@ const abortAt =
     await handle.executeUpdate('abort', { args: [{ actor: 'harness', reason: `after event ${events}` }] });
   };
 
-/** Of a call that creates something of this name. */
+/** Matches the EC2 call that creates a resource with this name. */
 const naming = (action: string, name: string): FaultInput['match'] => ({
   service: 'ec2',
   action,
@@ -52,8 +52,8 @@ const naming = (action: string, name: string): FaultInput['match'] => ({
 });
 
 /**
- * Its first request takes effect long after its connection was lost, and after the abort. What lies in a VPC would
- * keep it from being deleted, so it is found by its own undo, within the consistency window; a VPC by the sweep.
+ * The first request takes effect long after its connection was lost, and after the abort. A late resource inside a VPC
+ * would block the VPC's deletion, so its own undo must find it within the consistency window. The sweep finds a late VPC.
  */
 const late = (action: string, ms: number): Case => ({
   prepare: smallBake,
@@ -65,7 +65,7 @@ const late = (action: string, ms: number): Case => ({
     await abortAt(0)(handle);
   },
   outcome: 'aborted',
-  says: /Aborted; everything was undone/,
+  message: /Aborted; everything was undone/,
 });
 
 const refused = (action: string, name: (start: Start) => string, prepare: Prepare): Case => ({
@@ -77,16 +77,16 @@ const refused = (action: string, name: (start: Start) => string, prepare: Prepar
     },
   ],
   outcome: 'rolled back',
-  says: /UnauthorizedOperation.*everything was undone/,
+  message: /UnauthorizedOperation.*everything was undone/,
 });
 
 const [early = 0, middle = 0, end = 0] = drawPoints('abort', 3, 8, EVENTS_OF_BAKE);
-const [inGround = 0] = drawPoints('abort of a zone', 1, 20, EVENTS_OF_GROUND);
+const [zoneAbortEvent = 0] = drawPoints('abort of a zone', 1, 20, EVENTS_OF_NETWORK);
 const aborted = (events: number, prepare: Prepare = smallBake): Case => ({
   prepare,
   during: abortAt(events),
   outcome: 'aborted',
-  says: /Aborted; everything was undone/,
+  message: /Aborted; everything was undone/,
 });
 
 const CASES: Readonly<Record<string, Case>> = {
@@ -103,10 +103,10 @@ const CASES: Readonly<Record<string, Case>> = {
   'a bake whose builder fails': {
     prepare: failingBake,
     outcome: 'rolled back',
-    says: /this recipe cannot be installed[^]*everything was undone/,
+    message: /this recipe cannot be installed[^]*everything was undone/,
   },
   'a zone whose border is refused': refused('RunInstances', () => 'border-0', createZone),
-  [`a zone that is aborted after event ${inGround}`]: aborted(inGround, createOtherZone),
+  [`a zone that is aborted after event ${zoneAbortEvent}`]: aborted(zoneAbortEvent, createOtherZone),
 };
 
 suite('operations that fail leave nothing', () => {
@@ -127,16 +127,16 @@ suite('operations that fail leave nothing', () => {
     const starts = await Promise.all(
       Object.values(CASES).map(({ prepare }, n) => prepare(lab, `${run}-${n}`)),
     );
-    const victims = await Promise.all(['vpc', 'subnet'].map((what) => smallBake(lab, `${run}-${what}`)));
-    const delayed = victims.map((start) => ({ ...start, startDelayMs: 5_000 }));
-    const ground = await lab.front.inventory();
+    const targets = await Promise.all(['vpc', 'subnet'].map((what) => smallBake(lab, `${run}-${what}`)));
+    const delayed = targets.map((start) => ({ ...start, startDelayMs: 5_000 }));
+    const baseline = await lab.front.inventory();
     await lab.front.fault(
       Object.values(CASES).flatMap(({ faults }, n) => faults?.(starts[n] as Start) ?? []),
     );
     phase = await withWorker('twice', () =>
-      runPhase(lab, [...starts, ...delayed], ground, async (handles) => {
-        const during = Object.values(CASES).map(({ during: act }, n) =>
-          act?.(handles[n] as WorkflowHandle, lab),
+      runPhase(lab, [...starts, ...delayed], baseline, async (handles) => {
+        const during = Object.values(CASES).map(({ during: disturb }, n) =>
+          disturb?.(handles[n] as WorkflowHandle, lab),
         );
         await Promise.all([...during, plant(handles.slice(starts.length))]);
       }),
@@ -188,12 +188,12 @@ suite('operations that fail leave nothing', () => {
   for (const [n, name] of names.entries()) {
     test(name, (t) => {
       t.diagnostic(`seed ${seed}`);
-      const { outcome, says } = CASES[name] as Case;
-      failed(phase.ended[n], outcome, says);
+      const { outcome, message } = CASES[name] as Case;
+      failed(phase.ended[n], outcome, message);
     });
   }
 
-  test('what they made is gone', () => {
+  test('all resources that they created are deleted', () => {
     const left = phase.endState.filter((line) => !MAY_STAY.test(line) && !line.includes('10.9'));
     const ours = new Set(Object.values(planted));
     assert.equal(ours.size, 3);
@@ -202,7 +202,7 @@ suite('operations that fail leave nothing', () => {
     assert.equal(left.length - unplanted.length, ours.size, left.join('\n'));
   });
 
-  test('late effects did happen, after their undo', () => {
+  test('the delayed requests did take effect', () => {
     const delayed = phase.calls.filter(({ fault }) => fault === 'delay-effect').map(({ action }) => action);
     assert.deepEqual(delayed.toSorted(), ['CreateSubnet', 'CreateVpc']);
   });
@@ -225,8 +225,8 @@ suite('operations that fail leave nothing', () => {
     assert.ok((await lab.front.inventory()).some(({ id }) => id === planted.subnet));
   });
 
-  function failed(ended: Ended | undefined, outcome: string, says: RegExp): void {
-    assert.match(ended?.failure ?? 'it succeeded', says);
+  function failed(ended: Ended | undefined, outcome: string, message: RegExp): void {
+    assert.match(ended?.failure ?? 'it succeeded', message);
     assert.equal(ended?.record?.outcome, outcome);
     const states = new Set(ended?.record?.steps.map(({ state }) => state));
     assert.ok(!states.has('left') && !states.has('running'), [...states].join(', '));

@@ -1,6 +1,6 @@
 /**
- * Bake, create, destroy and the operations of `ROWS`, started from the command line in a new account on a bad day (`zonewright sandbox up --aws hostile`): each is done in
- * the end, having asked for nothing but what a person can mend, with nothing twice and nothing left over.
+ * Runs bake, create, destroy and the commands of `ROWS` from the CLI in a new, slow and unreliable account (`zonewright
+ * sandbox up --aws hostile`). Each must finish, ask only about errors that a user can fix, and leave no duplicate or orphan.
  */
 import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
@@ -16,7 +16,7 @@ import { onlyIfSampled, sample } from '../sampling.ts';
 import { answerQuestions } from './harness/asked.ts';
 import { MAY_STAY } from './harness/end-state.ts';
 
-/** All that AWS does and all that we wait for it lasts a thirtieth; machines boot as ever. */
+/** AWS delays and the product's waits are 30 times shorter. Machines boot at normal speed. */
 const SPEED = '30';
 const ZONE = 'zone03';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-hostile-'));
@@ -27,7 +27,7 @@ const fileOf = (name: string, text: string): string => {
   return path;
 };
 const exampleZone = readFileSync(join(root, 'examples/zone.yaml'), 'utf8')
-  // This account has no zone `a`.
+  // This account has no availability zone `a`.
   .replace('[us-east-1a, us-east-1b, us-east-1c]', '[us-east-1b, us-east-1c, us-east-1d]')
   .replace('recipe: images/zone', `recipe: ${join(root, 'examples/images/zone')}`);
 const zoneFile = fileOf('zone.yaml', exampleZone);
@@ -35,7 +35,7 @@ const exampleServices = readFileSync(join(root, 'examples/services.yml'), 'utf8'
 const services = fileOf('v1.yml', exampleServices);
 const nextServices = fileOf('v2.yml', exampleServices.replace('web v1', 'web v2'));
 
-/** What AWS refuses once each: others have used up what was there when the plan was made, and credentials end in the middle. */
+/** Errors that AWS returns once each: quotas were used up after planning, and credentials expire midway. */
 const REFUSED: Readonly<Record<string, string>> = {
   CreateVpc: 'VpcLimitExceeded',
   CreateSubnet: 'ExpiredToken',
@@ -43,9 +43,9 @@ const REFUSED: Readonly<Record<string, string>> = {
   RunInstances: 'VcpuLimitExceeded',
 };
 
-/** What a person does, each line back to where it began but for the first, which the last takes away. */
+/** Command sequences, each of which returns the account to its previous state. */
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  'a service comes, is rolled and goes': [
+  'a service is applied, rolled and removed': [
     ['service', 'apply', services, '--zone', ZONE, '--soak', '1s', '--yes'],
     ['service', 'roll', ZONE, 'web', '--file', nextServices, '--soak', '1s', '--yes'],
     ['service', 'apply', fileOf('none.yml', '{}'), '--zone', ZONE, '--prune', '--yes'],
@@ -58,27 +58,27 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ['node', 'join', ZONE, '--role', 'director', '--yes'],
     ['node', 'remove', ZONE, 'director-1', '--yes'],
   ],
-  'etcd is backed up, proven and brought back on another director': [
+  'etcd is backed up, proven and restored on a new director': [
     ['etcd', 'backup', ZONE],
     ['etcd', 'prove', ZONE],
     ['etcd', 'restore', ZONE, 'latest', '--yes'],
   ],
-  'what others ended is looked for': [['op', 'clean-up']],
+  'a clean-up looks for terminated operations': [['op', 'clean-up']],
 };
 
 suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
   const over = new AbortController();
   let client: Client;
   let answering: Promise<string[]> = Promise.resolve([]);
-  let ground: readonly string[] = [];
+  let baseline: readonly string[] = [];
 
   before(async () => {
     await good('sandbox', 'down');
     await good('sandbox', 'up', '--aws', 'hostile', '--speed', SPEED);
     client = await connectTemporal(loadContext('sandbox'));
-    // Images stay when a sandbox goes: this one bakes its own.
+    // Images outlive a sandbox. Delete them, so that this test bakes its own.
     await good('image', 'gc', '--keep', '0', '--yes');
-    ground = await things();
+    baseline = await listResources();
     answering = answerQuestions(client, over.signal);
   });
   after(async () => {
@@ -89,49 +89,49 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
     for (const each of [folder, PERSON.ZONEWRIGHT_HOME]) rmSync(each, { recursive: true });
   });
 
-  test('what a new account may not have yet is said before anything is made', async () => {
+  test("a new account's low quota is reported before anything is created", async () => {
     const { code, stderr } = await run('zone', 'create', zoneFile, '--yes');
     assert.match(stderr, /quota of vCPUs .*: 5 — expected \d+, .*Service Quotas/);
     assert.equal(code, 2);
-    assert.deepEqual(await things(), ground);
+    assert.deepEqual(await listResources(), baseline);
     await front().quotas({ vCpus: 32 });
   });
 
-  test('an image is baked, a zone is made', async () => {
+  test('an image is baked and a zone is created', async () => {
     const faults = Object.entries(REFUSED).map(([action, code]) => ({
       match: { service: 'ec2', action, times: 1 },
       effect: { kind: 'error' as const, code },
     }));
     await front().fault(faults);
     await good('zone', 'create', zoneFile, '--yes');
-    const there = await things();
-    assert.ok(there.includes(`natgateway network/nat-gateway-a of ${ZONE}`), there.join('\n'));
-    assert.deepEqual(twice(there), []);
+    const created = await listResources();
+    assert.ok(created.includes(`natgateway network/nat-gateway-a of ${ZONE}`), created.join('\n'));
+    assert.deepEqual(duplicates(created), []);
   });
 
   const chosen = sample('hostile rows', Object.keys(ROWS), 1);
   for (const [name, commands] of Object.entries(ROWS)) {
     test(name, onlyIfSampled(chosen.includes(name)), async () => {
-      const before_ = await things();
+      const original = await listResources();
       for (const command of commands) await good(...command);
-      assert.deepEqual(await things(), before_);
+      assert.deepEqual(await listResources(), original);
     });
   }
 
-  test('the zone is destroyed, its image removed: nothing stays, and nobody was asked for anything else', async () => {
+  test('the zone and its image are deleted without leftovers, and no unexpected question was asked', async () => {
     await good('zone', 'destroy', ZONE, '--yes');
     await good('image', 'gc', '--keep', '0', '--yes');
-    assert.deepEqual(await things(), ground);
+    assert.deepEqual(await listResources(), baseline);
     over.abort();
     assert.deepEqual([...new Set(await answering)].toSorted(), Object.values(REFUSED).toSorted());
   });
 });
 
 /**
- * What is in the account, but for documents and what all zones share: a line for each thing, by the step that it stands for. So two
- * equal lines are a thing that was made twice. After a restore another slot has the director.
+ * Lists the account's resources by step, except for documents and shared resources. Two equal lines mean a duplicate.
+ * Director slots are masked, because a restore moves the director to another slot.
  */
-async function things(): Promise<string[]> {
+async function listResources(): Promise<string[]> {
   const items = (await front().inventory()).filter((item) => !MAY_STAY.test(JSON.stringify(item)));
   const line = ({ kind, id, name = id, tags }: InventoryItem): string => {
     const owner = tags['zonewright:zone'] ?? tags['zonewright:operation'];
@@ -140,4 +140,5 @@ async function things(): Promise<string[]> {
   return items.map((item) => line(item).replace(/director-\d/, 'director')).toSorted();
 }
 
-const twice = (lines: readonly string[]): string[] => lines.filter((line, at) => lines.indexOf(line) !== at);
+const duplicates = (lines: readonly string[]): string[] =>
+  lines.filter((line, at) => lines.indexOf(line) !== at);

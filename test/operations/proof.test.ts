@@ -1,4 +1,4 @@
-/** The harness itself: what is broken on purpose makes it go red. */
+/** Tests the harness itself: it must detect deliberately broken activities. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { differences, endState } from './harness/end-state.ts';
@@ -8,7 +8,7 @@ import { restore } from './harness/restore.ts';
 import type { Phase } from './harness/run.ts';
 import { problems, runScenario, withWorker } from './harness/scenario.ts';
 
-suite('the harness goes red', () => {
+suite('the harness reports a problem', () => {
   let lab: Laboratory;
   let reference: readonly Phase[];
   const phases = [[smallBake]];
@@ -23,12 +23,12 @@ suite('the harness goes red', () => {
     await closeLaboratory(lab);
   });
 
-  test('when an activity that runs twice makes two things', async () => {
+  test('when an activity that runs twice creates two resources', async () => {
     const broken = await runScenario(lab, { phases, variant: 'blind-twice' });
     assert.match(problems(reference, broken).join('\n'), /BakeAmi failed: "vpc.create" is not idempotent/);
   });
 
-  test('when an answer is lost and what it made is not found again, and nobody else notices', async () => {
+  test('when a lost response leaves an orphan that the operation does not notice', async () => {
     const broken = await runScenario(lab, {
       phases,
       variant: 'blind',
@@ -40,12 +40,12 @@ suite('the harness goes red', () => {
       ],
     });
     const orphans = problems(reference, broken).filter((line) => line.startsWith('too much'));
-    // Its successor is known by its id and goes, however blind the look.
+    // The second VPC is deleted by its id, even though the lookup finds nothing.
     assert.equal(orphans.filter((line) => line.includes('"kind":"vpc"')).length, 1, orphans.join('\n'));
     assert.equal(broken[0]?.ended[0]?.failure, undefined, 'the operation itself saw nothing');
   });
 
-  test('when there is one more, one less, or one in another place', () => {
+  test('when a resource is duplicated, missing or in the wrong VPC', () => {
     const vpc = (id: string) => ({
       kind: 'vpc',
       id: `vpc-${id.repeat(17)}`,
@@ -64,6 +64,6 @@ suite('the harness goes red', () => {
     assert.deepEqual(compare(vpc('a'), vpc('a'), vpc('b'), subnet('a', 'a')), ['too much']);
     assert.deepEqual(compare(vpc('a'), vpc('b')), ['missing']);
     assert.deepEqual(compare(vpc('a'), vpc('b'), subnet('a', 'b')), ['too much', 'missing']);
-    assert.deepEqual(endState([vpc('a')], []).length, 1, 'what vanished is seen');
+    assert.deepEqual(endState([vpc('a')], []).length, 1, 'a removed resource is listed');
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Operations that were terminated: nothing of theirs runs any more, no undo and no record. What they began is in the
- * manifest all the same, so that destroying the zone leaves nothing.
+ * A terminated operation runs no undo and writes no record. The resources that it started to create are still in the
+ * manifest, so destroying the zone leaves nothing behind.
  */
 import type { WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
@@ -17,7 +17,7 @@ import { createOtherZone, createZone, destruction } from './harness/scenarios.ts
 
 /** Longer than it takes to terminate the operation, shorter than a request may take. */
 const LATE_MS = 1_500;
-const [inGround = 0] = drawPoints('termination of a zone', 1, 40, 330);
+const [terminationEvent = 0] = drawPoints('termination of a zone', 1, 40, 330);
 
 suite('zones whose creation was terminated', () => {
   let lab: Laboratory;
@@ -31,7 +31,7 @@ suite('zones whose creation was terminated', () => {
       await zoneImage(lab);
       const run = nextRun();
       const starts = [await createZone(lab, run), await createOtherZone(lab, `${run}-other`)];
-      const ground = await lab.front.inventory();
+      const baseline = await lab.front.inventory();
       const machine = String(starts[0]?.own[0]);
       await lab.front.fault([
         {
@@ -44,17 +44,17 @@ suite('zones whose creation was terminated', () => {
           effect: { kind: 'delay-effect', ms: LATE_MS },
         },
       ]);
-      created = await runPhase(lab, starts, ground, async ([first, second]) => {
-        await Promise.all([terminateAtLaunch(first), terminateAfter(second, inGround)]);
+      created = await runPhase(lab, starts, baseline, async ([first, second]) => {
+        await Promise.all([terminateAtLaunch(first), terminateAfter(second, terminationEvent)]);
       });
       const zones = starts.map(({ input }) => String(input['zone']));
       const ends = await Promise.all(zones.map((zone, n) => destruction(lab, zone, `${run}-${n}`)));
-      destroyed = await runPhase(lab, ends, ground);
+      destroyed = await runPhase(lab, ends, baseline);
     });
   });
   after(() => closeLaboratory(lab));
 
-  /** Its machine is asked for, and comes to be when nobody waits for it any more. */
+  /** Terminates the operation after RunInstances was sent and before it takes effect. */
   async function terminateAtLaunch(handle: WorkflowHandle | undefined): Promise<void> {
     while (!(await lab.front.struck('RunInstances'))) await sleep(50);
     await handle?.terminate('by the harness, as its machines are launched');
@@ -65,7 +65,7 @@ suite('zones whose creation was terminated', () => {
     await handle?.terminate(`by the harness, after event ${events}`);
   }
 
-  test('they ended without a word', (t) => {
+  test('the operations end without a record', (t) => {
     t.diagnostic(`seed ${seed}`);
     for (const { failure, record } of created.ended) {
       assert.match(failure ?? 'it succeeded', /by the harness/);
@@ -73,7 +73,7 @@ suite('zones whose creation was terminated', () => {
     }
   });
 
-  test('a machine came to be after the termination', () => {
+  test('an instance is launched after the termination', () => {
     const late = created.calls.concat(destroyed.calls).filter(({ fault }) => fault === 'delay-effect');
     assert.deepEqual(
       late.map(({ action }) => action),

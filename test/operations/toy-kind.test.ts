@@ -1,4 +1,4 @@
-/** What it takes to add a kind of resource: what it is, how it is made and unmade, and a line. The rest follows. */
+/** A new resource kind needs only a definition, a handler and a registry entry to get retries, undo and sweeping. */
 import { bundleWorkflowCode, NativeConnection, Worker } from '@temporalio/worker';
 import type { WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
@@ -14,13 +14,13 @@ import { closeLaboratory, openLaboratory, type Laboratory } from './harness/labo
 import { VOLUME } from './toy-kind/volume.ts';
 import { volumeEffect } from './toy-kind/volume-effect.ts';
 
-/** Of its own: what is started on the product's goes to the current version of the product's workers. */
+/** A separate task queue, because the product's queue routes to the current version of the product's workers. */
 const QUEUE = 'toy-kind';
-const PACE = { consistencyWindowMs: 1_000, pollMs: 200, requestTimeoutMs: 3_000 };
+const TIMEOUTS = { consistencyWindowMs: 1_000, pollMs: 200, requestTimeoutMs: 3_000 };
 const nothing = (): void => undefined;
 const logger = { log: nothing, trace: nothing, debug: nothing, info: nothing, warn: nothing, error: nothing };
 
-suite('a kind of resource that is added', () => {
+suite('a newly added resource kind', () => {
   let lab: Laboratory;
   let clients: Clients;
   let connection: NativeConnection;
@@ -30,9 +30,9 @@ suite('a kind of resource that is added', () => {
   before(async () => {
     lab = await openLaboratory();
     const { aws, store, temporal } = lab.context;
-    clients = createAwsClients({ ...aws, requestTimeoutMs: PACE.requestTimeoutMs });
-    const settings = { ...PACE, bucket: store.bucket };
-    const effect = volumeEffect(clients);
+    clients = createAwsClients({ ...aws, requestTimeoutMs: TIMEOUTS.requestTimeoutMs });
+    const settings = { ...TIMEOUTS, bucket: store.bucket };
+    const handler = volumeEffect(clients);
     const workflowsPath = join(import.meta.dirname, 'toy-kind/workflow.ts');
     connection = await NativeConnection.connect({ address: temporal.address });
     const common = { connection, namespace: temporal.namespace };
@@ -46,8 +46,8 @@ suite('a kind of resource that is added', () => {
         ...common,
         taskQueue: QUEUES.aws,
         activities: {
-          ...handlerActivities(VOLUME, effect as never, settings),
-          ...sweepQueries(clients, { [VOLUME]: effect }, settings),
+          ...handlerActivities(VOLUME, handler as never, settings),
+          ...sweepQueries(clients, { [VOLUME]: handler }, settings),
           ...storeMutations(clients, settings),
         },
       }),
@@ -73,7 +73,7 @@ suite('a kind of resource that is added', () => {
       return kind === 'volume' && tags['zonewright:operation']?.startsWith(workflowId);
     });
 
-  test('is made once, tagged and adopted, also when its answer is lost', async () => {
+  test('is created once, tagged and adopted, even if the response is lost', async () => {
     await lab.front.fault([
       {
         match: { service: 'ec2', action: 'CreateVolume', times: 1 },
@@ -82,13 +82,13 @@ suite('a kind of resource that is added', () => {
     ]);
     const handle = await start([1, 2]);
     const ids = (await handle.result()) as string[];
-    const made = await volumesOf(handle);
-    assert.deepEqual(made.map(({ id }) => id).toSorted(), ids.toSorted());
-    assert.deepEqual(made.map(({ tags }) => tags['zonewright:step'] ?? '').toSorted(), [
+    const volumes = await volumesOf(handle);
+    assert.deepEqual(volumes.map(({ id }) => id).toSorted(), ids.toSorted());
+    assert.deepEqual(volumes.map(({ tags }) => tags['zonewright:step'] ?? '').toSorted(), [
       'volume-0',
       'volume-1',
     ]);
-    for (const { id } of made) await volumeEffect(clients).remove({ id }, undefined, context);
+    for (const { id } of volumes) await volumeEffect(clients).remove({ id }, undefined, context);
   });
 
   test('is undone, swept and named in the record when its operation fails', async () => {

@@ -1,10 +1,12 @@
-/** A zone that begins with real controllers, by the charts of their projects and under the roles that it gives them. */
+/** Creates a zone with real controllers, installed from their upstream charts and running under the zone's IAM roles. */
 import { DescribeNetworkInterfacesCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
+import { seal } from '../../activities/cloud/store/sealing.ts';
+import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { run } from '../../sandbox/network/commands.ts';
@@ -14,6 +16,7 @@ import { skipWithout } from '../optional-tools.ts';
 import { addOnsOf, carryImages, DIARY } from './add-ons.ts';
 import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
+import { sharedSandbox } from './shared-zone.ts';
 
 const skip = await skipWithout('add-ons', 'helm');
 const PASSWORD = 'correct-horse-battery-staple';
@@ -25,7 +28,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
   let border: Machine;
   let worker: Machine;
   const workers: string[] = [];
-  const ask = (words: string) => kubectl(border, ...words.split(' '));
+  const runKubectl = (words: string) => kubectl(border, ...words.split(' '));
   const apply = (...items: object[]) =>
     inside(
       border,
@@ -34,25 +37,30 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
       'echo "$0" | kubectl --kubeconfig /etc/zonewright/operator.kubeconfig apply -f -',
       JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
     );
-  const said = (object: string, path: string) =>
+  const waitForField = (object: string, path: string) =>
     until(
       `${path} of ${object}`,
       180,
-      async () => (await ask(`get ${object} -o jsonpath={${path}}`)) || undefined,
+      async () => (await runKubectl(`get ${object} -o jsonpath={${path}}`)) || undefined,
       2_000,
     );
-  // Less than the six minutes after which Kubernetes takes a volume from a node that never gave it back.
+  // Shorter than the six minutes after which Kubernetes force-detaches a volume from a node.
   const inDiary = async (script: string) => {
-    await until('the pod of the volume', 300, () => ask('exec diary-0 -- echo runs'), 2_000);
+    await until('the pod of the volume', 300, () => runKubectl('exec diary-0 -- echo runs'), 2_000);
     return kubectl(border, 'exec', 'diary-0', '--', 'sh', '-c', script);
   };
-  const madeByCluster = async () =>
+  const clusterOwnedKinds = async () =>
     (await front().inventory())
       .filter(({ tags }) => tags[`kubernetes.io/cluster/${zone.domain}`] === 'owned')
       .map(({ kind }) => kind)
       .toSorted();
 
   before(async () => {
+    await sharedSandbox();
+    // A zone with a Secret needs the account's KMS key, which a new sandbox lacks. Sealing any text creates it.
+    await withAws(loadContext('sandbox'), ({ kms }) =>
+      seal(kms, 'unused', 'test', AbortSignal.timeout(60_000)),
+    );
     const greeter = (name: string, namespace: string) => ({
       name,
       namespace,
@@ -85,8 +93,8 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
 
   test('a Secret and a large ConfigMap arrive, and neither is in the history', async (t) => {
     const encoded = Buffer.from(PASSWORD).toString('base64');
-    assert.equal(await said('secret login', '.data.password'), encoded);
-    assert.equal((await said('configmap large', '.data.text')).length, LARGE_BYTES);
+    assert.equal(await waitForField('secret login', '.data.password'), encoded);
+    assert.equal((await waitForField('configmap large', '.data.text')).length, LARGE_BYTES);
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
     const history = textIn(await client.workflow.getHandle(`create-${zone.name}`).fetchHistory());
@@ -94,31 +102,36 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     for (const text of [PASSWORD, encoded, 'x'.repeat(1_000)]) assert.ok(!history.includes(text), text);
   });
 
-  test('the dashboard was waited for, and shows nodes and pods, but no Secrets', async () => {
-    assert.equal(await ask('get -n dashboard deploy/dashboard -o jsonpath={.status.readyReplicas}'), '1');
-    // It ends with the border.
-    void ask('port-forward -n dashboard service/dashboard 8099:80').catch(() => '');
+  test('the dashboard is ready, and shows nodes and pods but no Secrets', async () => {
+    assert.equal(
+      await runKubectl('get -n dashboard deploy/dashboard -o jsonpath={.status.readyReplicas}'),
+      '1',
+    );
+    // The port-forward runs until the border is destroyed.
+    void runKubectl('port-forward -n dashboard service/dashboard 8099:80').catch(() => '');
     const curl = 'curl -sS --retry 6 --retry-connrefused localhost:8099/clusters/local';
     const page = (path: string) => inside(border, ...`${curl}/${path}`.split(' '));
     assert.match(await page('nodes'), new RegExp(`/nodes/${worker.id}`));
     assert.ok(
-      (await page('namespaces/web/pods')).includes(await said('pods -n web', '.items[0].metadata.name')),
+      (await page('namespaces/web/pods')).includes(
+        await waitForField('pods -n web', '.items[0].metadata.name'),
+      ),
     );
     assert.match(await page('namespaces/kube-system/secrets'), /forbidden/i);
   });
 
-  test('metrics of nodes are served, which were asked of kubelets that proved who they are', async () => {
+  test('metrics-server serves node metrics from kubelets whose certificates it verified', async () => {
     assert.match(
-      await until('metrics', 120, () => ask('top nodes'), 3_000),
+      await until('metrics', 120, () => runKubectl('top nodes'), 3_000),
       new RegExp(`${worker.id}\\S+ +\\d+m`),
     );
   });
 
-  const from = (pod: string, url: string) => ask(`exec ${pod} -- timeout 5 wget -qO- ${url}`);
-  const addressOf = (pods: string) => said(`pods ${pods}`, '.items[0].status.podIP');
+  const fetchFromPod = (pod: string, url: string) => runKubectl(`exec ${pod} -- timeout 5 wget -qO- ${url}`);
+  const addressOf = (pods: string) => waitForField(`pods ${pods}`, '.items[0].status.podIP');
   const guardedAddresses = async () =>
     [await addressOf('-n web -l app=closed'), await addressOf('-n dashboard')] as const;
-  /** The controller filters through an nftables queue, which a kernel can be built without. */
+  /** The controller filters through an nftables queue, which some kernels do not support. */
   const kernelCanQueue = async (): Promise<boolean> => {
     const rule = 'table ip probe { chain probe { queue num 1; }; }';
     const args = [...entering(worker)[1].slice(0, 2), '--net', 'nft', '--check', rule];
@@ -132,23 +145,23 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
   };
   const assertPoliciesHold = async () => {
     const [closed, dashboard] = await guardedAddresses();
-    assert.equal(await from('-n web deploy/friend', `http://${closed}:8080/`), 'closed\n');
-    await assert.rejects(from('deploy/open', `http://${closed}:8080/`), /exit code 143/);
-    await assert.rejects(from('deploy/open', `http://${dashboard}:8080/health`), /exit code 143/);
+    assert.equal(await fetchFromPod('-n web deploy/friend', `http://${closed}:8080/`), 'closed\n');
+    await assert.rejects(fetchFromPod('deploy/open', `http://${closed}:8080/`), /exit code 143/);
+    await assert.rejects(fetchFromPod('deploy/open', `http://${dashboard}:8080/health`), /exit code 143/);
   };
 
-  test('as installed, a policy admits only pods of its namespace, and that of the dashboard admits none', async (t) => {
+  test("a network policy admits only pods of its namespace, and the dashboard's admits none", async (t) => {
     if (!(await kernelCanQueue()))
       return t.skip('this kernel has no NFT_QUEUE, so network policies are NOT enforced');
     await assertPoliciesHold();
   });
 
-  test('the policy controller judges packets correctly when the test itself sends them there with iptables', async (t) => {
+  test('the policy controller filters packets correctly when the test queues them with iptables', async (t) => {
     if (await kernelCanQueue())
       return t.skip('this kernel has NFT_QUEUE, so the policies were tested as installed');
     const [closed, dashboard] = await guardedAddresses();
-    assert.equal(await from('deploy/open', `http://${closed}:8080/`), 'closed\n');
-    assert.match(await from('deploy/open', `http://${dashboard}:8080/health`), /OK/);
+    assert.equal(await fetchFromPod('deploy/open', `http://${closed}:8080/`), 'closed\n');
+    assert.match(await fetchFromPod('deploy/open', `http://${dashboard}:8080/health`), /OK/);
     for (const address of [closed, dashboard]) {
       const rule = `FORWARD -d ${address} -m conntrack --ctstate NEW -j NFQUEUE --queue-num 98`;
       await inside(worker, ...`iptables -t mangle -A ${rule}`.split(' '));
@@ -156,35 +169,35 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     await assertPoliciesHold();
   });
 
-  test('a Service gets a load balancer that answers, and that is no drift', async () => {
+  test('a Service gets a working load balancer, which is not reported as drift', async () => {
     await apply({
       apiVersion: 'v1',
       kind: 'Service',
       metadata: { name: 'shop', annotations: { 'service.beta.kubernetes.io/aws-load-balancer-type': 'nlb' } },
       spec: { type: 'LoadBalancer', selector: { app: 'open' }, ports: [{ port: 80, targetPort: 8080 }] },
     });
-    await said('service shop', '.status.loadBalancer.ingress[0].hostname');
+    await waitForField('service shop', '.status.loadBalancer.ingress[0].hostname');
     const { NetworkInterfaces = [] } = await withEc2((ec2) =>
       ec2.send(new DescribeNetworkInterfacesCommand({})),
     );
     const address = NetworkInterfaces.find((one) => one.InterfaceType === 'network_load_balancer')
       ?.Association?.PublicIp;
-    const answer = await until('it to answer', 60, () =>
+    const answer = await until('the load balancer to respond', 60, () =>
       fetch(`http://${address}/`, { signal: AbortSignal.timeout(5_000) }),
     );
     assert.equal(await answer.text(), 'open\n');
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
   });
 
-  test('a pod writes to a volume of EBS, and the next one reads it', async () => {
+  test('a pod writes to an EBS volume, and its replacement reads the data', async () => {
     await apply(...DIARY);
     assert.match(await inDiary('grep /data /proc/mounts'), /^\/dev\/nvme1n1 \/data ext4 rw/);
     await inDiary('echo first >/data/page');
-    await ask('delete pod diary-0');
+    await runKubectl('delete pod diary-0');
     assert.equal(await inDiary('cat /data/page'), 'first\n');
   });
 
-  test('the volume follows its pod to the successor of its worker', async () => {
+  test('the volume follows its pod when the worker node is replaced', async () => {
     await inDiary('echo second >>/data/page');
     [worker] = await Promise.all([
       carryImages(zone, 'worker-3'),
@@ -192,19 +205,19 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     ]);
     workers.push(worker.id);
     assert.equal(await inDiary('cat /data/page'), 'first\nsecond\n');
-    assert.match(await said('pod diary-0', '.spec.nodeName'), new RegExp(worker.id));
+    assert.match(await waitForField('pod diary-0', '.spec.nodeName'), new RegExp(worker.id));
   });
 
-  test('both go with the zone, by their controllers, while the volume is mounted', async () => {
+  test('destroying the zone has the controllers delete the load balancer and the mounted volume', async () => {
     assert.match(await inside(worker, 'cat', '/proc/mounts'), /^\/dev\/nvme1n1 /m);
-    assert.deepEqual(await madeByCluster(), ['loadbalancer', 'targetgroup', 'volume']);
+    assert.deepEqual(await clusterOwnedKinds(), ['loadbalancer', 'targetgroup', 'volume']);
     await zone.destroy();
-    assert.deepEqual(await madeByCluster(), []);
+    assert.deepEqual(await clusterOwnedKinds(), []);
     const calls = (await front().calls()).filter(
       ({ identity, service }) => service !== 's3' && workers.some((id) => identity?.endsWith(id)),
     );
     const refused = calls.filter(({ status }) => status === 403).map(({ action }) => action);
-    // A dry run without the zone's tag, by which the driver would learn limits that it also has a table of.
+    // The driver probes volume limits with a dry run that lacks the zone's tag, and falls back to a built-in table.
     assert.deepEqual(refused, ['CreateVolume']);
   });
 });

@@ -1,4 +1,4 @@
-/** `examples/add-ons.yaml` as far as the sandbox can run it. */
+/** Adapts `examples/add-ons.yaml` to the sandbox. */
 import type { V1Deployment } from '@kubernetes/client-node';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -16,7 +16,7 @@ import type { OwnZone } from './own-zone.ts';
 const env = [{ name: 'AWS_ENDPOINT_URL', value: `http://${AWS_SERVICE_ADDRESS}` }];
 const image = (name: string) => ({ repository: `zonewright.dev/${name}`, tag: 'unpacked' });
 
-/** With images that were built here, and the sandbox for AWS. */
+/** Returns the example's add-ons, with locally built images and the sandbox's AWS endpoint. */
 export async function addOnsOf(domain: string, folder: string): Promise<ResourceSource[]> {
   const charts = dirname(await obtain('add-ons'));
   const text = readFileSync(join(root, 'examples/add-ons.yaml'), 'utf8')
@@ -47,7 +47,7 @@ export async function addOnsOf(domain: string, folder: string): Promise<Resource
   ];
 }
 
-/** The resizer is not built, and the chart has no value that leaves it out. */
+/** Removes the resizer sidecar, whose image is not built and which the chart cannot disable. */
 async function withoutResizer(source: ResourceSource, path: string): Promise<ResourceSource> {
   const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS.kubelet.version };
   const { objects } = await renderChart(source, root, helm);
@@ -58,25 +58,25 @@ async function withoutResizer(source: ResourceSource, path: string): Promise<Res
   return { name: source.name, namespace: source.namespace, role: source.role, path };
 }
 
-/** Only then by the names that pods ask for: each of them would unpack the same large layer beside the others. */
+/** Tags the images only after the import. Otherwise several pods would unpack the same large layer at once. */
 const IMPORT = `set -e; ctr -n k8s.io images import -
 for name in $(ctr -n k8s.io images ls -q | grep '^zonewright.dev/.*:1$'); do
   ctr -n k8s.io images tag --force "$name" "\${name%:1}:unpacked"
 done`;
 
-/** Gives a worker their images as soon as it takes them: tests reach no registry. */
+/** Imports the add-on images into a worker node as soon as it is up, because tests cannot reach a registry. */
 export async function carryImages(zone: OwnZone, name: string): Promise<Machine> {
   const images = await obtain('add-ons');
-  const carry = async () => {
+  const tryImport = async () => {
     const worker = await zone.machine(name);
     const command = entering(worker, 'sh', '-c', IMPORT).flat();
     await run('sh', ['-c', 'exec "$@" <"$0"', images, ...command]);
     return worker;
   };
-  return until(`${name} to have the images`, 1_200, carry, 3_000);
+  return until(`${name} to have the images`, 1_200, tryImport, 3_000);
 }
 
-/** A pod on a volume. Whoever takes either away finds that it is made anew. */
+/** A StatefulSet of one pod with an EBS volume that is annotated as recreatable. */
 export const DIARY = [
   {
     apiVersion: 'storage.k8s.io/v1',

@@ -1,4 +1,4 @@
-/** A zone of machines outlives Temporal, whose database is thrown away during a roll, and restored as it was at earlier times. */
+/** A zone with machines survives the loss of Temporal's database during a roll, and restores of older copies of it. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
@@ -12,35 +12,35 @@ import { assertRequests } from '../request-loss.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 
-suite('a zone of machines whose Temporal is lost', { timeout: 2_400_000 }, () => {
+suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_000 }, () => {
   const zone = new OwnZone(9);
-  let bringBackFirst: () => Promise<void>;
+  let restoreOriginal: () => Promise<void>;
   before(async () => {
     await sharedSandbox();
-    bringBackFirst = await copyTemporal();
+    restoreOriginal = await copyTemporal();
     await zone.create({});
     await zone.serve(2, 'strategy: { canary: { instances: 1 } }');
   });
   after(() => zone.destroy());
 
-  /** All that the account has, but for the store. */
-  const things = async () =>
+  /** Lists the account's resources, except for the zone store. */
+  const listResources = async () =>
     (await front().inventory()).flatMap(({ kind, id, count }) => (count ? [] : `${kind} ${id}`)).toSorted();
-  const isAsItsManifestSays = async () =>
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+  const assertNoDrift = async () =>
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
   const pods = async () => {
     const listed = await kubectl(await zone.machine('border-0'), 'get', 'pods', '-o', 'name');
     return listed.split('\n').filter((pod) => pod.includes('web'));
   };
   const ROLL = `roll-${zone.name}-web`;
-  /** Its canary serves beside the old ones then. */
+  /** Starts a restart and waits for its canary question. The canary then serves next to the old instances. */
   const restartUntilAsked = async () => {
     await good('service', 'restart', zone.name, 'web', '--yes', '--soak', '1s', '--detach');
     const asks = async () => (await good('op', 'explain', ROLL, '--json')).stdout.includes('"canary-');
-    await until('its question', 180, asks);
+    await until('the canary question', 180, asks);
   };
 
-  test('thrown away during a roll: no request is lost, and a later roll leaves one generation', async (t) => {
+  test('loses no request if that happens during a roll, and a later roll leaves one generation', async (t) => {
     const load = zone.load();
     t.after(() => load.stop());
     await restartUntilAsked();
@@ -50,9 +50,9 @@ suite('a zone of machines whose Temporal is lost', { timeout: 2_400_000 }, () =>
     const { lost } = await json<AdoptionPlan>('zone', 'adopt', zone.name, '--plan');
     assert.match(lost[0]?.what ?? '', /^RollingServiceUpdate/);
     await good('zone', 'adopt', zone.name, '--yes');
-    // Planned from a record that has all instances of the lost roll, where only its canary runs. The refusal corrects that.
+    // The record lists all instances of the lost roll, but only its canary runs. The refused restart corrects the record.
     const refused = await run('service', 'restart', zone.name, 'web', '--yes');
-    assert.match(refused.stderr, /look at the plan again \(nothing was made\)/);
+    assert.match(refused.stderr, /review the plan again \(nothing was created\)/);
     await restartUntilAsked();
     await good('op', 'decide', ROLL, 'continue');
     await good('op', 'show', ROLL, '--follow');
@@ -63,40 +63,43 @@ suite('a zone of machines whose Temporal is lost', { timeout: 2_400_000 }, () =>
     assertRequests(report, { minSent: 200 });
   });
 
-  test('restored from before its creation: it is not made twice, and is adopted as it is', async () => {
-    const before_ = await things();
-    await bringBackFirst();
+  test('is not created twice with a database from before its creation, and is adopted unchanged', async () => {
+    const original = await listResources();
+    await restoreOriginal();
     await run('zone', 'create', zone.file({}), '--yes');
-    assert.match((await run('node', 'join', zone.name, '--yes')).stderr, /another Temporal keeps it/);
+    assert.match(
+      (await run('node', 'join', zone.name, '--yes')).stderr,
+      /another Temporal namespace manages it/,
+    );
     assert.match((await good('zone', 'adopt', zone.name, '--remove', '--yes')).stdout, /adopted/);
-    assert.deepEqual(await things(), before_);
-    await isAsItsManifestSays();
+    assert.deepEqual(await listResources(), original);
+    await assertNoDrift();
   });
 
-  test('restored from the middle of a join that has ended since: it neither makes nor undoes anything', async (t) => {
+  test('is not changed by a completed join that an older database revives', async (t) => {
     const join = `join-${zone.name}-worker-1`;
     t.after(() => front().clearFaults());
     await front().fault([{ match: { service: 'ec2', action: 'CreateRoute' }, effect: { kind: 'throttle' } }]);
     await good('node', 'join', zone.name, '--yes', '--on-failure', 'roll-back', '--detach');
-    await until('its machine to run', 120, () => zone.machine('worker-1'));
-    const bringBack = await copyTemporal();
+    await until('the new machine to run', 120, () => zone.machine('worker-1'));
+    const restoreCopy = await copyTemporal();
     await front().clearFaults();
     const ended = async () => (await run('op', 'show', join, '--follow', '--json')).stdout;
     assert.match(await ended(), /"state": "done"/);
-    const before_ = await things();
-    await bringBack();
+    const original = await listResources();
+    await restoreCopy();
     assert.match(await ended(), /"state": "failed"/);
-    assert.deepEqual(await things(), before_);
-    await isAsItsManifestSays();
+    assert.deepEqual(await listResources(), original);
+    await assertNoDrift();
     await zone.heals();
   });
 
-  test('restored from before its watch was ended: that replaces nothing', async (t) => {
+  test('has no machine replaced by a stopped watch that an older database revives', async (t) => {
     await good('zone', 'watch', zone.name, '--after', '1s');
-    const bringBack = await copyTemporal();
+    const restoreCopy = await copyTemporal();
     await good('zone', 'watch', zone.name, '--end');
     await powerCut(await zone.machine('worker-1'));
-    await bringBack();
+    await restoreCopy();
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
     await client.workflow.getHandle(watchId(zone.name)).result();

@@ -1,4 +1,4 @@
-/** Steady requests to the Kubernetes API, for tests that take a director away. */
+/** Sends continuous requests to the Kubernetes API, for tests that stop a director. */
 import type { LoadFailure } from '../../sandbox/load/load.ts';
 import type { Requests } from '../request-loss.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
@@ -33,7 +33,7 @@ export function startApiRequests(border: Machine): () => Promise<ApiRequests> {
 }
 
 /**
- * What a director's power cut at the start of the requests may cost: one request in the first 10 s. Either the API proxy
- * cuts the request that it had sent to that director, or etcd fails it because it elects another leader.
+ * The failures allowed when a director loses power as the requests start: one request in the first 10 s. Either the API
+ * proxy aborts a request that it had sent to that director, or etcd fails it during the leader election.
  */
 export const DIRECTOR_OUTAGE = { fromMs: 0, untilMs: 10_000, maxFailures: 1 } as const;

@@ -1,4 +1,4 @@
-/** A living zone is changed: ports, borders, its director. What somebody else changes is found. */
+/** Changes the ports, borders and director of a running zone, and checks that outside changes are reported as drift. */
 import { AuthorizeSecurityGroupIngressCommand, RevokeSecurityGroupIngressCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { Resolver } from 'node:dns/promises';
@@ -23,24 +23,24 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
   after(() => zone.destroy());
 
   const drift = async () => (await good('zone', 'drift', zone.name)).stdout;
-  const SAME = /is as its manifest says: \d\d parts compared/;
+  const NO_DRIFT = /matches its manifest: \d\d resources compared/;
   const fromOutside = (name: string) => {
     const resolver = new Resolver();
     resolver.setServers([sandbox().addresses.resolver]);
     return resolver.resolve4(name);
   };
-  /** What the resolver of the VPC answers, which knows nothing of borders. */
+  /** Resolves a name with the VPC's resolver, bypassing the border's name server. */
   const fromVpc = async (name: string) => {
-    const ask = `dns.setServers(['169.254.169.253']); dns.resolve4('${name}', (e, a) => console.log(e?.code ?? a.sort().join()))`;
-    return (await inside(await zone.machine('worker-0'), '/usr/local/bin/node', '-e', ask)).trim();
+    const script = `dns.setServers(['169.254.169.253']); dns.resolve4('${name}', (e, a) => console.log(e?.code ?? a.sort().join()))`;
+    return (await inside(await zone.machine('worker-0'), '/usr/local/bin/node', '-e', script)).trim();
   };
 
-  test('is healthy in each layer, and as its manifest says', async () => {
+  test('is healthy in every layer, and matches its manifest', async () => {
     await zone.heals();
-    assert.match(await drift(), SAME);
+    assert.match(await drift(), NO_DRIFT);
   });
 
-  test('runs its own services as it says, and knows the hosts of others', async () => {
+  test('runs the core services that it lists, and publishes the host group of a service', async () => {
     type Core = { services: { unit: string; spec: { scheduling_group: string } }[] };
     for (const { unit, spec } of (await json<Core>('service', 'core', zone.name)).services) {
       const machine = await zone.machine(`${spec.scheduling_group.replace('all', 'worker')}-0`);
@@ -57,16 +57,16 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     assert.ok(group.includes(btoa('["worker-0.zone.local"]')), group);
   });
 
-  test('has the names of its machines in a private hosted zone, for its own VPC alone', async () => {
+  test("has its machines' names in a private hosted zone that only its VPC can resolve", async () => {
     const { id, privateIp } = await zone.machine('director-0');
     for (const name of [id, `${id}.director`, `${id}.director-0`, 'director-0', 'director'])
       assert.equal(await fromVpc(`${name}.zone.local`), privateIp, name);
     await assert.rejects(fromOutside('director.zone.local'), { code: 'ENOTFOUND' });
   });
 
-  test('opens a port and closes it; a rule of somebody else stays, and is shown as drift', async () => {
+  test('opens and closes a port, and keeps a foreign rule, which it reports as drift', async () => {
     const { publicIp: host } = await zone.machine('border-0');
-    /** Nothing listens there: the machine refuses whom its security group lets through. */
+    /** Nothing listens on the port, so a refused connection means that the security group let it through. */
     const isOpen = async () => {
       const socket = connect({ host, port: 6379 });
       const refused = once(socket, 'error', { signal: AbortSignal.timeout(3_000) });
@@ -92,11 +92,14 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     assert.equal(await isOpen(), true);
     await zone.update({ 'border.publicPorts': [80, 443] });
     assert.equal(await isOpen(), false);
-    assert.match(await drift(), /in 1 of \d+ parts\n~ network\/security-group-rules-border.*\n.*tcp 23-23/);
+    assert.match(
+      await drift(),
+      /in 1 of \d+ resources\n~ network\/security-group-rules-border.*\n.*tcp 23-23/,
+    );
     await withAws(context, ({ ec2 }) => ec2.send(new RevokeSecurityGroupIngressCommand(rule)));
   });
 
-  test('gives its only border another machine, at the same addresses', async () => {
+  test('replaces its only border and keeps the addresses', async () => {
     const old = await zone.machine('border-0');
     await good('node', 'replace', zone.name, 'border-0', '--yes', '--on-failure', 'keep');
     const { id, publicIp, privateIp } = await zone.machine('border-0');
@@ -127,21 +130,21 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
       kept.failures.filter(({ error }) => error !== 'ECONNRESET'),
       [],
     );
-    // The resolver can still have the answer from while border-0 was being replaced.
+    // The resolver may have cached the answer from while border-0 was being replaced.
     await until('both addresses', 20, async () => (await fromOutside(`border.${zone.domain}`)).length === 2);
     assert.match((await good('etcd', 'backups', zone.name)).stdout, /before-update.*proven/);
-    assert.match((await zone.update({}, '--plan')).stdout, /is as the file says/);
+    assert.match((await zone.update({}, '--plan')).stdout, /needs no changes: its manifest matches the file/);
     await zone.heals();
   });
 
-  test('is served by the other border when one loses its power, which its watch replaces', async (t) => {
+  test('keeps serving when one border loses power, and its watch replaces that border', async (t) => {
     await zone.update({ selfReplace: { afterSeconds: 1 } });
     const old = await zone.machine('border-1');
     const load = zone.load();
     t.after(() => load.stop());
     const fromMs = load.report().seconds * 1_000;
     await powerCut(old);
-    const seconds = await zone.watchSays('that it has replaced one', ({ done }) => done.length === 1);
+    const seconds = await zone.watchSays('one replacement', ({ done }) => done.length === 1);
     const report = await load.stop();
     t.diagnostic(
       `replaced after ${seconds} s; of ${report.sent} requests failed: ${JSON.stringify(report.failures)}`,
@@ -152,7 +155,7 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     assertRequests(report, { minSent: 200, outage: { fromMs, untilMs: fromMs + 10_000, maxFailures: 5 } });
   });
 
-  test('goes back to one border, and keeps nothing of the other', async () => {
+  test("shrinks to one border, and deletes the other border's resources", async () => {
     await zone.update({ 'border.count': 1 });
     const { publicIp, privateIp } = await zone.machine('border-0');
     await until(
@@ -161,6 +164,6 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
       async () => (await fromOutside(`border.${zone.domain}`)).join() === publicIp,
     );
     assert.equal(await fromVpc('router.zone.local'), privateIp);
-    assert.match(await drift(), SAME);
+    assert.match(await drift(), NO_DRIFT);
   });
 });

@@ -1,4 +1,4 @@
-/** Credentials of services on real machines: one service knows the other by the certificate that its node has made. */
+/** Service credentials on sandbox machines: services authenticate each other with certificates that their nodes obtain. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,8 +10,8 @@ import { sharedZone, ZONE } from './shared-zone.ts';
 
 const example = (name: string): string => join(root, 'examples/services', name);
 const FILE = example('credentials.yml');
-const KEPT = '/var/lib/zonewright/credentials';
-/** Tells everybody its secret, where it wants to have it. */
+const CREDENTIALS_FOLDER = '/var/lib/zonewright/credentials';
+/** A service that serves its secret over HTTP, from a custom mount path. */
 const TELLER = `
 teller:
   num_instances: 1
@@ -47,67 +47,75 @@ suite('credentials of services', { timeout: 1_800_000 }, () => {
 
   const onWorkers = (command: string): Promise<string[]> =>
     Promise.all(workers.map((worker) => inside(worker, 'sh', '-c', command)));
-  const seen = async (path = 'clerk'): Promise<string> => {
+  const fetchPage = async (path = 'clerk'): Promise<string> => {
     const answer = await fetch(`http://${border.publicIp}/${path}`, { headers: { host: 'any.example.com' } });
     return `${answer.status} ${(await answer.text()).trim()}`;
   };
-  const found = async (...conditions: string[]): Promise<readonly string[]> => {
+  const findCredentials = async (...conditions: string[]): Promise<readonly string[]> => {
     const printed = ['-printf', '%m %U %P\\n'];
-    const all = workers.map((worker) => inside(worker, 'find', KEPT, ...conditions, ...printed));
+    const all = workers.map((worker) =>
+      inside(worker, 'find', CREDENTIALS_FOLDER, ...conditions, ...printed),
+    );
     return (await Promise.all(all)).flatMap((text) => text.trim().split('\n')).filter((line) => line !== '');
   };
 
-  test('a service that takes callers by certificate answers another, and says who that is', async () => {
+  test('a service that requires client certificates identifies its caller', async () => {
     const plan = await good('service', 'plan', FILE, '--zone', ZONE);
-    assert.match(plan.stdout, /keys {7}ledger \(server\), on each node its own/);
+    assert.match(plan.stdout, /keys {7}ledger \(server\), generated on each node/);
     await apply(FILE);
     const known = workers.map(({ id }) => `200 clerk@${id}`);
-    await until('clerk to be told who it is', 60, async () => known.includes(await seen()));
+    await until('ledger to identify clerk', 60, async () => known.includes(await fetchPage()));
   });
 
-  test('keys are read by the user of the containers alone', async () => {
-    const keys = await found('-path', '*/x509/*', '-name', 'private_key.pem');
+  test("only the containers' user can read the private keys", async () => {
+    const keys = await findCredentials('-path', '*/x509/*', '-name', 'private_key.pem');
     assert.equal(keys.length, 2);
     for (const key of keys) assert.match(key, /^600 65534 (clerk|ledger)\//);
   });
 
-  test('certificates are replaced where containers read it, while they run', async () => {
+  test('certificates are replaced in running containers', async () => {
     const certificates = async () => {
       const shown = ['-name', 'cert.pem', '-exec', 'cat', '{}', ';'];
-      return (await Promise.all(workers.map((worker) => inside(worker, 'find', KEPT, ...shown)))).join('');
+      return (
+        await Promise.all(workers.map((worker) => inside(worker, 'find', CREDENTIALS_FOLDER, ...shown)))
+      ).join('');
     };
     const before = await certificates();
     assert.match(before, /BEGIN CERTIFICATE/);
-    // Those that were signed are good for months: without its key the agent has to ask for others.
+    // The certificates are valid for months. Deleting the key pairs forces the agent to request new ones.
     for (const worker of workers)
-      await inside(worker, 'find', KEPT, '-path', '*/pairs/*', '-type', 'f', '-delete');
+      await inside(worker, 'find', CREDENTIALS_FOLDER, '-path', '*/pairs/*', '-type', 'f', '-delete');
     await until('other certificates', 180, async () => (await certificates()) !== before);
-    assert.match(await seen(), /^200 clerk@/);
+    assert.match(await fetchPage(), /^200 clerk@/);
   });
 
-  test('a secret is where its service wants it, and another value after the next roll', async () => {
+  test('a secret is mounted at the requested path, and has its new value after the next roll', async () => {
     const services = file('teller.yml', TELLER);
     for (const word of ['good morning', 'good night']) {
       await good('secret', 'set', 'greeting', '--file', file('greeting', word));
       await apply(services);
-      await until('the secret to be told', 60, async () => (await seen('teller/greeting')) === `200 ${word}`);
+      await until(
+        'the secret to be served',
+        60,
+        async () => (await fetchPage('teller/greeting')) === `200 ${word}`,
+      );
     }
     const written = `grep -rlF 'good night' /var/lib/zonewright /var/log /etc || true`;
     assert.deepEqual(await onWorkers(written), ['', '']);
   });
 
-  test('a unit of the machines finds them where containers do, and is rolled without a failed request', async () => {
+  test('a systemd unit gets credentials at the same paths, and is rolled without a failed request', async () => {
     const units = async (): Promise<string[]> => {
       const listed = await onWorkers("systemctl list-units --plain --no-legend 'hello@*'");
       return listed.flatMap((text) => text.match(/hello@\d+/g) ?? []).toSorted();
     };
     await apply(file('unit.yml', `${readFileSync(example('unit.yml'), 'utf8')}  secrets: [greeting]\n`));
-    await until('hello to answer', 60, async () => /^200 hello [12]$/.test(await seen('hello')));
+    await until('hello to answer', 60, async () => /^200 hello [12]$/.test(await fetchPage('hello')));
     assert.deepEqual(await units(), ['hello@1', 'hello@2']);
     let isOver = false;
     const answers = new Set<string>();
     const load = (async () => {
-      while (!isOver) answers.add(await seen('hello').catch(String));
+      while (!isOver) answers.add(await fetchPage('hello').catch(String));
     })();
     await good('service', 'restart', ZONE, 'hello', '--yes', '--soak', '1s').finally(() => (isOver = true));
     await load;
@@ -120,13 +128,13 @@ suite('credentials of services', { timeout: 1_800_000 }, () => {
       assert.equal(owned.trim(), '400 www-data\n600 www-data');
   });
 
-  test('one of three has the lock in the zone’s etcd; a port of each worker leads to them', async () => {
+  test("one of three instances holds the etcd lock, and every worker's host port reaches the service", async () => {
     const leader = readFileSync(example('leader.yml'), 'utf8');
     await apply(file('leader.yml', leader.replace(/( +)image: .*/, '$&\n$1host_port: 8125')), '--prune');
     const pages = new Set<string>();
     const leaders = () => [...pages].filter((page) => page.startsWith('200 /coordination/watch/leader/'));
     await until('one to lead, and another not to', 60, async () => {
-      pages.add(await seen('watch/leads.html'));
+      pages.add(await fetchPage('watch/leads.html'));
       return leaders().length > 0 && pages.has('200 ');
     });
     assert.equal(leaders().length, 1);

@@ -1,6 +1,6 @@
 /**
- * Directors of the shared zone: from one to three, one power-cut, back to one. Then the first director goes
- * as well, and a new one takes its slot.
+ * Grows the shared zone from one director to three, cuts the power of one, and shrinks it to one again. Then removes the
+ * first director and joins a new one in its slot.
  */
 import assert from 'node:assert/strict';
 import { before, suite, test, type TestContext } from 'node:test';
@@ -28,12 +28,12 @@ suite('directors', { timeout: 1_800_000 }, () => {
     assert.deepEqual(directors(), ['director-0']);
   });
 
-  /** The member list as one of the directors tells it: voters by name, learners with a question mark. */
-  const members = async (asked = 'director-0'): Promise<string[]> => {
+  /** Returns the etcd member names that one director reports. A learner's name ends with a question mark. */
+  const members = async (director = 'director-0'): Promise<string[]> => {
     const text = await inside(
       border(),
       'etcdctl',
-      `--endpoints=https://${named(asked).privateIp}:2379`,
+      `--endpoints=https://${named(director).privateIp}:2379`,
       '--cacert=/etc/etcd/pki/ca.crt',
       `--cert=${PKI}/etcd-client.crt`,
       `--key=${PKI}/etcd-client.key`,
@@ -66,7 +66,7 @@ suite('directors', { timeout: 1_800_000 }, () => {
     const list = await nodes(border());
     return list.length > 0 && list.every(isReady);
   };
-  /** When each node has last said that it lives. */
+  /** Returns the time at which each node last renewed its Lease. */
   const renewals = async (): Promise<number[]> => {
     const known = new Set((await nodes(border())).map(({ metadata }) => metadata.name));
     const text = await kubectl(border(), '-n', 'kube-node-lease', 'get', 'leases', '-o', 'json');
@@ -78,7 +78,7 @@ suite('directors', { timeout: 1_800_000 }, () => {
       .map(({ spec }) => Date.parse(spec.renewTime));
   };
 
-  test('from one to three: each a voter, each with an API server that takes the others’ tokens', async (t) => {
+  test("two more join as etcd voters, and each API server accepts the others' tokens", async (t) => {
     await join(t, 'director-1');
     assert.deepEqual(await members(), ['director-0', 'director-1']);
     await join(t, 'director-2');
@@ -88,13 +88,20 @@ suite('directors', { timeout: 1_800_000 }, () => {
     const token = await kubectl(border(), server('director-1'), 'create', 'token', 'default');
     const ca = '--certificate-authority=/etc/kubernetes/pki/ca.crt';
     for (const name of directors()) {
-      const who = ['auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}'];
-      const said = await inside(border(), 'kubectl', server(name), ca, `--token=${token.trim()}`, ...who);
-      assert.equal(said, 'system:serviceaccount:default:default', name);
+      const whoami = ['auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}'];
+      const username = await inside(
+        border(),
+        'kubectl',
+        server(name),
+        ca,
+        `--token=${token.trim()}`,
+        ...whoami,
+      );
+      assert.equal(username, 'system:serviceaccount:default:default', name);
     }
   });
 
-  test('one loses its power: the API answers on, nodes stay ready, and the healthy ones must stay', async (t) => {
+  test('when one loses power, the API responds, nodes stay Ready, and no healthy one can be removed', async (t) => {
     const cut = Date.now();
     await powerCut(named('director-1'));
     const stop = startApiRequests(border());
@@ -102,8 +109,8 @@ suite('directors', { timeout: 1_800_000 }, () => {
     const requests = await stop();
     t.diagnostic(`after the cut: ${JSON.stringify(requests)}`);
     assertRequests(requests, { minSent: 10, outage: DIRECTOR_OUTAGE });
-    assert.ok(requests.slowestMs < 8_000, `a request ran into its time-out after ${requests.slowestMs} ms`);
-    // Every kubelet has written since: its way leads around the dead one.
+    assert.ok(requests.slowestMs < 8_000, `a request timed out after ${requests.slowestMs} ms`);
+    // Every kubelet has renewed its Lease since the power cut, so each has failed over to a running director.
     await until('every node to have reported since', 15, async () =>
       (await renewals()).every((at) => at > cut + 5_000),
     );
@@ -118,7 +125,7 @@ suite('directors', { timeout: 1_800_000 }, () => {
     assert.equal(joining.code, 2);
   });
 
-  test('the dead one is taken out, and the third; one remains', async (t) => {
+  test('the dead one and the third are removed, but the last cannot be', async (t) => {
     await remove(t, 'director-1');
     assert.deepEqual(await members(), ['director-0', 'director-2']);
     await remove(t, 'director-2');
@@ -135,14 +142,14 @@ suite('directors', { timeout: 1_800_000 }, () => {
     );
   });
 
-  test('the first goes like any other, and a new one takes its slot', async (t) => {
-    const genesis = named('director-0').id;
+  test('the first can be removed like any other, and a new one joins in its slot', async (t) => {
+    const originalId = named('director-0').id;
     await join(t, 'director-1');
     await remove(t, 'director-0');
     assert.deepEqual(await members('director-1'), ['director-1']);
     await until('every node to be ready', 60, allReady);
     await join(t, 'director-0');
-    assert.notEqual(named('director-0').id, genesis);
+    assert.notEqual(named('director-0').id, originalId);
     await remove(t, 'director-1');
     assert.deepEqual(await members(), ['director-0']);
     await until('every node to be ready', 60, allReady);

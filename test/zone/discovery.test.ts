@@ -1,4 +1,4 @@
-/** Pods of a service, from readiness to requests through the border's Elastic IP, on real machines. */
+/** Service discovery on sandbox machines, from pod readiness to requests through the border's Elastic IP. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,7 +24,7 @@ const objects = {
     template: {
       metadata: { labels: { app: SERVICE, 'zonewright.dev/service': SERVICE } },
       spec: {
-        // Agents that were killed come back and withdraw it meanwhile; what is gone sooner may cut a request.
+        // Long enough for killed agents to restart and deregister the pod. A pod that exits sooner may fail a request.
         terminationGracePeriodSeconds: 10,
         readinessGates: [{ conditionType: 'zonewright.dev/serving' }],
         topologySpreadConstraints: [
@@ -54,7 +54,7 @@ const objects = {
   },
 };
 
-suite('presence on real machines', { timeout: 240_000 }, () => {
+suite('service discovery on sandbox machines', { timeout: 240_000 }, () => {
   let machines: Map<string, Machine>;
   let border: Machine;
   before(async () => {
@@ -64,7 +64,10 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
   after(async () => {
     await etcd('del', `/definitions/${SERVICE}`);
     await kubectl(border, 'delete', 'statefulset', SERVICE, '--ignore-not-found', '--cascade=foreground');
-    await eventually(async () => Object.keys(await hosts()).length === 0, 'routers forget the service');
+    await eventually(
+      async () => Object.keys(await hosts()).length === 0,
+      'the service is removed from the routers',
+    );
   });
 
   const etcd = (...args: string[]): Promise<string> => inside(border, ...etcdctl(), ...args);
@@ -119,7 +122,7 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
       .toSorted((a, b) => a - b);
   };
 
-  test('pods that serve are announced by their own nodes, become ready by it, and are reached from outside', async () => {
+  test('nodes register their serving pods, which then become Ready and reachable from outside', async () => {
     const definition = JSON.stringify({ scheme: 'http', port: 8080 });
     await etcd('put', `/definitions/${SERVICE}`, definition);
     const file = JSON.stringify(JSON.stringify(objects));
@@ -130,14 +133,17 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
       `echo ${file.replaceAll('$', '\\$')} | kubectl --kubeconfig /etc/zonewright/operator.kubeconfig apply -f -`,
     );
     await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
-    await eventually(async () => (await readyPods()).length === REPLICAS, 'their gates are open');
-    const announced = Object.keys(await below('/nodes/')).filter((key) => key.includes(`/${SERVICE}/`));
-    assert.equal(new Set(announced.map((key) => key.split('/')[0])).size, 2, announced.join());
-    // What etcd holds reaches the router a moment later.
+    await eventually(
+      async () => (await readyPods()).length === REPLICAS,
+      'all pods pass their readiness gate',
+    );
+    const registered = Object.keys(await below('/nodes/')).filter((key) => key.includes(`/${SERVICE}/`));
+    assert.equal(new Set(registered.map((key) => key.split('/')[0])).size, 2, registered.join());
+    // The router loads the state in etcd a moment later.
     await eventually(async () => String(await answering()) === String(numbered), 'all answer');
   });
 
-  test('machines and pods know machines and services by name, and the world also without the border’s name server', async () => {
+  test("machines and pods resolve zone names, and public names even without the border's name server", async () => {
     const worker = machines.get('worker-1')!;
     const onMachine = async (name: string): Promise<string[]> => {
       const text = await inside(worker, 'getent', 'ahostsv4', name);
@@ -149,9 +155,9 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     };
     const routed = Object.values(await hosts()).map((address) => address.split(':')[0] ?? '');
     const answers = { 'border-0': [border.privateIp], [`${worker.id}.worker`]: [worker.privateIp] };
-    for (const ask of [onMachine, inPod]) {
+    for (const resolveName of [onMachine, inPod]) {
       for (const [name, addresses] of Object.entries({ ...answers, [SERVICE]: routed.toSorted() }))
-        assert.deepEqual(await ask(`${name}.zone.local`), addresses, `${name}, ${ask.name}`);
+        assert.deepEqual(await resolveName(`${name}.zone.local`), addresses, `${name}, ${resolveName.name}`);
     }
     const own = await kubectl(border, 'get', 'pod', `${SERVICE}-5`, '-o', 'jsonpath={.status.hostIP}');
     assert.deepEqual(
@@ -160,14 +166,14 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     );
     await inside(border, 'systemctl', 'stop', 'zonewright-names');
     try {
-      for (const ask of [onMachine, inPod])
-        assert.deepEqual(await ask(`border.${DOMAIN}`), [border.publicIp], ask.name);
+      for (const resolveName of [onMachine, inPod])
+        assert.deepEqual(await resolveName(`border.${DOMAIN}`), [border.publicIp], resolveName.name);
     } finally {
       await inside(border, 'systemctl', 'start', 'zonewright-names');
     }
   });
 
-  test('a pod that is withdrawn leaves routers, and comes back, without an error', async (t) => {
+  test('a pod is deregistered and registered again without a failed request', async (t) => {
     const pod = `${SERVICE}-6`;
     const load = startLoad({ url: url(), rate: 100, keepAlive: true });
     t.after(() => load.stop());
@@ -185,36 +191,36 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     const gone = await inside(border, 'sh', '-c', script('zonewright.dev/withdrawn=test', `! ${key} .`));
     // The router has reported that it loaded the change, so the change must be in effect without further waiting.
     assert.deepEqual(await answering(), [5, 7, 8]);
-    await eventually(async () => !(await readyPods()).includes(pod), 'its gate is closed');
+    await eventually(async () => !(await readyPods()).includes(pod), 'the pod is not Ready');
     assert.deepEqual(await numbers(), [5, 7, 8]);
     const back = await inside(border, 'sh', '-c', script('zonewright.dev/withdrawn-', `${key} .`));
     assert.deepEqual(await answering(), numbered);
-    await eventually(async () => (await readyPods()).includes(pod), 'its gate is open');
+    await eventually(async () => (await readyPods()).includes(pod), 'the pod is Ready again');
     const { errors } = await load.stop();
     assert.deepEqual(errors, {});
     for (const [what, text] of [
-      ['withdrawn', gone],
-      ['announced', back],
+      ['deregistered', gone],
+      ['registered', back],
     ] as const) {
       const [projected, loaded] = text.trim().split(' ');
       t.diagnostic(`${what}: projected after ${projected} ms, loaded after ${loaded} ms`);
     }
   });
 
-  test('malformed presence is skipped and said, never routed', async () => {
-    // Of a node that is none: an agent would take away what it does not know below its own.
+  test('a malformed registration is reported and not routed', async () => {
+    // The key names no real node, because an agent deletes unknown keys under its own node.
     const key = `/nodes/nobody/${SERVICE}/nine`;
     await etcd('put', key, '{"address":"10.0.0.1:1"}');
     try {
-      let seen = await json<DiscoveryState>('service', 'routes', ZONE);
-      const said = () => seen.problems.find((problem) => problem.key === key);
+      let state = await json<DiscoveryState>('service', 'routes', ZONE);
+      const findProblem = () => state.problems.find((problem) => problem.key === key);
       await eventually(async () => {
-        seen = await json<DiscoveryState>('service', 'routes', ZONE);
-        return said() !== undefined;
-      }, 'it is said');
-      assert.match(said()?.reason ?? '', /number/);
-      assert.deepEqual(Object.keys(seen.services[SERVICE]?.hosts ?? {}).map(Number), numbered);
-      assert.deepEqual([seen.frozen, Object.keys(seen.routers)], [[], [border.id]]);
+        state = await json<DiscoveryState>('service', 'routes', ZONE);
+        return findProblem() !== undefined;
+      }, 'the problem is reported');
+      assert.match(findProblem()?.reason ?? '', /number/);
+      assert.deepEqual(Object.keys(state.services[SERVICE]?.hosts ?? {}).map(Number), numbered);
+      assert.deepEqual([state.frozen, Object.keys(state.routers)], [[], [border.id]]);
       const { stdout } = await good('service', 'routes', ZONE);
       assert.ok(stdout.includes(`${key}: `) && stdout.includes('skipped, not routed'), stdout);
     } finally {
@@ -222,7 +228,7 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     }
   });
 
-  test('agents that are told to stop do so, though a director slot is dialled that nobody has', async () => {
+  test('agents stop cleanly while they are connecting to an empty director slot', async () => {
     const agents = [
       ['worker-0', 'zonewright-presence'],
       ['border-0', 'zonewright-border-agent'],
@@ -236,15 +242,15 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
   });
 
-  test('agents and etcd may die: what is announced stays, and what comes after is announced', async () => {
+  test('registrations survive killed agents and etcd, and new pods are still registered', async () => {
     const load = startLoad({ url: url(), rate: 50, keepAlive: false });
     const kill = (machine: string, unit: string) =>
       inside(machines.get(machine)!, 'systemctl', 'kill', '-s', 'KILL', `${unit}.service`);
-    const announcedUid = async (): Promise<string | undefined> => {
+    const registeredUid = async (): Promise<string | undefined> => {
       const found = Object.entries(await below('/nodes/')).find(([key]) => key.endsWith(`/${SERVICE}/7`));
       return found && (JSON.parse(found[1]) as { uid: string }).uid;
     };
-    const former = await announcedUid();
+    const former = await registeredUid();
     await kill('worker-0', 'zonewright-presence');
     await kill('worker-1', 'zonewright-presence');
     await kill('border-0', 'zonewright-border-agent');
@@ -252,8 +258,8 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     await eventually(async () => (await numbers().catch(() => [])).length === REPLICAS, 'etcd answers');
     await kubectl(border, 'delete', 'pod', `${SERVICE}-7`, '--wait=false');
     await eventually(
-      async () => ![undefined, former].includes(await announcedUid()),
-      'its successor is announced',
+      async () => ![undefined, former].includes(await registeredUid()),
+      'the replacement pod is registered',
     );
     await eventually(async () => String(await numbers()) === String(numbered), 'all are routed');
     const { errors } = await load.stop();
@@ -261,9 +267,9 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
   });
 });
 
-async function eventually(look: () => Promise<boolean>, what: string): Promise<void> {
+async function eventually(condition: () => Promise<boolean>, what: string): Promise<void> {
   const until = Date.now() + 90_000;
-  while (!(await look())) {
+  while (!(await condition())) {
     if (Date.now() > until) assert.fail(`not within 90 s: ${what}`);
     await sleep(200);
   }

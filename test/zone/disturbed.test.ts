@@ -1,7 +1,7 @@
 /**
- * Operations on a zone that is there are disturbed: activities run twice, calls fail before and after their effects,
- * workers are killed, on the zone's border, too; or they are aborted. What is there afterwards, in AWS and inside the
- * zone, is what an undisturbed run leaves, and after an abort what was there before.
+ * Disturbs operations on an existing zone: activities run twice, AWS calls fail before or after they take effect, Temporal
+ * workers are killed (including the border's), or the operation is aborted. Afterwards AWS and the zone must be in the
+ * same state as after an undisturbed run or, after an abort, as before the operation.
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -32,7 +32,7 @@ suite('operations on a zone, disturbed', () => {
 
   for (const row of ROWS) {
     for (const [name, disturb] of modesOf(row)) {
-      const mode = row.isOneAct ? 'all at once' : sampled(row.name, SAMPLED_MODES);
+      const mode = row.skipsAbort ? 'all at once' : sampled(row.name, SAMPLED_MODES);
       const isSampled = isExhaustive || (sampledRows.includes(row) && name === mode);
       test(`${row.name}; ${name}`, onlyIfSampled(isSampled), async (t) => {
         t.diagnostic(`seed ${seed}`);
@@ -41,18 +41,18 @@ suite('operations on a zone, disturbed', () => {
     }
   }
 
-  test('a planted disruption budget is neither taken over nor deleted, and nothing else stays', async () => {
+  test('a foreign disruption budget is neither adopted nor deleted, and the operation is rolled back', async () => {
     const border = (await machinesOf(ZONE)).get('border-0');
     assert.ok(border);
     const budget = ['poddisruptionbudget', SERVICE];
     await kubectl(border, 'create', ...budget, '--selector=app=foreign', '--min-available=1');
     try {
-      const before_ = await zoneState(zone.lab, ZONE);
+      const original = await zoneState(zone.lab, ZONE);
       const phases = await zone.run({ name: 'planted', steps: [applyService] }, { variant: 'twice' });
       const [ended] = phases[0]?.ended ?? [];
-      assert.match(ended?.failure ?? 'it succeeded', /made by somebody else[^]*everything was undone/);
+      assert.match(ended?.failure ?? 'it succeeded', /is not managed by zonewright[^]*everything was undone/);
       assert.equal(ended?.record?.outcome, 'rolled back');
-      assert.deepEqual(differences(before_, await zoneState(zone.lab, ZONE)), []);
+      assert.deepEqual(differences(original, await zoneState(zone.lab, ZONE)), []);
     } finally {
       await kubectl(border, 'delete', ...budget);
     }

@@ -1,4 +1,4 @@
-/** Backups of the shared zone: by hand and by schedule, proven again, damaged in the store and found out. */
+/** Backups of the shared zone: manual and scheduled backups, retention, and detection of a damaged backup. */
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -48,7 +48,7 @@ suite('backups of a zone', () => {
     assert.doesNotMatch(await inside(border, 'ps', '-eo', 'args'), /etcd --name=proof/);
   });
 
-  test('a schedule runs it without asking anybody; retention leaves the newest proven one', async () => {
+  test('a schedule takes backups without approval, and retention keeps the newest proven one', async () => {
     const rules = { last: 1, hourly: 0, daily: 0, weekly: 0 };
     const keep = Object.entries(rules).flatMap(([rule, count]) => [`--keep-${rule}`, String(count)]);
     await good('etcd', 'backup', ZONE, '--every', '12h', ...keep);
@@ -60,7 +60,7 @@ suite('backups of a zone', () => {
     assert.deepEqual(pinned.result.removed, []);
     assert.match(
       (await run('etcd', 'backup', ZONE, '--plan')).stdout,
-      new RegExp(`${first} +stays +pinned by`),
+      new RegExp(`${first} +keep +pinned by`),
     );
     await good('etcd', 'unpin', ZONE, first);
     const { schedules } = await json<{ schedules: { id: string; everyMs: number; paused: boolean }[] }>(
@@ -84,7 +84,7 @@ suite('backups of a zone', () => {
     assert.equal((await run('schedule', 'resume', SCHEDULE)).code, 3);
   });
 
-  test('what was damaged since is found out, and not restored from', async () => {
+  test('a damaged backup fails its proof and cannot be restored', async () => {
     const [latest] = await backups();
     assert.ok(latest?.snapshot);
     await withAws(loadContext('sandbox'), async ({ s3 }) => {
@@ -99,10 +99,13 @@ suite('backups of a zone', () => {
     });
     const proof = await run('etcd', 'prove', ZONE, latest.backup, '--json');
     assert.equal(proof.code, 1);
-    assert.match(proof.stdout, /is not proven: SHA-256: it is [0-9a-f]{64}, expected .*etcdutl refuses it/);
+    assert.match(
+      proof.stdout,
+      /is not proven: SHA-256: it is [0-9a-f]{64}, expected .*etcdutl rejected the snapshot/,
+    );
     const refused = await run('etcd', 'restore', ZONE, latest.backup, '--yes');
     assert.equal(refused.code, 3);
-    assert.match(refused.stderr, /it is damaged\n {2}expected: a proven one/);
+    assert.match(refused.stderr, /it is damaged\n {2}expected: a proven backup/);
     assert.equal((await run('etcd', 'restore', ZONE, 'latest', '--yes')).code, 2);
   });
 
@@ -111,13 +114,13 @@ suite('backups of a zone', () => {
       [2, /Cannot find zone "zone99"/, 'etcd', 'backup', 'zone99'],
       [2, /Cannot start .* every/, 'etcd', 'backup', ZONE, '--every', '1m'],
       [2, /whole number from 0/, 'etcd', 'backup', ZONE, '--keep-last', '-1'],
-      [2, /there is none of this name/, 'etcd', 'prove', ZONE, 'nosuch'],
+      [2, /no backup has this name/, 'etcd', 'prove', ZONE, 'nosuch'],
       [2, /Cannot find schedule "nosuch"/, 'schedule', 'trigger', 'nosuch'],
     ];
     for (const [code, message, ...args] of cases) {
-      const said = await run(...args);
-      assert.equal(said.code, code, args.join(' '));
-      assert.match(said.stderr, message);
+      const result = await run(...args);
+      assert.equal(result.code, code, args.join(' '));
+      assert.match(result.stderr, message);
     }
   });
 });

@@ -1,6 +1,4 @@
-/**
- * The shared zone brought back from a backup, twice, under a load on a service of which no request may fail: the second restore puts its director into the slot of the first.
- */
+/** Restores the shared zone from backups. Each test leaves the director in its original slot. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -30,9 +28,9 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 /** These tests do not depend on each other, and no other test depends on them. */
 const ifSampled = sampleCases('etcd restore', ['data', 'workers'], 1);
 
-suite('a zone brought back', () => {
+suite('an etcd restore', () => {
   test(
-    'what was there at the backup is there again, what came later is not; another restore takes it back',
+    'returns to the state of the backup without a failed request, and restoring the safety backup undoes it',
     ifSampled('data'),
     async (t) => {
       const zone = await sharedZone();
@@ -70,7 +68,7 @@ suite('a zone brought back', () => {
       assert.deepEqual([report.failed, report.errors], [0, {}]);
       assert.ok(report.sent / report.seconds > 45, `${report.sent} requests in ${report.seconds} s`);
       assert.equal(Object.keys(report.answers).length, 5);
-      // The fresh discovery follows what changes: a service that is removed is routed no longer.
+      // The new discovery etcd still follows changes: a removed service is no longer routed.
       await good('service', 'apply', nothing, '--zone', ZONE, '--prune', '--yes');
       const answer = await fetch(`http://${border.publicIp}/web`);
       assert.equal(answer.status, 404);
@@ -79,7 +77,7 @@ suite('a zone brought back', () => {
   );
 
   test(
-    'workers that left since the backup are forgotten, those that joined since join again',
+    'drops worker nodes that left after the backup, and rejoins those that joined after it',
     ifSampled('workers'),
     async () => {
       const border = (await sharedZone()).get('border-0');
@@ -104,22 +102,22 @@ suite('a zone brought back', () => {
       const { result: taken } = await json<{ result: { backup: string } }>('etcd', 'backup', ZONE);
       await good('node', 'join', ZONE, '--yes');
       await good('node', 'remove', ZONE, 'worker-0', '--yes');
-      const there = await machinesOf(ZONE);
-      const workers = ['worker-1', 'worker-2'].map((name) => `${there.get(name)?.id}.worker.zone.local`);
+      const machines = await machinesOf(ZONE);
+      const workers = ['worker-1', 'worker-2'].map((name) => `${machines.get(name)?.id}.worker.zone.local`);
       const { result } = await restore(taken.backup);
-      const seen = await nodes(border);
-      assert.deepEqual(seen.map(({ metadata }) => metadata.name).toSorted(), workers.toSorted());
-      assert.ok(seen.every(isReady));
+      const restoredNodes = await nodes(border);
+      assert.deepEqual(restoredNodes.map(({ metadata }) => metadata.name).toSorted(), workers.toSorted());
+      assert.ok(restoredNodes.every(isReady));
       await until(
         'five instances to run, none of them on a machine that is gone',
         120,
         async () => (await running()).length === 5,
       );
       assert.ok((await running()).every((line) => workers.some((worker) => line.includes(worker))));
-      // A joined worker takes work again: it was admitted anew.
+      // The worker that joined after the backup was readmitted, so it can take over the pods.
       await good('node', 'remove', ZONE, 'worker-1', '--yes');
       assert.ok((await running()).every((line) => line.includes(workers[1] ?? '')));
-      // As the next test expects the zone.
+      // Return the zone to the state that other tests expect.
       assert.ok(result.safety);
       await good('service', 'apply', nothing, '--zone', ZONE, '--prune', '--yes');
       await good('node', 'join', ZONE, '--yes');

@@ -1,6 +1,6 @@
 /**
- * The services of `examples/services` as they stand, in a zone with HTTPS and people who sign in: each is reached from outside, by its
- * public name. Their images come with the machines, and from the zone's own registry.
+ * Runs the unmodified services of `examples/services` in a zone with HTTPS and sign-in, and reaches each from outside by
+ * its public name. Their container images come from the machine image or from the zone's own registry.
  */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -33,10 +33,10 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
     good('service', 'apply', path, '--zone', ZONE, '--yes', '--soak', '1s', ...more);
   const example = (name: string) => apply(join(EXAMPLES, 'services', `${name}.yml`));
   let outside: Outside;
-  let certifies: string;
+  let acmeRoot: string;
   let images: string;
 
-  /** The zone image with what its recipe has as a comment: a folder of images by "docker save". */
+  /** Copies the zone recipe and enables its commented-out line that preloads a folder of "docker save" archives. */
   function recipe(): string {
     const own = join(folder, 'image');
     cpSync(join(EXAMPLES, 'images/zone'), own, { recursive: true });
@@ -72,7 +72,7 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
       .concat(`\nhttps: ${JSON.stringify(https)}\nsignIn: ${JSON.stringify(signIn)}\n`);
     await good('zone', 'create', file('zone.yaml', text), '--yes');
     await good('secret', 'set', `${ZONE}-sign-in`, '--file', file('client', CLIENT.client_secret));
-    certifies = await read(outside.roots, authority);
+    acmeRoot = await read(outside.roots, authority);
   });
   after(async () => {
     await good('zone', 'destroy', ZONE, '--yes');
@@ -87,28 +87,30 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
         host: /^[\d.]+$/.test(hostname) ? hostname : await outside.find(hostname),
         port: Number(port || 443),
       }),
-      ca: [certifies, outside.authority],
+      ca: [acmeRoot, outside.authority],
     });
-  /** What somebody sees who opens a service by its name. */
-  const seen = (service: string, person = browser()): Promise<Page> =>
-    person.open(`https://${service}.${DOMAIN}/`);
-  const shows = (service: string, text: RegExp, person?: Browser) =>
-    until(`${service} to show ${text}`, 120, async () => text.test((await seen(service, person)).text));
+  /** Opens a service by its public name in a simulated browser. */
+  const openService = (service: string, userAgent = browser()): Promise<Page> =>
+    userAgent.open(`https://${service}.${DOMAIN}/`);
+  const shows = (service: string, text: RegExp, userAgent?: Browser) =>
+    until(`${service} to show ${text}`, 120, async () =>
+      text.test((await openService(service, userAgent)).text),
+    );
 
-  test('site: encrypted from the browser to each instance', async () => {
+  test('site is served over TLS from the browser to each instance', async () => {
     await example('site');
     for (const number of [1, 2]) await shows('site', new RegExp(`^from site@${number} by https$`));
   });
 
-  test('hello: no container, but a unit of the machines', async () => {
+  test('hello runs as a systemd unit instead of a container', async () => {
     await example('unit');
     await shows('hello', /^hello [12]\n$/);
   });
 
-  test('redis: by TCP, for who knows the secret', async () => {
+  test('redis is reachable over TCP and requires the password from its secret', async () => {
     await good('secret', 'set', 'redis.conf', '--file', file('redis.conf', `requirepass "${PASSWORD}"\n`));
     await example('redis');
-    const told = async (...commands: string[]): Promise<string> => {
+    const sendCommands = async (...commands: string[]): Promise<string> => {
       const socket = connect({ host: await outside.find(`redis.${DOMAIN}`), port: 6379 });
       socket.end(commands.map((command) => `${command}\r\n`).join(''));
       let text = '';
@@ -117,32 +119,32 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
       return text;
     };
     const answer = await until('redis to answer', 60, async () => {
-      const text = await told(`AUTH "${PASSWORD}"`, 'SET greeting hello', 'GET greeting');
+      const text = await sendCommands(`AUTH "${PASSWORD}"`, 'SET greeting hello', 'GET greeting');
       return text !== '' && text;
     });
     assert.equal(answer, '+OK\r\n+OK\r\n$5\r\nhello\r\n');
-    assert.match(await told('GET greeting'), /^-NOAUTH/);
+    assert.match(await sendCommands('GET greeting'), /^-NOAUTH/);
   });
 
-  test('registry: nodes run what was pushed there; it outlives a roll', async () => {
+  test('nodes run an image pushed to the registry, which keeps it across a roll', async () => {
     await example('registry');
     const port = String(await freePort());
     const skopeo = [await obtain('skopeo'), '--insecure-policy'];
-    const there = `docker://localhost:${port}/team/shop`;
+    const repository = `docker://localhost:${port}/team/shop`;
     const through = ['zone', 'tunnel', ZONE, '--to', 'worker-0:5000', '--port', port, '--', ...skopeo];
     const copy = ['copy', '--dest-tls-verify=false', `docker-archive:${images}:caddy:2`];
-    await good(...through, ...copy, `${there}:1`);
+    await good(...through, ...copy, `${repository}:1`);
     const shop = readFileSync(join(EXAMPLES, 'services/site.yml'), 'utf8')
       .replaceAll('site', 'shop')
       .replace('image: caddy:2', 'image: registry.zone.local/team/shop:1');
     await apply(file('shop.yml', shop));
     await shows('shop', /^from shop@[12] by https$/);
     await good('service', 'restart', ZONE, 'registry', '--yes', '--soak', '1s');
-    const { stdout } = await good(...through, 'list-tags', '--tls-verify=false', there);
+    const { stdout } = await good(...through, 'list-tags', '--tls-verify=false', repository);
     assert.deepEqual((JSON.parse(stdout) as { Tags: string[] }).Tags, ['1']);
   });
 
-  test('a client of the provider: what its container finds is good for a token', async () => {
+  test("a container can get a token with its service's OAuth 2 client credentials", async () => {
     const text = readFileSync(join(EXAMPLES, 'services/site.yml'), 'utf8')
       .replaceAll('site', 'client')
       .replace('num_instances: 2', 'num_instances: 1\n  oauth2_clients: [{ name: client }]')
@@ -162,7 +164,7 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
     assert.equal(answer.status, 200);
   });
 
-  test('handbook: for who is signed in, and for nobody else', async () => {
+  test('handbook is served only to signed-in users of the allowed domain', async () => {
     await example('handbook');
     const alice = browser();
     await shows('handbook', /^For alice@example\.test only$/, alice);
@@ -170,11 +172,11 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
     assert.equal(stranger.status, 302);
     assert.ok(stranger.headers.location?.startsWith(`${outside.issuer}/auth?`), stranger.headers.location);
     outside.strangersCome();
-    const mallory = await until('another person to come', 10, async () => {
-      const page = await seen('handbook');
+    const mallory = await until('the provider to switch users', 10, async () => {
+      const page = await openService('handbook');
       return page.status !== 200 && page;
     });
     assert.deepEqual([mallory.status, /For /.test(mallory.text)], [403, false]);
-    assert.equal((await seen('handbook', alice)).status, 200);
+    assert.equal((await openService('handbook', alice)).status, 200);
   });
 });

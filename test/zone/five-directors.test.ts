@@ -1,4 +1,4 @@
-/** Five directors, which have names in DNS: the zone outlives two of them. */
+/** A zone with five directors that have DNS names survives the loss of two. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { inside, kubectl, powerCut } from '../system/machines.ts';
@@ -10,7 +10,7 @@ suite('a zone of five directors', { timeout: 1_800_000 }, () => {
   before(() => zone.create({ 'director.count': 5, api: { by: 'dns', from: ['192.168.0.0/16'] } }));
   after(() => zone.destroy());
 
-  test('the API answers by the name of all, and by that of a slot', async () => {
+  test("serves the API at the directors' shared name and at the name of one slot", async () => {
     await zone.heals();
     const border = await zone.machine('border-0');
     for (const name of ['director', 'director-4']) {
@@ -21,11 +21,11 @@ suite('a zone of five directors', { timeout: 1_800_000 }, () => {
     assert.equal(address, (await zone.machine('director-4')).privateIp);
   });
 
-  test('two lose their power: etcd answers, and no third is removed', async () => {
+  test('keeps serving when two lose power, and refuses to remove a third', async () => {
     for (const name of ['director-0', 'director-1']) await powerCut(await zone.machine(name));
     const border = await zone.machine('border-0');
-    const ask = () => kubectl(border, '--request-timeout=8s', 'get', 'namespace', 'default');
-    assert.match(await until('the API to answer', 60, ask), /Active/);
+    const getNamespace = () => kubectl(border, '--request-timeout=8s', 'get', 'namespace', 'default');
+    assert.match(await until('the API to answer', 60, getNamespace), /Active/);
     const { stderr } = await run(
       'node',
       'remove',
@@ -36,6 +36,6 @@ suite('a zone of five directors', { timeout: 1_800_000 }, () => {
       'roll-back',
     );
     assert.match(stderr, /quorum/);
-    assert.match(await ask(), /Active/);
+    assert.match(await getNamespace(), /Active/);
   });
 });

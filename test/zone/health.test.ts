@@ -1,4 +1,4 @@
-/** Each layer of a zone is broken in its turn: `zone health` names it first, and none before it. */
+/** Breaks each layer of a zone in turn. `zone health` must report that layer as the first unhealthy one. */
 import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
 import { RENEW_AT } from '../../agents/host/systemd.ts';
@@ -11,7 +11,7 @@ import { nft, send } from './mishaps.ts';
 import { illsOf } from './own-zone.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
-/** @returns what mends it */
+/** @returns a function that repairs the fault */
 type Break = (machine: Machine) => Promise<() => Promise<unknown>>;
 
 const frozen =
@@ -21,8 +21,8 @@ const frozen =
     return () => send('CONT', machine, unit);
   };
 
-/** What the border sends there is lost. */
-const lost =
+/** Drops the machine's outgoing packets that match an nftables expression. */
+const dropping =
   (packets: string): Break =>
   async (machine) => {
     await nft(
@@ -33,8 +33,8 @@ const lost =
   };
 
 const LAYERS: readonly (readonly [first: RegExp, machine: string, broken: Break])[] = [
-  [/^DNS: worker-\d/, 'border-0', lost('udp dport 1053')],
-  [/^network: worker-\d/, 'border-0', lost('ip daddr 10.0.0.0/8')],
+  [/^DNS: worker-\d/, 'border-0', dropping('udp dport 1053')],
+  [/^network: worker-\d/, 'border-0', dropping('ip daddr 10.0.0.0/8')],
   [/^proxies: worker-1/, 'worker-1', frozen('kube-proxy')],
   [/^kubelets: worker-1/, 'worker-1', frozen('kubelet')],
   [/^routers: /, 'director-0', frozen('etcd-discovery')],
@@ -43,12 +43,13 @@ const LAYERS: readonly (readonly [first: RegExp, machine: string, broken: Break]
   [/^etcd: /, 'director-0', frozen('etcd')],
 ];
 
-suite('the health of a zone', { timeout: 2_400_000 }, () => {
+suite('zone health', { timeout: 2_400_000 }, () => {
   let machines: Map<string, Machine>;
-  const heals = () => until('it to be healthy', 300, async () => (await illsOf(ZONE)).length === 0, 2_000);
+  const waitUntilHealthy = () =>
+    until('the zone to be healthy', 300, async () => (await illsOf(ZONE)).length === 0, 2_000);
   before(async () => {
     machines = await sharedZone();
-    await heals();
+    await waitUntilHealthy();
   });
 
   test('names the certificates that expire first', async () => {
@@ -99,19 +100,33 @@ suite('the health of a zone', { timeout: 2_400_000 }, () => {
     await until('the join to run again', 60, async () => (await joinRun()) !== first, 500);
     await assertDaily();
 
-    const born = await bornAt(worker);
+    const bootedAt = await bornAt(worker);
     await reboot([worker]);
-    await until('it to boot', 120, async () => (await bornAt(worker).catch(() => born)) !== born, 500);
+    await until(
+      'the worker to reboot',
+      120,
+      async () => (await bornAt(worker).catch(() => bootedAt)) !== bootedAt,
+      500,
+    );
     await assertDaily();
-    await heals();
+    await waitUntilHealthy();
   });
 
   const chosen = sample('health', LAYERS, 3).map(([first]) => first);
   for (const [first, name, broken] of LAYERS)
-    test(`begins with ${String(first)}`, onlyIfSampled(chosen.includes(first)), async (t) => {
-      const mend = await broken(machines.get(name) ?? assert.fail(name));
-      t.after(() => mend().then(heals));
-      const ills = await until('it to be ill', 120, async () => (await illsOf(ZONE))[0], 2_000);
-      assert.match(ills, first);
-    });
+    test(
+      `reports ${String(first)} as the first problem`,
+      onlyIfSampled(chosen.includes(first)),
+      async (t) => {
+        const repair = await broken(machines.get(name) ?? assert.fail(name));
+        t.after(() => repair().then(waitUntilHealthy));
+        const problem = await until(
+          'the zone to be unhealthy',
+          120,
+          async () => (await illsOf(ZONE))[0],
+          2_000,
+        );
+        assert.match(problem, first);
+      },
+    );
 });

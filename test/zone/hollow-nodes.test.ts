@@ -1,6 +1,6 @@
 /**
- * A zone of 500 workers, or as many as `HOLLOW_NODES` says. Its border and director are machines, and all that is asked of AWS, of
- * Kubernetes and of discovery is really asked; only the workers are hollow.
+ * A zone with 40 worker nodes (500 with `--exhaustive`, or `HOLLOW_NODES`). The workers are hollow: their kubelets are
+ * simulated. The border and the director are sandbox machines, and all calls to AWS, Kubernetes and discovery are real.
  */
 import { ModifyInstanceAttributeCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
@@ -21,7 +21,7 @@ const WORKERS = Number(process.env['HOLLOW_NODES'] ?? (isExhaustive ? 500 : 40))
 const HOLLOW = 't3.large';
 const KEEP = ['--yes', '--on-failure', 'keep'];
 
-/** Calls of workers and people, but for those of the machines' own roles. */
+/** Runs `body` and returns the number of its AWS calls outside S3, not counting the machines' own calls. */
 async function callsOf(what: string, body: () => Promise<unknown>) {
   const [since, began] = [(await front().calls()).at(-1)?.sequence, Date.now()];
   await body();
@@ -63,7 +63,7 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
     await front().hollow(undefined);
   });
 
-  test('more workers than the account has routes for are refused', async (t) => {
+  test("refuses more workers than the account's route quota allows", async (t) => {
     await front().quotas({ routes: 12 });
     t.after(() => front().quotas({ routes: UNLIMITED_QUOTA }));
     const file = zone.file({ 'workers.0.count': 20 });
@@ -76,17 +76,17 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
     assert.equal(await ready(), 10);
   });
 
-  test('joins, a removal and drift cost what they do in a zone of twenty', async () => {
+  test('needs about as many AWS calls for joins, a removal and drift as a zone of twenty', async () => {
     const small = await costs(20);
     await grow(WORKERS - 10);
     const large = await costs(WORKERS);
     assert.equal(await ready(), WORKERS);
-    // What lists all instances has a page more for each hundred.
+    // Listing all instances takes one more page for each hundred.
     for (const what of ['wave', 'remove', 'join', 'drift'] as const)
       assert.ok(large[what] <= 1.2 * small[what] + WORKERS / 40, JSON.stringify({ small, large }));
   });
 
-  test('drift finds the one that was changed', async () => {
+  test('reports the one modified instance as drift', async () => {
     const { id: InstanceId } = await zone.machine(`worker-${WORKERS - 1}`);
     await withEc2((ec2) =>
       ec2.send(new ModifyInstanceAttributeCommand({ InstanceId, SourceDestCheck: { Value: true } })),
@@ -95,7 +95,7 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
     assert.deepEqual([...new Set(stdout.match(/worker-\d+/g))], [`worker-${WORKERS - 1}`]);
   });
 
-  test('its etcd is restored while one of them is off', async () => {
+  test('restores etcd while one worker is powered off', async () => {
     await zone.heals();
     await good('etcd', 'backup', zone.name);
     await powerCut(await zone.machine('worker-2'));
@@ -103,26 +103,21 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
     await until('all others to be ready', 300, async () => (await ready()) === WORKERS - 1, 5_000);
   });
 
-  test('its watch replaces that one, and none where half of them are cut off', async () => {
+  test('has that worker replaced by its watch, but none when half of them are partitioned', async () => {
     await good('zone', 'watch', zone.name, '--after', '20s');
-    await zone.watchSays(
-      'that it has replaced one',
-      ({ done, off }) => done.length === 1 && off.length === 0,
-    );
+    await zone.watchSays('one replacement', ({ done, off }) => done.length === 1 && off.length === 0);
     const half = (await front().runningHollow()).filter((_, at) => at % 2 === 0);
     await front().links(half, false);
-    const seconds = await zone.watchSays('that it is a partition', ({ because = '' }) =>
-      /off at once/.test(because),
-    );
+    const seconds = await zone.watchSays('a partition', ({ because = '' }) => /off at once/.test(because));
     console.log(`a partition was noticed after ${seconds} s`);
-    await zone.watchSays('that Kubernetes misses them', ({ off }) =>
+    await zone.watchSays('that Kubernetes sees them as down', ({ off }) =>
       off.some((one) => one.witnesses?.includes('Kubernetes')),
     );
     await front().links(half, true);
     await zone.watchSays('that all are back', ({ done, off }) => done.length === 1 && off.length === 0);
   });
 
-  test('it is destroyed, and no history was long, no payload large', async (t) => {
+  test('is destroyed, and no workflow had a long history or a large payload', async (t) => {
     ending.abort();
     await callsOf('destroy', () => zone.destroy());
     assert.deepEqual(await front().runningHollow(), []);

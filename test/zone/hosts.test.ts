@@ -1,4 +1,4 @@
-/** Plain Debian that EC2 knows nothing of joins a zone by a script, runs a service with credentials, and leaves. */
+/** A plain Debian host outside EC2 joins a zone with a script, runs a service with credentials, and leaves. */
 import {
   AuthorizeSecurityGroupIngressCommand,
   CreateNetworkInterfaceCommand,
@@ -43,7 +43,7 @@ const PAGE = {
   ],
 };
 
-suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
+suite('a host outside EC2', { timeout: 2_400_000 }, () => {
   const zone = new OwnZone(14);
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-host-'));
   let host: Machine;
@@ -64,7 +64,7 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
       'roll-back',
       ...more,
     );
-  const carry = (out: string) =>
+  const copyToHost = (out: string) =>
     cpSync(join(folder, out), `/proc/${entering(host)[1][1]}/root/root/${out}`, { recursive: true });
   const onHost = (command: string) =>
     inside(host, 'env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'sh', '-ec', command);
@@ -93,7 +93,7 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     const subnet = (await front().inventory()).find(
       ({ kind, tags }) => kind === 'subnet' && tags['Name'] === `${zone.domain}-public-c`,
     );
-    // The end of somebody's VPN.
+    // This network interface stands for the VPC end of a VPN.
     const interfaceId = await withEc2(async (ec2) => {
       ({ GroupId = '' } = await ec2.send(
         new CreateSecurityGroupCommand({ VpcId: subnet?.parent, GroupName: 'vpn', Description: 'vpn' }),
@@ -125,11 +125,11 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await zone.destroy();
   });
 
-  test('a token that nobody comes with expires, and nothing is left or installed', async () => {
+  test('cannot join with an expired token, and nothing is installed or left behind', async () => {
     const { stderr } = await script('late', '--expires', '1s');
-    assert.match(stderr, /its token has expired unused/);
+    assert.match(stderr, /its token expired unused/);
     assert.match(stderr, /everything was undone/);
-    carry('late');
+    copyToHost('late');
     await assert.rejects(onHost('/root/late/join'), /its token has expired/);
     await assert.rejects(
       onHost('echo >>/root/late/recipe.tar.gz; /root/late/join'),
@@ -138,11 +138,11 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await onHost('test ! -e /usr/local/bin/kubelet');
   });
 
-  test('it joins by its script, of which no history has the token', async (t) => {
+  test('joins with its script, whose token is not in the workflow history', async (t) => {
     const { stderr } = await script('ours', '--detach');
     assert.match(stderr, /run "\.\/join"/);
     assert.equal(statSync(join(folder, 'ours/join')).mode & 0o777, 0o700);
-    carry('ours');
+    copyToHost('ours');
     await killOwn('workers');
     assert.match(await onHost('cd /root/ours; sha256sum -c SHA256SUMS; ./join'), /this host is ready/);
     const client = await connectTemporal(loadContext('sandbox'));
@@ -161,17 +161,17 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await zone.heals();
   });
 
-  test('its script may run again, and its token is of no use to another', async () => {
+  test('can run its script again, but another host cannot reuse the token', async () => {
     assert.match(await onHost('/root/ours/join'), /this host is ready/);
     const secret = '/etc/zonewright/host-secret';
     await assert.rejects(
       onHost(`mv ${secret} /root; trap 'mv /root/host-secret ${secret}' EXIT; /root/ours/join`),
       /its token has been used/,
     );
-    assert.match((await script('twice')).stderr, /another than that of worker-1/);
+    assert.match((await script('twice')).stderr, /an unused address: worker-1 has this one/);
   });
 
-  test('a service on it has its credentials, and is reached by the border', async () => {
+  test('runs a service that has its credentials and is reachable through the border', async () => {
     await servePage();
     const border = await zone.machine('border-0');
     assert.match(await (await fetch(`http://${border.publicIp}/page/`)).text(), /x509\/page\/server/);
@@ -179,12 +179,12 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await good('service', 'rm', zone.name, 'page', '--yes');
   });
 
-  test('no update takes it for a worker too many, and it is no drift', async () => {
-    assert.match((await zone.update({})).stdout, /is as the file says/);
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+  test('is neither removed by an update nor reported as drift', async () => {
+    assert.match((await zone.update({})).stdout, /needs no changes: its manifest matches the file/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
   });
 
-  test('it is removed, and leaves without its keys', async () => {
+  test('is removed, and deletes its keys when it leaves', async () => {
     assert.match(
       (await good('node', 'remove', zone.name, 'worker-1', '--yes', '--on-failure', 'keep')).stdout,
       /join leave/,
@@ -199,9 +199,9 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
   });
 
-  test('it joins again and dies; since nobody can know that it is off, a person says that it goes', async (t) => {
+  test("needs a user's decision to be removed after it dies, because its state is unknown", async (t) => {
     await script('again', '--detach');
-    carry('again');
+    copyToHost('again');
     assert.match(await onHost('/root/again/join'), /this host is ready/);
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
@@ -217,11 +217,11 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await client.workflow.getHandle(removal).result();
     assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
     await good('service', 'rm', zone.name, 'page', '--yes');
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
     await zone.heals();
   });
 
-  test('without the recipe in the store no script is planned; an image that needs no bake brings it', async () => {
+  test('gets no script while the store lacks the recipe, which an image update uploads again', async () => {
     const context = loadContext('sandbox');
     const { bucket } = context.store;
     await withAws(context, async (aws) => {

@@ -1,4 +1,4 @@
-/** A registry that demands credentials: nodes of the shared zone have them by their role. */
+/** Nodes of the shared zone pull from a registry that requires credentials, which they get through their IAM role. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ const put = (name: string, text: string): string => {
   return join(folder, name);
 };
 
-/** Debian's, unpacked: installed it would serve the computer's whole network. */
+/** Unpacks Debian's registry package. Installing it would start a registry on all of the host's interfaces. */
 function registryProgram(): string {
   chmodSync(folder, 0o777);
   const download = () =>
@@ -32,7 +32,7 @@ function registryProgram(): string {
   return join(folder, 'usr/bin/docker-registry');
 }
 
-suite('images of a registry that knows who asks', { timeout: 600_000 }, () => {
+suite('a registry that requires credentials', { timeout: 600_000 }, () => {
   let registry: ChildProcess;
   let border: Machine;
   let host: string;
@@ -49,13 +49,15 @@ suite('images of a registry that knows who asks', { timeout: 600_000 }, () => {
     assert.ok(home);
     const { accountId, region, addresses } = sandbox();
     host = `${accountId}.dkr.ecr.${region}.amazonaws.com`;
-    // What the kubelet will be given, for the registry to know it by.
-    const asked = JSON.stringify({
+    // Get the password that the kubelet will use, so that the registry can be configured to accept it.
+    const request = JSON.stringify({
       apiVersion: 'credentialprovider.kubelet.k8s.io/v1',
       image: `${host}/a:1`,
     });
-    const ask = `. /etc/environment; export AWS_ENDPOINT_URL; echo '${asked}' | /usr/local/lib/zonewright/credential-providers/ecr`;
-    const { password } = JSON.parse(await inside(home, 'sh', '-c', ask)).auth[host] as { password: string };
+    const command = `. /etc/environment; export AWS_ENDPOINT_URL; echo '${request}' | /usr/local/lib/zonewright/credential-providers/ecr`;
+    const { password } = JSON.parse(await inside(home, 'sh', '-c', command)).auth[host] as {
+      password: string;
+    };
     const salt = '$2y$05$zonewrightzonewrightze';
     const hash = execFileSync('perl', ['-e', 'print crypt($ARGV[0], $ARGV[1])', password, salt], {
       encoding: 'utf8',
@@ -80,8 +82,8 @@ suite('images of a registry that knows who asks', { timeout: 600_000 }, () => {
       await inside(home, ...push, pushed, 'zonewright.dev/busybox:1');
       return true;
     });
-    // ECR's name leads here; whom it is asked by stays as it is.
-    // The server, too, not a mirror alone: what that does not have would be asked for behind it, and nobody is there.
+    // Redirect pulls from ECR's host name to this registry; the credentials stay those for ECR.
+    // Set the server as well as the mirror. Otherwise containerd would try the unreachable ECR for missing images.
     const url = `http://${home.privateIp}:${PORT}`;
     const to = `server = "${url}"\n[host."${url}"]\n  capabilities = ["pull", "resolve"]\n`;
     const certs = `/etc/containerd/certs.d/${host}`;
@@ -97,30 +99,30 @@ suite('images of a registry that knows who asks', { timeout: 600_000 }, () => {
     }
   });
 
-  test('a service runs from it', async () => {
+  test('serves the image of a service', async () => {
     await good('service', 'apply', serviceOf(`${host}/team/app:1`), '--zone', ZONE, '--yes', '--soak', '1s');
     const pods = await kubectl(border, 'get', 'pods', '-l', 'zonewright.dev/service=app', '-o', 'json');
     const [pod] = JSON.parse(pods).items;
     assert.match(pod.status.containerStatuses[0].imageID, new RegExp(`^${host}/team/app@sha256:`));
   });
 
-  test('an image that it does not have is said soon, with what it answered', async (t) => {
-    // What an earlier run of this test said is still known.
+  test('has its error for a missing image reported promptly', async (t) => {
+    // The tag is unique, because the status from an earlier run of this test may still be shown.
     const missing = `${host}/team/none:${Date.now()}`;
     const apply = ['service', 'apply', serviceOf(missing), '--zone', ZONE, '--yes'];
     const began = Date.now();
     const applied = run(...apply);
     const operation = `services-${ZONE}`;
     const explain = () => run('op', 'explain', operation);
-    // Half a minute, and what the command line takes to begin on a busy computer.
-    const said = await until('the image is named', 45, async () => {
+    // Thirty seconds, plus the CLI's start-up time on a busy host.
+    const reported = await until('the image is named', 45, async () => {
       const { stdout } = await explain();
-      return new RegExp(`image "${missing}" cannot be had: .*`).exec(stdout)?.[0];
+      return new RegExp(`image "${missing}" cannot be pulled: .*`).exec(stdout)?.[0];
     });
-    t.diagnostic(`after ${Date.now() - began} ms: ${said}`);
-    await until('a person is asked', 60, async () => /asks: /.test((await explain()).stdout));
+    t.diagnostic(`after ${Date.now() - began} ms: ${reported}`);
+    await until('the operation to ask', 60, async () => /asks: /.test((await explain()).stdout));
     await good('op', 'decide', operation, 'roll-back');
     assert.notEqual((await applied).code, 0);
-    assert.match(said, /: not found/);
+    assert.match(reported, /: not found/);
   });
 });

@@ -1,4 +1,4 @@
-/** What services and machines write is read from a person's computer, while they write it and afterwards. */
+/** Reads the logs of services and machines with the CLI, both live and afterwards. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { sharedZone, ZONE } from './shared-zone.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-logs-'));
 
-/** Instances that say who they are every second, with a word beside it that a roll changes. */
+/** A service whose instances log `word` and their number every second. */
 const talker = (word: string): string => `
 talker:
   num_instances: 2
@@ -43,7 +43,7 @@ suite('logs', { timeout: 600_000 }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  test('of a service: each line with its instance and time, the oldest first; chosen by instance, number and pattern', async () => {
+  test('service logs lists lines oldest first, and filters by instance, count and pattern', async () => {
     const all = await lines('service', 'logs', ZONE, 'talker', '--since', '1h');
     assert.deepEqual([...new Set(all.map(({ from }) => from))].toSorted(), ['talker@1', 'talker@2']);
     assert.equal(all.filter(({ text }) => text === 'first').length, 2);
@@ -72,26 +72,26 @@ suite('logs', { timeout: 600_000 }, () => {
     assert.match(unknown.stderr, /did you mean "talker"\?/);
   });
 
-  test('followed, it goes on with the instances that a roll starts', async () => {
+  test('service logs --follow continues with the instances that a roll starts', async () => {
     const command = ['service', 'logs', ZONE, 'talker', '--follow', '--tail', '1'];
     const child = spawn(process.execPath, [join(root, 'clients/cli/main.ts'), ...command], {
       env: { ...process.env, ...PERSON },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const ended = new Promise((resolve) => child.once('close', resolve));
-    const heard: string[] = [];
-    createInterface({ input: child.stdout }).on('line', (line) => void heard.push(line));
-    const hears = (text: string) =>
-      until(`"${text}" to be heard`, 60, async () => heard.some((line) => line.endsWith(text)));
-    await hears('talker@1  hello 1');
+    const printed: string[] = [];
+    createInterface({ input: child.stdout }).on('line', (line) => void printed.push(line));
+    const waitForLine = (text: string) =>
+      until(`"${text}" to be printed`, 60, async () => printed.some((line) => line.endsWith(text)));
+    await waitForLine('talker@1  hello 1');
     await apply(talker('again'));
-    await hears('talker@3  first');
-    await hears('talker@4  again 4');
+    await waitForLine('talker@3  first');
+    await waitForLine('talker@4  again 4');
     child.kill('SIGTERM');
     assert.equal(await ended, 0);
   });
 
-  test('of a machine: its journal, of one unit or by pattern; nothing that matches is no failure', async () => {
+  test('node logs filters the journal by unit or pattern, and succeeds if nothing matches', async () => {
     const kubelet = await lines('node', 'logs', ZONE, 'worker-0', '--unit', 'kubelet', '--tail', '5');
     assert.deepEqual(
       kubelet.map(({ from }) => from),

@@ -1,4 +1,4 @@
-/** A join, a backup and a removal each finish without a question, whatever fails in the middle. For rolls see `zero-loss`. */
+/** A join, a backup and a removal each finish without a question despite an outage. For rolls, see `zero-loss`. */
 import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -10,7 +10,7 @@ import { good, until } from '../system/person.ts';
 import { bootWithoutMetadata, MISHAPS, reached, type Machines } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 
-suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
+suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
   const zone = new OwnZone(15);
   let client: Client;
   let machines: Machines;
@@ -29,27 +29,27 @@ suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
     await zone.destroy();
   });
 
-  /** With the latest event after which something happens, and how many machines run in the end. */
+  /** `by` is the latest history event at which the outage starts. `running` is the final number of machines. */
   const OPERATIONS = [
     { type: 'NodeJoin', command: ['node', 'join', zone.name, '--yes'], by: 130, running: 4 },
     { type: 'EtcdBackupRestore', command: ['etcd', 'backup', zone.name], by: 30, running: 4 },
     { type: 'NodeRemove', command: ['node', 'remove', zone.name, 'worker-1', '--yes'], by: 80, running: 3 },
   ];
 
-  // The three operations of a mishap depend on each other: the last removes the worker that the first joined.
+  // The three operations of an outage depend on each other: the last removes the worker that the first joined.
   const chosen = sample('mishaps', Object.keys(MISHAPS), 1);
-  for (const [mishap, happen] of Object.entries(MISHAPS))
+  for (const [outage, inject] of Object.entries(MISHAPS))
     for (const { type, command, by, running } of OPERATIONS)
-      test(`${type}: ${mishap}`, onlyIfSampled(chosen.includes(mishap)), async (t) => {
+      test(`${type}: ${outage}`, onlyIfSampled(chosen.includes(outage)), async (t) => {
         const [event = by] = drawPoints(t.name, 1, 15, by);
         const disturb = async () => {
           const handle = await reached(client, type, event);
           const since = new Date();
-          await happen(machines);
+          await inject(machines);
           await until('Temporal to answer', 120, () => handle.describe());
           await handle.result();
           const { closeTime = since } = await handle.describe();
-          assert.ok(closeTime > since, 'it had ended before');
+          assert.ok(closeTime > since, 'the operation ended before the outage');
           t.diagnostic(`after event ${event}; done ${Math.round((+closeTime - +since) / 1_000)} s later`);
         };
         await Promise.all([disturb(), good(...command, '--on-failure', 'roll-back', '--detach')]);
@@ -57,14 +57,14 @@ suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
         await zone.heals();
       });
 
-  test('a machine for which cloud-init has given up joins all the same', async () => {
+  test('a machine joins even if cloud-init has given up on the metadata service', async () => {
     await bootWithoutMetadata(machines.worker);
     const isActive = () => inside(machines.worker, 'systemctl', 'is-active', 'zonewright-presence');
     assert.equal(await until('its agents to run', 300, isActive, 1_000), 'active\n');
     await zone.heals();
   });
 
-  test('after all that nothing is there twice, or missing', async () => {
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+  test('the zone has no duplicate or missing resources afterwards', async () => {
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
   });
 });

@@ -1,4 +1,4 @@
-/** What may happen to a zone of one machine in each role, and to all around it. Each is over, or mends itself, when it returns. */
+/** Outages of a zone with one machine per role, and of its dependencies. On return each is over or recovers unaided. */
 import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,8 +11,8 @@ import { front, good, sandbox, until } from '../system/person.ts';
 
 export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine>>;
 
-/** Longer than a request may take. */
-const LASTS_MS = 15_000;
+/** Longer than the request timeout. */
+const OUTAGE_MS = 15_000;
 
 const processes = (...names: string[]) => sandbox().processes.filter(({ name }) => names.includes(name));
 const emulator = () => readSandboxProxySettings(sandboxHome()).motoUrl;
@@ -20,27 +20,27 @@ export const send = (signal: string, machine: Machine, ...units: string[]) =>
   inside(machine, 'systemctl', 'kill', `--signal=${signal}`, '--kill-whom=main', ...units);
 const kill = (machine: Machine, ...units: string[]) => send('KILL', machine, ...units);
 
-/** The computer's own `nft`, in the network of a machine. */
+/** Runs the host's `nft` in a machine's network namespace. */
 export const nft = (machine: Machine, commands: string) =>
   run('nsenter', [...entering(machine)[1].slice(0, 2), '--net', 'nft', commands]);
 
 export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<unknown>>> = {
-  'Temporal and S3 die': async () => {
+  'Temporal and S3 are killed': async () => {
     await terminateProcesses(processes('temporal', 's3'), 0);
     await good('sandbox', 'up');
   },
-  'the emulator stands still, then the front': async () => {
+  'the AWS emulator hangs, then the AWS API proxy': async () => {
     for (const { pid } of processes('moto', 'front')) {
       process.kill(pid, 'SIGSTOP');
-      await sleep(LASTS_MS / 2);
+      await sleep(OUTAGE_MS / 2);
       process.kill(pid, 'SIGCONT');
     }
   },
-  'the front is dead to all who call it': () => isDead(sandbox().awsEndpoint),
-  'the emulator is dead to the front': () => isDead(emulator()),
-  'API server, controllers and both etcds die': ({ director }) =>
+  'the AWS API proxy is unreachable': () => makeUnreachable(sandbox().awsEndpoint),
+  'the AWS emulator is unreachable from the proxy': () => makeUnreachable(emulator()),
+  'the API server, the controllers and both etcds are killed': ({ director }) =>
     kill(director, 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd', 'etcd-discovery'),
-  'containerd, agents and HAProxy die': ({ border, worker }) =>
+  'containerd, the agents and HAProxy are killed': ({ border, worker }) =>
     Promise.all([
       kill(worker, 'containerd', 'zonewright-presence', 'zonewright-api-proxy'),
       kill(
@@ -48,37 +48,37 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
         ...['zone-worker', 'border-agent', 'haproxy', 'api-proxy'].map((unit) => `zonewright-${unit}`),
       ),
     ]),
-  'a kubelet stands still': async ({ worker }) => {
+  'a kubelet hangs': async ({ worker }) => {
     await send('STOP', worker, 'kubelet');
-    await sleep(LASTS_MS);
+    await sleep(OUTAGE_MS);
     await send('CONT', worker, 'kubelet');
   },
   'the availability zone of director and worker is cut off': async ({ director, worker }) => {
     await front().links([director.id, worker.id], false);
-    await sleep(LASTS_MS);
+    await sleep(OUTAGE_MS);
     await front().links([director.id, worker.id], true);
   },
-  'the director hears the border, which hears no answer': async ({ border, director }) => {
+  'packets from the director to the border are dropped': async ({ border, director }) => {
     const chain = `chain in { type filter hook input priority -10; ip saddr ${director.privateIp} drop; }`;
     await nft(border, `table ip mishap { ${chain}; }`);
-    await sleep(LASTS_MS);
+    await sleep(OUTAGE_MS);
     await nft(border, 'delete table ip mishap');
   },
   'the disk of etcd is full': async ({ director }) => {
     const file = '/var/lib/zonewright/etcd-volume/ballast';
     const fill = `fallocate --length 1T ${file}; cat /dev/zero >>${file}`;
     await assert.rejects(inside(director, 'sh', '-c', fill), /cat: .*No space left/);
-    await sleep(LASTS_MS);
+    await sleep(OUTAGE_MS);
     await inside(director, 'rm', file);
   },
-  'each machine boots again': async (machines) => {
+  'every machine reboots': async (machines) => {
     const all = Object.values(machines);
-    const born = await Promise.all(all.map(bornAt));
+    const bootTimes = await Promise.all(all.map(bornAt));
     await reboot(all);
-    const areNew = async () => (await Promise.all(all.map(bornAt))).every((at, n) => at !== born[n]);
+    const areNew = async () => (await Promise.all(all.map(bornAt))).every((at, n) => at !== bootTimes[n]);
     await until('all to have booted', 300, areNew, 2_000);
   },
-  "the clock of the zone's worker jumps four minutes": ({ border }) =>
+  "the clock of the zone's Temporal worker jumps four minutes": ({ border }) =>
     setClock(border, 'zone-worker', 240_000),
   'the clocks of a worker and a border are eight minutes apart': ({ border, worker }) =>
     Promise.all([
@@ -88,10 +88,13 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
 };
 
 /**
- * All that others see of a server that has died: connections are reset, answers that were on their way are lost, and nobody
- * gets in. Its process stays, since what it remembers is the account.
+ * Makes a server look dead: open connections are reset, in-flight responses are lost, and new connections are refused.
+ * The process keeps running, because its memory holds the state of the AWS account.
  */
-async function isDead(url: string, meanwhile: () => Promise<unknown> = () => sleep(LASTS_MS)): Promise<void> {
+async function makeUnreachable(
+  url: string,
+  meanwhile: () => Promise<unknown> = () => sleep(OUTAGE_MS),
+): Promise<void> {
   const { hostname, port } = new URL(url);
   const table = `ip zonewright-dead-${port}`;
   const refuse = `ip daddr ${hostname} tcp dport ${port} reject with tcp reset`;
@@ -105,18 +108,18 @@ async function isDead(url: string, meanwhile: () => Promise<unknown> = () => sle
   }
 }
 
-/** A boot that is the first to cloud-init, during which the metadata service fails: it asks the emulator. */
+/** Reboots a machine with a clean cloud-init state while the metadata service, which needs the emulator, fails. */
 export async function bootWithoutMetadata(machine: Machine): Promise<void> {
   await inside(machine, 'sh', '-c', `cloud-init clean && rm ${MACHINE_CONFIG_PATH}`);
   const hasGivenUp = async () =>
     (await inside(machine, 'readlink', '/var/lib/cloud/instance')).includes('datasource-none');
-  await isDead(emulator(), async () => {
+  await makeUnreachable(emulator(), async () => {
     await inside(machine, 'systemd-run', '--on-active=1', 'systemctl', 'reboot');
     await until('cloud-init to give up', 300, hasGivenUp, 1_000);
   });
 }
 
-/** Until the machine boots again: the kernel has one clock for all machines, so it is set wrong inside the process. */
+/** Skews an agent's clock until the next reboot. All machines share the kernel's clock, so this patches `Date`. */
 function setClock(machine: Machine, agent: string, aheadMs: number): Promise<unknown> {
   const clock = `const { now } = Date;
     globalThis.Date = new Proxy(Date, {
@@ -130,12 +133,12 @@ function setClock(machine: Machine, agent: string, aheadMs: number): Promise<unk
   return inside(machine, 'sh', '-ec', script, clock);
 }
 
-/** The operation of a type that is at work, once its history has so many events. */
+/** Returns the running workflow of a type, once its history has at least `event` events. */
 export async function reached(client: Client, type: string, event: number) {
   const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Running'`;
   const find = async () => {
     for await (const found of client.workflow.list({ query })) return found;
-    return assert.fail('none is at work');
+    return assert.fail('no such workflow is running');
   };
   const handle = client.workflow.getHandle((await until(`${type} to begin`, 120, find, 50)).workflowId);
   await until(`event ${event}`, 300, async () => (await handle.describe()).historyLength >= event, 50);

@@ -1,4 +1,4 @@
-/** A zone whose file asks for monitoring: everything in it is found and answers, and an alert fires and resolves. */
+/** A zone with monitoring enabled: Prometheus scrapes every target, an alert fires and resolves, and logs are kept. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,8 +34,8 @@ talker:
   monitoring_endpoints: [{ port: 8080, scheme: http }]
 `;
 
-/** The shared zone's file, but for what two zones cannot both have. */
-function fileOfZone(): string {
+/** Writes a copy of the shared zone's file with its own number and CIDR blocks, and monitoring enabled. */
+function writeZoneFile(): string {
   const text = readFileSync(ZONE_FILE, 'utf8')
     .replace('zone: 5', 'zone: 9\nmonitoring: true')
     .replace('10.65.0.0/16', '10.69.0.0/16')
@@ -51,7 +51,7 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
   let machines: Map<string, Machine>;
   before(async () => {
     await sharedSandbox();
-    await good('zone', 'create', fileOfZone(), '--yes');
+    await good('zone', 'create', writeZoneFile(), '--yes');
     machines = await machinesOf(ZONE);
   });
   after(async () => {
@@ -59,15 +59,15 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
     await good('zone', 'destroy', ZONE, '--yes');
   });
 
-  const ask = async <T>(port: number, path: string): Promise<T> => {
+  const getJson = async <T>(port: number, path: string): Promise<T> => {
     const border = machines.get('border-0')!;
     return JSON.parse(await inside(border, 'curl', '-fsS', `http://127.0.0.1:${port}${path}`)) as T;
   };
   const targets = async (): Promise<readonly Target[]> =>
-    (await ask<{ data: { activeTargets: Target[] } }>(9090, '/api/v1/targets')).data.activeTargets;
-  const alerts = (): Promise<readonly Alert[]> => ask(9093, '/api/v2/alerts');
+    (await getJson<{ data: { activeTargets: Target[] } }>(9090, '/api/v1/targets')).data.activeTargets;
+  const alerts = (): Promise<readonly Alert[]> => getJson(9093, '/api/v2/alerts');
 
-  test('finds every machine and what runs on it, and all of them answer', async () => {
+  test('discovers and scrapes every machine and component', async () => {
     const names = (role: string) => `${machines.get(`${role}-0`)?.id}.${role}.zone.local`;
     const [border, director, worker] = ['border', 'director', 'worker'].map(names);
     const wanted = [
@@ -80,25 +80,27 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
       'zone-worker 127.0.0.1:9464',
       'border-agent 127.0.0.1:9466',
     ].toSorted();
-    const seen = async () => {
+    const healthyTargets = async () => {
       const found = (await targets()).filter(({ health }) => health === 'up');
       return found.map(({ labels: { job, instance } }) => `${job} ${instance}`).toSorted();
     };
-    await until('all to answer', 60, async () => String(await seen()) === String(wanted)).catch(async () => {
-      const silent = (await targets()).filter(({ health }) => health !== 'up');
-      assert.deepEqual(await seen(), wanted, JSON.stringify(silent, undefined, 1));
-    });
+    await until('all to answer', 60, async () => String(await healthyTargets()) === String(wanted)).catch(
+      async () => {
+        const silent = (await targets()).filter(({ health }) => health !== 'up');
+        assert.deepEqual(await healthyTargets(), wanted, JSON.stringify(silent, undefined, 1));
+      },
+    );
   });
 
-  test('is reached by people through the border', async () => {
+  test('is reachable through "zone tunnel"', async () => {
     const port = String(await freePort());
-    const way = ['zone', 'tunnel', ZONE, '--to', 'border-0:9090', '--port', port];
+    const tunnel = ['zone', 'tunnel', ZONE, '--to', 'border-0:9090', '--port', port];
     const query = `http://127.0.0.1:${port}/api/v1/query?query=etcd_server_has_leader`;
-    const { stdout } = await good(...way, '--', 'curl', '-fsS', query);
+    const { stdout } = await good(...tunnel, '--', 'curl', '-fsS', query);
     assert.match(stdout, /"job":"etcd".*"value":\[[\d.]+,"1"\]/);
   });
 
-  test('an alert fires when a machine falls silent, and resolves when it speaks again', async () => {
+  test("fires an alert when a machine's exporter stops, and resolves it when it is back", async () => {
     assert.deepEqual(await alerts(), []);
     const worker = machines.get('worker-0')!;
     await inside(worker, 'systemctl', 'stop', 'zonewright-node-exporter');
@@ -113,7 +115,7 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
     await until('it to resolve', 60, async () => (await alerts()).length === 0);
   });
 
-  test('what a machine wrote is read when it is gone', async () => {
+  test('keeps the logs of a removed machine', async () => {
     await good('node', 'join', ZONE, '--yes');
     const worker = (await machinesOf(ZONE)).get('worker-1')!;
     await inside(worker, 'logger', '--tag', 'testament', 'the last words of worker-1');
@@ -135,7 +137,7 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
     assert.ok(lines.some(({ from }) => from === `${worker.id}/testament`));
   });
 
-  test('instances are measured while they are there, and what they wrote is read when they are gone', async () => {
+  test('scrapes running instances, and keeps the logs of removed ones', async () => {
     const services = join(folder, 'services.yml');
     const apply = (text: string, ...more: string[]) => {
       writeFileSync(services, text);
@@ -153,10 +155,10 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
     );
   });
 
-  test('who looks after it knows when certificates end, and that the router is up to date', async () => {
+  test('has metrics for certificate expiry and for how current the router is', async () => {
     const count = async (query: string) => {
       const path = `/api/v1/query?query=${encodeURIComponent(`count by (job) (${query})`)}`;
-      const { data } = await ask<{ data: { result: { metric: { job: string } }[] } }>(9090, path);
+      const { data } = await getJson<{ data: { result: { metric: { job: string } }[] } }>(9090, path);
       return data.result.map(({ metric }) => metric.job);
     };
     assert.deepEqual(await count(`${CERTIFICATE_LATE} > time() + 200 * 86400`), ['machine']);

@@ -1,4 +1,4 @@
-/** A zone with a router on every node: containers reach services by their own node, and no border is needed. */
+/** With a router on every node, containers reach services through their own node and do not need a border. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ function fileOf(name: string, text: string): string {
   return file;
 }
 
-/** The shared zone's file, but for what two zones cannot both have. */
+/** The shared zone's file with its own number and CIDR blocks, and a router on every node. */
 const zoneText = readFileSync(ZONE_FILE, 'utf8')
   .replace('zone: 5', 'zone: 10\nrouter: every-node')
   .replace('10.65.0.0/16', '10.70.0.0/16')
@@ -34,25 +34,25 @@ suite('a router on every node', { timeout: 1_200_000 }, () => {
   });
   after(async () => {
     rmSync(folder, { recursive: true });
-    // Only its border can take leave of what is inside.
+    // Destroying the zone needs its border, to clean up inside the cluster.
     await powerOn(machines.get('border-0')!);
     await good('zone', 'destroy', ZONE, '--yes');
   });
 
   const routes = () => json<DiscoveryState>('service', 'routes', ZONE);
-  /** Runs a program in a container of `web` on a worker, for which nobody outside of that is needed. */
+  /** Runs a Node.js program in a `web` container on a worker node, without going through the border. */
   async function inContainer(worker: string, program: string): Promise<string> {
     const machine = machines.get(worker)!;
     const find = `for pid in $(ctr -n k8s.io tasks ls | awk '$3 == "RUNNING" { print $2 }'); do
       if tr '\\0' '\\n' < /proc/$pid/environ | grep -qx ZONEWRIGHT_SERVICE=web; then echo $pid; exit; fi; done`;
     const pid = (await inside(machine, 'sh', '-c', find)).trim();
-    const entering = ['nsenter', '-t', pid, '--net', '--mount'];
-    return inside(machine, ...entering, '/usr/local/bin/node', '--eval', program);
+    const nsenter = ['nsenter', '-t', pid, '--net', '--mount'];
+    return inside(machine, ...nsenter, '/usr/local/bin/node', '--eval', program);
   }
-  const asked = (worker: string, url: string) =>
+  const fetchInContainer = (worker: string, url: string) =>
     inContainer(worker, `fetch('${url}').then(async (answer) => console.log(await answer.text()))`);
-  /** Asks the node's router again and again: how often, and how often in vain. */
-  const asking = (worker: string, seconds: number): Promise<string> =>
+  /** Sends requests to the node's router for `seconds`, and prints the numbers of sent and failed requests. */
+  const runLoad = (worker: string, seconds: number): Promise<string> =>
     inContainer(
       worker,
       `let [sent, lost] = [0, 0];
@@ -71,12 +71,12 @@ suite('a router on every node', { timeout: 1_200_000 }, () => {
     assert.deepEqual((await routes()).nodeRouters, { count: 2, upToDate: 2, late: {} });
     for (const worker of ['worker-0', 'worker-1'])
       for (const url of ['http://web.node.zone.local/', 'http://node.zone.local/web/'])
-        assert.match(await asked(worker, url), /^web v1 web-g1-\d+$/m);
+        assert.match(await fetchInContainer(worker, url), /^web v1 web-g1-\d+$/m);
     const memory = `ps -eo rss=,args= | grep -E 'zonewright-router/haproxy.cfg|presence.mjs' | grep -v grep | cut -c-60`;
     t.diagnostic(`memory, KiB: ${await inside(machines.get('worker-0')!, 'sh', '-c', memory)}`);
   });
 
-  test('a worker that goes down ends its pods before its router', async () => {
+  test('a worker node that shuts down stops its pods before its router', async () => {
     const worker = machines.get('worker-1')!;
     const units = ['zonewright-pods', 'zonewright-node-router'];
     const before = await bornAt(worker);
@@ -94,8 +94,8 @@ suite('a router on every node', { timeout: 1_200_000 }, () => {
     await until('its router to route again', 120, isBack);
   });
 
-  test('the only border loses its power, and nobody inside notices', async (t) => {
-    const load = asking('worker-0', 20);
+  test('no request inside the zone fails when the only border loses power', async (t) => {
+    const load = runLoad('worker-0', 20);
     await powerCut(machines.get('border-0')!);
     const [sent = 0, lost] = (await load).trim().split(' ').map(Number);
     t.diagnostic(`${sent} requests, ${lost} lost`);

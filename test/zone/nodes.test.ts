@@ -1,7 +1,6 @@
 /**
- * A third worker joins the shared zone and takes pods; a budget keeps them when it is to go, until a person decides, and
- * long answers are waited for; a
- * worker that is dead is removed as well. The zone is left as it was found.
+ * Joins and removes a third worker node of the shared zone: with a blocking disruption budget, with slow requests in
+ * flight, with a dead machine, and after a terminated or aborted join. The zone is left as it was found.
  */
 import { EC2Client, TerminateInstancesCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
@@ -21,9 +20,9 @@ const REMOVE = `remove-${ZONE}-${WORKER}`;
 const WORKER_SLOT = '2';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-nodes-'));
 
-/** Longer than machines take to go, and than routers usually wait for an answer. */
+/** Longer than a machine takes to terminate, and than a router's default response timeout. */
 const ANSWER_MS = 90_000;
-/** Its program dies at once when it is told to end. */
+/** A service with slow responses that exits at once on SIGTERM. */
 const SLOW_SERVICE = `
 report:
   num_instances: 3
@@ -54,19 +53,19 @@ interface Explained {
 
 suite('workers', { timeout: 1_800_000 }, () => {
   let border: Machine;
-  let found: readonly string[] = [];
+  let initial: readonly string[] = [];
 
   before(async () => {
     const machines = await sharedZone();
     assert.ok(!machines.has(WORKER));
     border = machines.get('border-0')!;
-    found = await parts();
+    initial = await listResources();
   });
 
   after(() => rmSync(folder, { recursive: true, force: true }));
 
-  /** What AWS holds, without the records of what was done and of the services that there were. */
-  const parts = async (): Promise<string[]> => {
+  /** Lists the account's resources and the zone's store keys, except for records of operations and services. */
+  const listResources = async (): Promise<string[]> => {
     const items = await inventory();
     const keys = await keysBelow(`zones/${ZONE}/`);
     return [
@@ -74,8 +73,8 @@ suite('workers', { timeout: 1_800_000 }, () => {
       ...keys.filter((key) => key !== 'services.json' && !key.startsWith('revisions/')),
     ].toSorted();
   };
-  /** Without what machines said about themselves, which goes with the zone. */
-  const withoutTold = (items: readonly string[]) =>
+  /** Leaves out the machines' own reports, which stay in the store until the zone is destroyed. */
+  const withoutReports = (items: readonly string[]) =>
     items.filter((item) => !/s3-prefix \S+\/machines/.test(item));
   const nodeNames = async () => (await nodes(border)).map(({ metadata }) => metadata.name).toSorted();
   const worker = async (): Promise<Machine> => {
@@ -91,12 +90,12 @@ suite('workers', { timeout: 1_800_000 }, () => {
     const start = Date.now();
     const { stdout } = await good(...args);
     const seconds = ((Date.now() - start) / 1_000).toFixed(1);
-    const made = (await front().calls(calls)).length;
-    t.diagnostic(`${operation}: ${seconds} s, ${made} AWS calls of all there is`);
+    const callCount = (await front().calls(calls)).length;
+    t.diagnostic(`${operation}: ${seconds} s, ${callCount} AWS calls in total`);
     return stdout;
   }
 
-  test('a third worker joins: its pods answer from the border, and it takes work that asks for it', async (t) => {
+  test('a third worker joins, runs pods that select it, and the border reaches them', async (t) => {
     const plan = await json<{ hash: string; machine: { name: string; podCidr: string } }>(
       'node',
       'join',
@@ -105,12 +104,12 @@ suite('workers', { timeout: 1_800_000 }, () => {
     );
     assert.equal(plan.machine.name, WORKER);
     await good('node', 'join', ZONE, '--yes', '--detach');
-    await until('the machine to be begun', 60, async () =>
+    await until('the machine to appear in the manifest', 60, async () =>
       (await json<{ made: { step: string }[] }>('zone', 'show', ZONE)).made.some(({ step }) =>
         step.startsWith(`machines/${WORKER}/`),
       ),
     );
-    // Asked for by its name, it is this machine that is meant, and not one more.
+    // With --machine, a second join means this same machine rather than another one.
     const second = await run('node', 'join', ZONE, '--machine', WORKER, '--yes');
     assert.equal(second.code, 3, second.stderr);
     assert.match(second.stderr, /its slot is taken/);
@@ -132,7 +131,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
     assert.equal(answer.trim(), 'hello');
   });
 
-  test('a budget that blocks is named first, in plan and explain; an abort uncordons; a decision resolves it', async (t) => {
+  test('plan and explain name a blocking budget, an abort uncordons, and a decision skips the budget', async (t) => {
     await until(
       'the budget to be counted',
       30,
@@ -143,7 +142,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
     const plan = await good('node', 'remove', ZONE, WORKER, '--plan');
     assert.match(
       plan.stdout,
-      /^will not leave .*\n {2}default\/kept-\S+: The disruption budget kept needs 1 healthy pods and has 1 currently\n/,
+      /^pods that currently block the drain:\n {2}default\/kept-\S+: The disruption budget kept needs 1 healthy pods and has 1 currently\n/,
     );
     await good('node', 'remove', ZONE, WORKER, '--yes', '--detach');
     const waiting = await until('the wait to name the budget', 60, async () =>
@@ -155,26 +154,32 @@ suite('workers', { timeout: 1_800_000 }, () => {
     );
     const second = await run('node', 'remove', ZONE, WORKER, '--yes');
     assert.equal(second.code, 3, second.stderr);
-    assert.match(second.stderr, new RegExp(`Cannot start "${REMOVE}": an operation of this id is running`));
-    assert.ok(waiting.until !== undefined && /a person decides/.test(waiting.then ?? ''));
+    assert.match(
+      second.stderr,
+      new RegExp(`Cannot start "${REMOVE}": an operation with this id is already running`),
+    );
+    assert.ok(waiting.until !== undefined && /you are asked to wait/.test(waiting.then ?? ''));
     await good('op', 'abort', REMOVE, '--yes');
-    const given = await run('op', 'show', REMOVE, '--follow', '--json');
-    assert.match(given.stdout, /Aborted; everything was undone/);
+    const aborted = await run('op', 'show', REMOVE, '--follow', '--json');
+    assert.match(aborted.stdout, /Aborted; everything was undone/);
     const { metadata, spec } = await nodeOf(await worker());
     assert.equal(spec.unschedulable, undefined);
     assert.equal(metadata.annotations?.['zonewright.dev/cordoned-by'], undefined);
-    const answers = await askSlowly();
+    const answers = await startSlowRequests();
     await good('node', 'remove', ZONE, WORKER, '--yes', '--detach', '--drain-deadline', '3s');
-    const asked = await until(
+    const question = await until(
       'the question at the deadline',
       60,
       async () => (await explain(REMOVE)).question,
     );
-    assert.match(asked.text, /is not drained in time: .*default\/kept-\S+: The disruption budget kept needs/);
-    assert.deepEqual(asked.choices, ['wait', 'skip-budgets', 'terminate', 'abort']);
+    assert.match(
+      question.text,
+      /was not drained in time: .*default\/kept-\S+: The disruption budget kept needs/,
+    );
+    assert.deepEqual(question.choices, ['wait', 'skip-budgets', 'terminate', 'abort']);
     await good('op', 'decide', REMOVE, 'skip-budgets');
     await measured(t, REMOVE, 'op', 'show', REMOVE, '--follow', '--json');
-    // Its instance there answered all that it was asked before, and serves elsewhere.
+    // The instance on the removed node finished its in-flight requests, and the service still runs.
     assert.deepEqual(
       await Promise.all(answers),
       Array.from(answers, () => 'done'),
@@ -185,7 +190,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
     );
     await applyServices('{}', '--prune');
     await kubectl(border, 'delete', 'deployment/kept', 'pdb/kept');
-    assert.deepEqual(await parts(), found);
+    assert.deepEqual(await listResources(), initial);
     assert.equal((await nodeNames()).length, 2);
   });
 
@@ -195,7 +200,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
     const { id } = await worker();
     await terminate(id);
     await measured(t, REMOVE, 'node', 'remove', ZONE, id, '--yes');
-    assert.deepEqual(await parts(), found);
+    assert.deepEqual(await listResources(), initial);
     assert.equal(
       (await nodeNames()).some((name) => name.startsWith(id)),
       false,
@@ -205,7 +210,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
     assert.match(again.stderr, /Cannot find node/);
   });
 
-  test('a join that was terminated: its machine, which came to be after that, goes by "node remove"', async () => {
+  test('"node remove" deletes a machine that was launched after its join was terminated', async () => {
     const name = `*${WORKER}*`;
     const launch = {
       service: 'ec2',
@@ -218,7 +223,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
       await until('the launch', 60, () => front().struck('RunInstances'));
       await terminateOperation(JOIN);
       const { stdout } = await good('node', 'remove', ZONE, WORKER, '--plan');
-      assert.match(stdout, /begun, no instance is known/);
+      assert.match(stdout, /partly created, no known instance/);
       await good('node', 'remove', ZONE, WORKER, '--yes');
     } finally {
       await front().clearFaults();
@@ -226,11 +231,11 @@ suite('workers', { timeout: 1_800_000 }, () => {
     assert.equal((await machinesOf(ZONE)).has(WORKER), false);
     const late = (await front().calls()).filter(({ fault }) => fault === 'delay-effect').at(-1);
     assert.equal(late?.action, 'RunInstances');
-    assert.deepEqual(withoutTold(await parts()), withoutTold(found));
+    assert.deepEqual(withoutReports(await listResources()), withoutReports(initial));
   });
 
-  test('a join that is aborted half way leaves nothing but what its machine said', async () => {
-    const before_ = await nodeNames();
+  test("a join that is aborted halfway leaves nothing but its machine's reports", async () => {
+    const originalNodes = await nodeNames();
     await good('node', 'join', ZONE, '--yes', '--detach');
     await until('the machine', 120, async () =>
       (await json<{ steps: { step: string; state: string }[] }>('op', 'show', JOIN)).steps.some(
@@ -240,19 +245,19 @@ suite('workers', { timeout: 1_800_000 }, () => {
     await good('op', 'abort', JOIN, '--yes');
     const ended = await run('op', 'show', JOIN, '--follow', '--json');
     assert.match(ended.stdout, /Aborted; everything was undone/);
-    assert.deepEqual(await nodeNames(), before_);
-    assert.deepEqual(withoutTold(await parts()), withoutTold(found));
+    assert.deepEqual(await nodeNames(), originalNodes);
+    assert.deepEqual(withoutReports(await listResources()), withoutReports(initial));
   });
 
-  test('a worker that is switched off loses its pods only after Kubernetes is told so', async (t) => {
+  test('a powered-off worker that has a pod is removed', async (t) => {
     await good('node', 'join', ZONE, '--yes');
     await serveOn(WORKER_SLOT);
     const machine = await worker();
     await powerCut(machine);
     await measured(t, REMOVE, 'node', 'remove', ZONE, WORKER, '--yes');
     await kubectl(border, 'delete', 'deployment/kept');
-    // What the machines of joins before it said is still there.
-    assert.deepEqual(withoutTold(await parts()), withoutTold(found));
+    // The reports of machines from earlier joins are still in the store.
+    assert.deepEqual(withoutReports(await listResources()), withoutReports(initial));
     assert.equal((await nodeNames()).length, 2);
   });
 
@@ -274,8 +279,8 @@ suite('workers', { timeout: 1_800_000 }, () => {
     await good('service', 'apply', file, '--zone', ZONE, '--yes', '--soak', '1s', ...more);
   }
 
-  /** Starts an instance on each worker, and requests to each of them that take longer than a drain without them. */
-  async function askSlowly(): Promise<readonly Promise<string>[]> {
+  /** Starts an instance on each worker and sends them requests that outlast a drain that would not wait for them. */
+  async function startSlowRequests(): Promise<readonly Promise<string>[]> {
     await applyServices(SLOW_SERVICE);
     const { items } = JSON.parse(
       await kubectl(border, 'get', 'pods', '-l', 'zonewright.dev/service=report', '-o', 'json'),
@@ -309,7 +314,7 @@ suite('workers', { timeout: 1_800_000 }, () => {
     JSON.parse(await kubectl(border, 'get', 'node', `${id}.worker.zone.local`, '-o', 'json')) as NodeObject;
 });
 
-/** As a person does in the Temporal UI: nothing of it runs any more. */
+/** Terminates a workflow as a user would in the Temporal UI, so no undo step runs. */
 async function terminateOperation(id: string): Promise<void> {
   const client = await connectTemporal(loadContext('sandbox'));
   try {

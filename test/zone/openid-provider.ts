@@ -1,4 +1,4 @@
-/** Runs as a process of its own, in another network than the test: the file that it is called with says how. SIGUSR2: somebody else comes. */
+/** Runs the test OpenID provider with the options file given as argument. SIGUSR2 switches to a user of another domain. */
 import { readFileSync } from 'node:fs';
 import { type ProviderOptions, TestProvider } from '../activities/openid-provider.ts';
 
@@ -6,6 +6,6 @@ const options = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as Provi
 const provider = await TestProvider.start(options);
 process.on('SIGUSR2', () => {
   provider.person = 'mallory@example.com';
-  console.log('mallory comes');
+  console.log('switched to mallory');
 });
 console.log(`serves ${provider.issuer}`);

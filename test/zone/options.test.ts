@@ -1,4 +1,4 @@
-/** A zone with what its file may ask for beside the usual: load balancers, a range of its own, disks, tags, a chart. */
+/** A zone with optional features: load balancers, a custom CIDR block, extra disks, tags and a Helm chart. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -38,27 +38,27 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
     assert.deepEqual(await tagsOfAll(), []);
   });
 
-  /** Each different set of the tags that people have given. */
+  /** Returns the distinct combinations of user-defined tags on the zone's resources. */
   const tagsOfAll = async () => {
     const own = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === zone.name);
     return [...Map.groupBy(own, ({ tags }) => `${tags['team']} ${tags['project']}`)].map(([tags, items]) =>
       items.length === own.length ? tags : `${tags}: ${items.map(({ id }) => id).join()}`,
     );
   };
-  const apiSays = async (): Promise<number | undefined> => {
+  const apiStatus = async (): Promise<number | undefined> => {
     const ca = await inside(await zone.machine('director-0'), 'cat', '/etc/kubernetes/pki/ca.crt');
-    const asked = get(`https://director.${zone.domain}:6443/readyz`, {
+    const request = get(`https://director.${zone.domain}:6443/readyz`, {
       ca,
       lookup: lookup(),
       agent: false,
       signal: AbortSignal.timeout(8_000),
     });
-    const [answer] = (await once(asked, 'response')) as [IncomingMessage];
+    const [answer] = (await once(request, 'response')) as [IncomingMessage];
     return answer.resume().statusCode;
   };
 
-  test('it is as its file says, and a machine has its number in its name', async () => {
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+  test("matches its file, and a machine's host name has its slot", async () => {
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
     assert.deepEqual(await tagsOfAll(), ['platform one']);
     const border = await zone.machine('border-1');
     assert.equal(border.privateIp, '10.20.2.10');
@@ -70,11 +70,11 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
     assert.equal(await kubectl(await zone.machine('border-0'), 'get', '--raw', path), 'good day\n');
   });
 
-  test('the API answers by its name, and never from a slot without a director', async () => {
-    for (let asked = 0; asked < 12; asked++) assert.equal(await apiSays(), 200);
+  test('serves the API at its DNS name, and never routes to an empty director slot', async () => {
+    for (let request = 0; request < 12; request++) assert.equal(await apiStatus(), 200);
   });
 
-  test('labels, tags, ports and who reaches the API are changed where they stand', async () => {
+  test("updates labels, tags, ports and the API's allowed sources in place", async () => {
     const { stderr, stdout } = await zone.update({
       'workers.0.labels': { 'example.com/pool': 'new' },
       labels: { 'example.com/site': 'a' },
@@ -82,8 +82,8 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
       'border.publicPorts': [80, 6379],
       'api.from': ['192.0.2.0/24'],
     });
-    assert.match(stderr, /ports of its load balancer:\n {2}\+ tcp 6379\n {2}− tcp 443/);
-    assert.match(stdout, /joined: none; gone: none/);
+    assert.match(stderr, /load balancer ports:\n {2}\+ tcp 6379\n {2}− tcp 443/);
+    assert.match(stdout, /joined: none; removed: none/);
     assert.deepEqual(await tagsOfAll(), ['web undefined']);
     const labelled = await kubectl(
       await zone.machine('border-0'),
@@ -95,10 +95,10 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
       'example.com/pool=new,example.com/site=a',
     );
     assert.equal(labelled, `node/${(await zone.machine('worker-0')).id}.worker.zone.local\n`);
-    await assert.rejects(apiSays(), { name: 'AbortError' });
+    await assert.rejects(apiStatus(), { name: 'AbortError' });
   });
 
-  test('the data of a worker outlives its machine, its scratch disk does not, and no update deletes it', async () => {
+  test("keeps a replaced worker's data volume but not its scratch disk, and no update deletes the volume", async () => {
     const old = await zone.machine('worker-1');
     await inside(
       old,

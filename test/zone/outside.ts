@@ -1,4 +1,4 @@
-/** What a zone finds in the internet of its sandbox: an authority that certifies public names, and an OpenID provider. */
+/** Runs an ACME CA (Pebble) and an OpenID provider in the sandbox's simulated internet. */
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,11 +16,11 @@ import { sandbox } from '../system/person.ts';
 const PORTS = { acme: 14_000, management: 15_000, provider: 14_443 };
 
 export class Outside {
-  /** By which both are known, PEM. */
+  /** PEM certificate of the CA that signed both servers' TLS certificates. */
   readonly authority: string;
   readonly directory: string;
   readonly issuer: string;
-  /** By which browsers know who has a certificate: asked for once Pebble runs. */
+  /** URL of the root certificate under which Pebble issues certificates. */
   readonly roots: string;
   readonly #servers: readonly NamespaceServer[];
   readonly #remove: () => void;
@@ -41,11 +41,11 @@ export class Outside {
     this.#resolver.setServers([sandbox().addresses.resolver]);
   }
 
-  /** @param folder for their files */
+  /** @param folder directory for the servers' configuration files */
   static async start(folder: string, options: ProviderOptions): Promise<Outside> {
     const { index, nameServerCidr } = sandbox().addresses;
     const namespace = namespacePath(internetName(index));
-    // Any address of that block can be had there, and is reached by machines and by the computer.
+    // Every address of this block is local in that namespace, and reachable from the machines and the host.
     const host = nameServerCidr.replace(/\d+\/24$/, '77');
     const authority = await createSelfSignedCa(authorityProfile('services', 'outside.test'), 10);
     const own = makeRoot(machineConfig('border'));
@@ -95,15 +95,15 @@ export class Outside {
     return outside;
   }
 
-  /** Whoever comes to sign in from now on is of another domain. */
+  /** Makes the provider sign in a user of another email domain from now on. */
   strangersCome(): void {
     this.#servers[1]?.signal('SIGUSR2');
   }
 
-  /** Where a name leads to, as everybody outside is told. */
+  /** Resolves a name through public DNS. */
   async find(name: string): Promise<string> {
     const [address] = await this.#resolver.resolve4(name);
-    if (address === undefined) throw new Error(`"${name}" leads nowhere`);
+    if (address === undefined) throw new Error(`"${name}" has no address`);
     return address;
   }
 

@@ -1,4 +1,4 @@
-/** A zone that one file of tests has for itself, and changes as it likes. It begins with one machine of each role. */
+/** A zone that belongs to one test file, which may change it freely. It starts with one machine of each role. */
 import assert from 'node:assert/strict';
 import { Resolver } from 'node:dns';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, root, run, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
-/** As everybody's computer does it, for each connection: what the resolver remembers included. */
+/** Resolves the name for each connection through the sandbox's caching resolver, as a real client would. */
 export const lookup = (): LookupFunction => {
   const resolver = new Resolver();
   resolver.setServers([...(loadContext('sandbox').dns?.resolvers ?? [])]);
@@ -31,16 +31,16 @@ export const lookup = (): LookupFunction => {
     );
 };
 
-/** Layers that `zone health` does not call healthy, each with its first problem. */
+/** Returns the layers that `zone health` does not report as healthy, each with its first problem. */
 export async function illsOf(zone: string): Promise<string[]> {
   const { code, stdout, stderr } = await run('zone', 'health', zone, '--json');
   const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as { layers?: LayerHealth[] };
-  const ill = layers.filter(({ state }) => state !== 'healthy');
-  assert.equal(code, ill.length === 0 ? 0 : 1);
-  return ill.map(({ layer, problems }) => `${layer}: ${problems[0]}`);
+  const unhealthy = layers.filter(({ state }) => state !== 'healthy');
+  assert.equal(code, unhealthy.length === 0 ? 0 : 1);
+  return unhealthy.map(({ layer, problems }) => `${layer}: ${problems[0]}`);
 }
 
-/** Values of a zone's file by their paths: `border.count`. */
+/** Values of a zone file by dotted path, such as `border.count`. */
 type Changes = Readonly<Record<string, unknown>>;
 
 export class OwnZone {
@@ -61,7 +61,7 @@ export class OwnZone {
     });
   }
 
-  /** Changes its file for good; returns where that lies. */
+  /** Applies changes to the zone file, which later calls keep, and returns its path. */
   file(changes: Changes): string {
     for (const [path, value] of Object.entries(changes))
       this.#document.setIn(path.split('.'), this.#document.createNode(value));
@@ -75,7 +75,7 @@ export class OwnZone {
 
   async create(changes: Changes): Promise<void> {
     await sharedSandbox();
-    // A sandbox that is kept between runs may have it from one that was interrupted.
+    // A reused sandbox may still have the zone from an interrupted run.
     const verb = (await machinesOf(this.name)).size === 0 ? 'create' : 'update';
     await good('zone', verb, this.file(changes), '--yes', '--on-failure', 'keep');
   }
@@ -90,10 +90,10 @@ export class OwnZone {
   }
 
   async machine(name: string): Promise<Machine> {
-    return (await machinesOf(this.name, name)).get(name) ?? assert.fail(`${name} does not run`);
+    return (await machinesOf(this.name, name)).get(name) ?? assert.fail(`${name} is not running`);
   }
 
-  /** The service of the examples. @param more an attribute of it, in one line */
+  /** Applies the example service. @param more an extra attribute of the service, as one line of YAML */
   async serve(instances: number, more = ''): Promise<void> {
     const text = readFileSync(join(root, 'examples/services.yml'), 'utf8')
       .replace('instances: 5', `instances: ${instances}\n  ${more}`)
@@ -132,15 +132,15 @@ export class OwnZone {
     await until(`${this.name} to be healthy`, 300, isHealthy, 5_000);
   }
 
-  /** @returns after how many seconds its watch said so */
+  /** Waits until the status of the zone's watch satisfies `holds`. @returns the seconds that this took */
   async watchSays(what: string, holds: (watched: WatchStatus) => boolean): Promise<number> {
     const [since, client] = [Date.now(), await connectTemporal(loadContext('sandbox'))];
-    const says = async () => {
+    const check = async () => {
       const watched = await readWatch(client, this.name);
       assert.ok(watched && holds(watched), JSON.stringify(watched));
       return true;
     };
-    await until(`the watch to say ${what}`, 600, says, 1_000).finally(() => client.connection.close());
+    await until(`the watch to report ${what}`, 600, check, 1_000).finally(() => client.connection.close());
     return Math.round((Date.now() - since) / 1_000);
   }
 }

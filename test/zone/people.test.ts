@@ -1,4 +1,4 @@
-/** People enter the shared zone: by name, for an hour, through its border. And others try. */
+/** Users access the shared zone through its border with one-hour certificates. Invalid certificates are refused. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
@@ -20,7 +20,7 @@ import { inside, type Machine } from '../system/machines.ts';
 import { json, PERSON, root, run, until } from '../system/person.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
 
-interface Ran {
+interface CommandResult {
   readonly exitCode: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -34,7 +34,7 @@ const { publicKey, privateKey } = generateKeyPairSync('rsa', {
   privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
 });
 
-suite('people', { timeout: 600_000 }, () => {
+suite('user access', { timeout: 600_000 }, () => {
   let machines: ReadonlyMap<string, Machine>;
   let clients: Clients;
   const machine = (name: string): Machine => {
@@ -54,10 +54,10 @@ suite('people', { timeout: 600_000 }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  const ran = async (...args: string[]): Promise<Ran> => {
+  const runZoneCommand = async (...args: string[]): Promise<CommandResult> => {
     const { stdout, stderr } = await run('zone', ...args.toSpliced(2, 0, '--json'));
     assert.ok(stdout !== '', stderr);
-    return JSON.parse(stdout) as Ran;
+    return JSON.parse(stdout) as CommandResult;
   };
   const authorityOf = (profile: string): Promise<KeyPair> => {
     const { bucket } = loadContext('sandbox').store;
@@ -65,21 +65,21 @@ suite('people', { timeout: 600_000 }, () => {
     return loadCaKeyPair(clients, place, AbortSignal.timeout(10_000));
   };
 
-  test('kubectl knows the person through a tunnel that lasts as long as it', async () => {
-    const whoami = await ran('tunnel', ZONE, '--', 'kubectl', 'auth', 'whoami', '-o', 'json');
+  test('kubectl authenticates as the user through a tunnel that lasts as long as the command', async () => {
+    const whoami = await runZoneCommand('tunnel', ZONE, '--', 'kubectl', 'auth', 'whoami', '-o', 'json');
     assert.equal(whoami.exitCode, 0, whoami.stderr);
     const { userInfo } = JSON.parse(whoami.stdout).status;
     assert.deepEqual(
       [userInfo.username, userInfo.groups],
       ['sandbox-admin', ['zonewright:cluster-admin', 'system:authenticated']],
     );
-    const nodes = await ran('tunnel', ZONE, '--', 'kubectl', 'get', 'nodes', '-o', 'name');
+    const nodes = await runZoneCommand('tunnel', ZONE, '--', 'kubectl', 'get', 'nodes', '-o', 'name');
     assert.match(nodes.stdout, new RegExp(`node/${machine('worker-0').id}`));
-    const missing = await ran('tunnel', ZONE, '--', 'kubectl', 'get', 'pod', 'nobody');
+    const missing = await runZoneCommand('tunnel', ZONE, '--', 'kubectl', 'get', 'pod', 'nobody');
     assert.deepEqual([missing.exitCode, /NotFound/.test(missing.stderr)], [1, true]);
   });
 
-  test('a kubeconfig is put beside what is there, for its owner alone; certificates that ended or are of others open nothing', async () => {
+  test('--merge adds to a kubeconfig with mode 0600, and expired or foreign certificates are refused', async () => {
     const file = join(folder, 'kubeconfig');
     const other = { name: 'other', cluster: { server: 'https://other.example.com' } };
     writeFileSync(file, JSON.stringify({ clusters: [other], 'current-context': 'other' }), { mode: 0o644 });
@@ -101,7 +101,7 @@ suite('people', { timeout: 600_000 }, () => {
     });
     const ended = new Promise((resolve) => tunnel.once('exit', resolve));
     const ca = Buffer.from(config.clusters[1].cluster['certificate-authority-data'], 'base64');
-    const asWhom = (cert: string | Buffer, key: string | Buffer): Promise<number | undefined> =>
+    const statusWith = (cert: string | Buffer, key: string | Buffer): Promise<number | undefined> =>
       new Promise((resolve, reject) =>
         get({ host: '127.0.0.1', port, path: '/api/v1/nodes', ca, cert, key, agent: false }, (answer) => {
           answer.resume();
@@ -109,7 +109,11 @@ suite('people', { timeout: 600_000 }, () => {
         }).on('error', reject),
       );
     const pem = (name: string) => Buffer.from(config.users[0].user[`client-${name}-data`], 'base64');
-    await until('the tunnel is open', 60, async () => (await asWhom(pem('certificate'), pem('key'))) === 200);
+    await until(
+      'the tunnel is open',
+      60,
+      async () => (await statusWith(pem('certificate'), pem('key'))) === 200,
+    );
     const kubernetes = await authorityOf('kubernetes');
     const sign = (authority: KeyPair, agoMs: number): string =>
       signPublicKey(requireStrongKey(publicKey, 'mallory'), {
@@ -126,17 +130,21 @@ suite('people', { timeout: 600_000 }, () => {
           lifetimeDays: 1 / 24,
         },
       });
-    assert.equal(await asWhom(sign(kubernetes, 60_000), privateKey), 200, 'what is right opens');
-    assert.equal(await asWhom(sign(kubernetes, HOUR_MS + 60_000), privateKey), 401, 'one that has ended');
+    assert.equal(await statusWith(sign(kubernetes, 60_000), privateKey), 200, 'a valid certificate');
+    assert.equal(
+      await statusWith(sign(kubernetes, HOUR_MS + 60_000), privateKey),
+      401,
+      'an expired certificate',
+    );
     const elsewhere = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: 'zone06' }, 1);
-    assert.equal(await asWhom(sign(elsewhere, 60_000), privateKey), 401, 'one of another zone');
+    assert.equal(await statusWith(sign(elsewhere, 60_000), privateKey), 401, "another zone's certificate");
     tunnel.kill();
     await ended;
-    await assert.rejects(asWhom(pem('certificate'), pem('key')), /ECONNREFUSED/);
+    await assert.rejects(statusWith(pem('certificate'), pem('key')), /ECONNREFUSED/);
   });
 
-  test('a command on a machine has the exit code and the words that it has there; sshd knows who it was', async () => {
-    const there = await ran(
+  test('zone ssh preserves arguments and the exit code, and sshd logs the user', async () => {
+    const result = await runZoneCommand(
       'ssh',
       ZONE,
       'worker-0',
@@ -147,20 +155,20 @@ suite('people', { timeout: 600_000 }, () => {
       '-',
       "it's  me",
     );
-    assert.deepEqual(there, {
+    assert.deepEqual(result, {
       format: 'ran/1',
       exitCode: 7,
       stdout: `${machine('worker-0').id}.worker-0.zone.local\n`,
       stderr: "it's  me\n",
     });
     for (const name of ['border-0', 'director-0'])
-      assert.equal((await ran('ssh', ZONE, name, '--', 'id -u')).stdout, '0\n', name);
+      assert.equal((await runZoneCommand('ssh', ZONE, name, '--', 'id -u')).stdout, '0\n', name);
     const journal = await inside(machine('worker-0'), 'journalctl', '-t', 'sshd', '--no-pager', '-o', 'cat');
     assert.match(
       journal,
       /Accepted publickey for root from \S+ port \d+ ssh2: RSA-CERT \S+ ID sandbox-admin /,
     );
-    const port = await ran(
+    const port = await runZoneCommand(
       'tunnel',
       ZONE,
       '--to',
@@ -175,12 +183,12 @@ suite('people', { timeout: 600_000 }, () => {
     assert.match(port.stdout, /Unauthorized/);
   });
 
-  test('nobody else comes in, and nobody is taken in by another machine', async () => {
+  test('sshd refuses invalid certificates, and ssh refuses a host key from another CA', async () => {
     const { publicIp = '', id } = machine('border-0');
     const [people, hosts] = [await authorityOf('ssh-people'), await authorityOf('ssh-hosts')];
     const stranger = await createSelfSignedCa({ commonName: 'ssh-people-ca', organization: 'zone06' }, 1);
     const sshAs = async (
-      may: string,
+      principal: string,
       authority: KeyPair,
       agoMs: number,
       command: readonly string[],
@@ -188,7 +196,7 @@ suite('people', { timeout: 600_000 }, () => {
       more: readonly string[] = [],
     ) => {
       const from = new Date(Date.now() - agoMs);
-      const contents = { of: 'person', publicKey, keyId: 'mallory', principals: [may], from } as const;
+      const contents = { of: 'person', publicKey, keyId: 'mallory', principals: [principal], from } as const;
       const to = new Date(from.getTime() + HOUR_MS);
       writeFileSync(join(folder, 'key-cert.pub'), signSshCertificate({ ...contents, to }, authority));
       writeFileSync(join(folder, 'known'), `@cert-authority * ${sshPublicKey(known.certificatePem)}\n`);
@@ -202,12 +210,12 @@ suite('people', { timeout: 600_000 }, () => {
       };
       const args = Object.entries(options).flatMap(([name, value]) => ['-o', `${name}=${value}`]);
       const child = spawn('ssh', ['-F', 'none', ...args, ...more, `root@${publicIp}`, ...command]);
-      let said = '';
+      let output = '';
       for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (chunk) => (said += String(chunk)));
+        stream.on('data', (chunk) => (output += String(chunk)));
       child.stdin.end();
       const code = await new Promise((resolve) => child.once('close', resolve));
-      return `${code as number} ${said}`.trim();
+      return `${code as number} ${output}`.trim();
     };
     const minute = 60_000;
     assert.equal(await sshAs('cluster-admin', people, minute, ['echo in']), '0 in');
@@ -227,7 +235,7 @@ suite('people', { timeout: 600_000 }, () => {
       await sshAs('cluster-admin', people, minute, ['echo in'], stranger),
       /^255 .*Host key verification failed/s,
     );
-    // Who may look at the API reaches nothing else.
+    // A user with the view role can reach the API server and nothing else.
     assert.equal(await sshAs('view', people, minute, ['echo in']), '1');
     const etcd = `${machine('director-0').privateIp}:2379`;
     assert.match(await sshAs('view', people, minute, [], hosts, ['-W', etcd]), /administratively prohibited/);

@@ -1,7 +1,7 @@
 /**
- * A zone as it is run in earnest: three directors and two borders from the start. A director leaves its address and its
- * data to the next machine, also when it has died. A worker that loses its power is replaced without anybody being asked,
- * a border that does is done without. Then its manifest is lost, and it is wiped.
+ * A production-like zone with three directors and two borders. A replaced director, running or dead, passes its address
+ * and data on to the new machine. A worker that loses power is replaced automatically, and the zone works without one of
+ * its borders. Finally the manifest is deleted and the zone is wiped.
  */
 import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
@@ -25,14 +25,14 @@ import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone06';
 const NAMES = ['border-0', 'border-1', 'director-0', 'director-1', 'director-2', 'worker-0', 'worker-1'];
-/** What outlives each zone, and what is written of operations. */
-const STAYS =
+/** Resources that outlive a zone, including the records of operations. */
+const OUTLIVES_ZONE =
   /^(delegation-set |kms-key |image |snapshot |s3-prefix [\w-]+\/(operations\/|zones\/|bakes\/|recipes |services ))/;
 
 suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-production-'));
   let machines = new Map<string, Machine>();
-  let there: readonly string[] = [];
+  let atStart: readonly string[] = [];
   const named = (name: string): Machine => machines.get(name) ?? assert.fail(`no ${name}`);
   const show = () =>
     json<{ health: ZoneHealth; problems: readonly string[]; watched: WatchStatus | null }>(
@@ -41,8 +41,8 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
       ZONE,
     );
 
-  /** Gives an operation the same answer to all that it asks, until it is done. */
-  const answered = (operation: string, choice: string): Promise<unknown> =>
+  /** Answers every question of an operation with `choice` until the operation is done. */
+  const answerUntilDone = (operation: string, choice: string): Promise<unknown> =>
     until(
       `${operation} to be done`,
       900,
@@ -56,7 +56,7 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
 
   before(async () => {
     await sharedSandbox();
-    there = await inventory();
+    atStart = await inventory();
     const file = join(folder, 'zone.yaml');
     const text = readFileSync(ZONE_FILE, 'utf8')
       .replace('../../examples', join(import.meta.dirname, '../../examples'))
@@ -76,8 +76,8 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     assert.deepEqual(await show().then(({ health, problems }) => [health, problems]), ['healthy', []]);
     for (const name of ['director-0', 'director-1', 'director-2']) {
       const pki = '/etc/etcd/pki';
-      const who = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/server.crt`, `--key=${pki}/server.key`];
-      const listed = await inside(named(name), 'etcdctl', ...who, 'member', 'list');
+      const tlsFlags = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/server.crt`, `--key=${pki}/server.key`];
+      const listed = await inside(named(name), 'etcdctl', ...tlsFlags, 'member', 'list');
       assert.equal(
         listed
           .trim()
@@ -89,20 +89,20 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     }
   });
 
-  test('all that can bear tags says which version has made it', async () => {
-    const parts = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === ZONE);
-    assert.ok(new Set(parts.map(({ kind }) => kind)).size > 10);
-    const others = parts.filter(({ tags }) => tags['zonewright:version'] !== RELEASE);
+  test('tags every taggable resource with the version that created it', async () => {
+    const resources = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === ZONE);
+    assert.ok(new Set(resources.map(({ kind }) => kind)).size > 10);
+    const others = resources.filter(({ tags }) => tags['zonewright:version'] !== RELEASE);
     assert.deepEqual(others, []);
   });
 
-  /** Which member of an etcd a director is, as its own says. */
+  /** Returns a director's etcd member id, as its local member reports it. */
   const memberOf = async (director: Machine, port: number, certificates: string): Promise<string> => {
     const [ca, own] = [`${certificates}ca.crt`, `${certificates}server`];
-    const who = [`--cacert=${ca}`, `--cert=${own}.crt`, `--key=${own}.key`];
+    const tlsFlags = [`--cacert=${ca}`, `--cert=${own}.crt`, `--key=${own}.key`];
     const ask = [`--endpoints=https://127.0.0.1:${port}`, 'endpoint', 'status', '--write-out=fields'];
-    const said = await inside(director, 'etcdctl', ...who, ...ask);
-    return /"MemberID" : (\w+)/.exec(said)?.[1] ?? assert.fail(said);
+    const output = await inside(director, 'etcdctl', ...tlsFlags, ...ask);
+    return /"MemberID" : (\w+)/.exec(output)?.[1] ?? assert.fail(output);
   };
   const identity = async (name: string): Promise<readonly string[]> => [
     named(name).privateIp,
@@ -111,10 +111,10 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
   ];
 
   for (const [name, state] of [
-    ['director-1', 'at work'],
+    ['director-1', 'running'],
     ['director-2', 'dead'],
   ] as const)
-    test(`another machine takes the place of a director that is ${state}, as the same member of etcd`, async (t) => {
+    test(`replaces a ${state} director with a machine that is the same etcd member`, async (t) => {
       const [old, before] = [named(name).id, await identity(name)];
       if (state === 'dead') await powerCut(named(name));
       const stop = startApiRequests(named('border-0'));
@@ -129,14 +129,14 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
       await until('the zone to be healthy', 60, async () => (await show()).health === 'healthy');
     });
 
-  test('a worker that loses its power is replaced', async () => {
+  test('replaces a worker that loses power', async () => {
     await good('zone', 'watch', ZONE, '--after', '5s');
     await powerCut(named('worker-1'));
     const isReplaced = async () => {
       const now = await machinesOf(ZONE);
       return now.has('worker-2') && (await show()).watched?.done.length === 1;
     };
-    await until('another worker to have its place', 300, isReplaced, 3_000);
+    await until('the worker to be replaced', 300, isReplaced, 3_000);
     const { machines: listed } = await json<{ machines: { machine: string }[] }>('node', 'list', ZONE);
     assert.deepEqual(
       listed.map(({ machine }) => machine).toSorted(),
@@ -146,7 +146,7 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     await good('zone', 'watch', ZONE, '--end');
   });
 
-  test('two directors lose their power, and with them etcd its quorum: the zone is restored', async () => {
+  test('is restored after two directors lose power and etcd loses quorum', async () => {
     const ask = (...args: string[]) => kubectl(named('border-0'), ...args);
     await ask('create', 'configmap', 'before-backup', '--from-literal=word=kept');
     await good('etcd', 'backup', ZONE);
@@ -154,26 +154,26 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     for (const name of ['director-1', 'director-2']) await powerCut(named(name));
     for (const name of ['director-1', 'director-2']) {
       await good('node', 'remove', ZONE, name, '--force', '--yes', '--detach');
-      await answered(`remove-${ZONE}-${name}`, 'terminate');
+      await answerUntilDone(`remove-${ZONE}-${name}`, 'terminate');
     }
     await good('etcd', 'restore', ZONE, 'latest', '--yes', '--detach');
-    await answered(`restore-${ZONE}`, 'restore');
+    await answerUntilDone(`restore-${ZONE}`, 'restore');
     await until('the zone to be healthy', 120, async () => (await show()).health === 'healthy');
     assert.equal(await ask('get', 'configmap', 'before-backup', '-o', 'jsonpath={.data.word}'), 'kept');
     assert.equal(await ask('get', 'configmap', 'after-backup', '--ignore-not-found'), '');
   });
 
-  test('a border that loses its power is done without', async () => {
+  test('keeps working when one border loses power', async () => {
     await powerCut(named('border-0'));
     assert.equal((await kubectl(named('border-1'), 'get', '--raw', '/readyz')).trim(), 'ok');
-    // Until Temporal knows that its worker is gone, that one is still asked now and then.
-    const knows = async () => isDeepStrictEqual((await show()).problems, ['border-0 is stopped']);
-    await until('the zone to say what is wrong, and no more', 120, knows);
+    // Temporal may still dispatch tasks to the dead border's worker for a while.
+    const reportsBorder = async () => isDeepStrictEqual((await show()).problems, ['border-0 is stopped']);
+    await until('the zone to report only the stopped border', 120, reportsBorder);
   });
 
-  test('its manifest is lost: what bears its tags is found, and wiped', async () => {
+  test('is found by its tags and wiped after its manifest is lost', async () => {
     const refused = await run('zone', 'wipe', ZONE, '--yes');
-    assert.match(refused.stderr, /its manifest is there, by which "zonewright zone destroy zone06"/);
+    assert.match(refused.stderr, /it still has a manifest; use "zonewright zone destroy zone06"/);
     const context = loadContext('sandbox');
     const lost = new DeleteObjectCommand({ Bucket: context.store.bucket, Key: manifestKey(ZONE) });
     await withAws(context, (aws) => aws.s3.send(lost));
@@ -181,7 +181,7 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     assert.match((await good('zone', 'wipe', ZONE, '--plan')).stdout, new RegExp(named('border-1').id));
     assert.deepEqual(await inventory(), all);
     await good('zone', 'wipe', ZONE, '--yes');
-    const left = (await inventory()).filter((one) => !there.includes(one) && !STAYS.test(one));
+    const left = (await inventory()).filter((one) => !atStart.includes(one) && !OUTLIVES_ZONE.test(one));
     assert.deepEqual(left, []);
   });
 });

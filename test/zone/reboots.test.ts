@@ -1,4 +1,4 @@
-/** All machines boot again in the middle of each operation of a zone's life that `mishaps` and `zero-loss` leave out. */
+/** Reboots all machines during each operation that `mishaps` and `zero-loss` do not cover. */
 import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -12,7 +12,7 @@ import { reached, send } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 
-suite('all machines boot again', { timeout: 4_800_000 }, () => {
+suite('a zone survives a reboot of all machines', { timeout: 4_800_000 }, () => {
   const zone = new OwnZone(15);
   let client: Client;
   before(async () => {
@@ -25,14 +25,14 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
   const on = (noun: string, verb: string, ...more: string[]) =>
     good(noun, verb, zone.name, ...more, '--on-failure', 'roll-back');
 
-  /** It would be over in a second: the zone's worker stands still until it boots again. */
+  /** Labelling would finish within a second, so the zone's Temporal worker is frozen until the reboot. */
   const label = async () => {
     await send('STOP', await zone.machine('border-0'), 'zonewright-zone-worker');
     await on('node', 'label', 'worker-0', 'example.com/rack=a', '--yes');
   };
 
-  /** Each with the latest event after which it happens, and how many machines run in the end. */
-  const LIFE: readonly (readonly [
+  /** `by` is the latest history event at which the reboot starts. `running` is the final number of machines. */
+  const OPERATIONS: readonly (readonly [
     type: string,
     start: () => Promise<unknown>,
     by: number,
@@ -43,7 +43,7 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
     ['ProveBackup', () => on('etcd', 'backup').then(() => on('etcd', 'prove')), 15, 3],
     ['UpdateZone', () => zone.update({ 'workers.0.count': 2 }), 130, 4],
     ['NodeReplace', () => on('node', 'replace', 'worker-0', '--yes'), 200, 4],
-    // From a backup that knows none of its workers.
+    // The backup predates all of the zone's current workers.
     ['EtcdRestore', () => on('etcd', 'restore', 'latest', '--yes'), 250, 4],
     [
       'PromoteZone',
@@ -60,29 +60,32 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
       const machines = [...(await machinesOf(zone.name)).values()];
       return machines.length >= 3 && machines;
     });
-    // The operation may end some of them meanwhile.
-    const births = () => Promise.all(all.map((one) => bornAt(one).catch(() => undefined)));
-    const [born, since] = [await births(), new Date()];
+    // The operation may terminate some of them in the meantime.
+    const readBootTimes = () => Promise.all(all.map((one) => bornAt(one).catch(() => undefined)));
+    const [bootTimes, since] = [await readBootTimes(), new Date()];
     await Promise.allSettled(all.map((one) => reboot([one])));
-    await until('all to have ended', 300, async () =>
-      (await births()).every((at, n) => !at || at !== born[n]),
+    await until('all machines to shut down', 300, async () =>
+      (await readBootTimes()).every((at, n) => !at || at !== bootTimes[n]),
     );
     await handle.result();
-    assert.ok(((await handle.describe()).closeTime ?? since) > since, 'it had ended before');
+    assert.ok(
+      ((await handle.describe()).closeTime ?? since) > since,
+      'the operation ended before the reboot',
+    );
   }
 
   // The machine counts above assume that UpdateZone has run, and EtcdRestore needs the backup of ProveBackup.
   const required = ['CreateZone', 'ProveBackup', 'UpdateZone', 'DestroyZone'];
-  const others = LIFE.map(([type]) => type).filter((type) => !required.includes(type));
+  const others = OPERATIONS.map(([type]) => type).filter((type) => !required.includes(type));
   const chosen = [...required, ...sample('reboots', others, 1)];
-  for (const [type, start, by, running] of LIFE)
-    test(`in the middle of ${type}`, onlyIfSampled(chosen.includes(type)), async (t) => {
+  for (const [type, start, by, running] of OPERATIONS)
+    test(`during ${type}`, onlyIfSampled(chosen.includes(type)), async (t) => {
       const [event = by] = drawPoints(t.name, 1, 10, by);
       t.diagnostic(`after event ${event}`);
       await Promise.all([rebootAt(type, event), start()]);
       assert.equal((await machinesOf(zone.name)).size, running);
       if (running === 0) return;
       await zone.heals();
-      assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+      assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
     });
 });

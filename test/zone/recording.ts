@@ -1,4 +1,4 @@
-/** What clients and routers see of the service, from the moment it is asked until it is stopped. */
+/** Records a service's request results and its number of registered instances over time. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Load, LoadReport } from '../../sandbox/load/load.ts';
@@ -8,17 +8,17 @@ import { entering, inside, type Machine } from '../system/machines.ts';
 import type { Outage } from '../request-loss.ts';
 import { startLoads } from './web-service.ts';
 
-/** Requests each second, over connections that are kept and over new ones: a busy computer carries them, too. */
+/** Requests per second of each of the two loads (keep-alive and new connections). Low enough for a busy host. */
 export const RATE = 25;
 const HOSTS = '/services/web/hosts/';
 const SAMPLE_MS = 250;
-/** Runs a command that ends with its standard input, so that none outlives the test. */
+/** Runs a command until standard input closes, so that it cannot outlive the test. */
 const UNTIL_CLOSED = '"$@" & cat >/dev/null; kill $!';
 
 export interface Sample {
-  /** Milliseconds since the beginning, as all below. */
+  /** Milliseconds since the recording started. */
   readonly atMs: number;
-  /** Instances that routers are told of. */
+  /** Number of registered instances. */
   readonly announced: number;
   readonly succeeded: number;
   readonly failed: number;
@@ -27,7 +27,7 @@ export interface Sample {
 export interface Recorded {
   readonly report: LoadReport;
   readonly samples: readonly Sample[];
-  /** When something was done to the zone. */
+  /** Times at which faults were injected, in milliseconds since the recording started. */
   readonly marks: readonly number[];
   /** Absent when no request may fail. */
   readonly outage: Outage | undefined;
@@ -60,8 +60,8 @@ export class Recording {
   static async start(border: Machine): Promise<Recording> {
     const access = (await discoveryAccess(border)) ?? [];
     const keys = ['get', '--prefix', '--keys-only', HOSTS];
-    const there = await inside(border, 'env', 'ETCDCTL_API=3', 'etcdctl', ...access, ...keys);
-    return new Recording(border, access, there.split('\n').filter(Boolean));
+    const registered = await inside(border, 'env', 'ETCDCTL_API=3', 'etcdctl', ...access, ...keys);
+    return new Recording(border, access, registered.split('\n').filter(Boolean));
   }
 
   mark(): void {
@@ -82,7 +82,7 @@ export class Recording {
     clearInterval(this.#timer);
     this.#sample();
     this.#watch.stdin?.end();
-    // Both were at work all the time.
+    // The two loads ran concurrently, so their durations must not be added.
     const report = { ...mergeLoadReports(reports)!, seconds: this.#now() / 1_000 };
     return { report, samples: this.#samples, marks: this.#marks, outage: this.#outage };
   }

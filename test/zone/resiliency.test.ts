@@ -1,6 +1,6 @@
 /**
- * Promenade's resiliency gate: a zone grows from its first director, loses machines in every way, and serves meanwhile. In each
- * part the processes that carry out operations are killed once.
+ * Modelled on Promenade's resiliency gate: a zone grows from one director, loses machines in several ways, and keeps
+ * serving. The Temporal workers are killed once in each scenario.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -23,18 +23,18 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   const running = async () => [...(await machinesOf(zone.name)).keys()].toSorted().join(' ');
   const ALL = 'border-0 director-0 director-1 director-2 worker-0 worker-1 worker-2';
 
-  /** Kills the workers once an operation is at work. */
+  /** Kills the Temporal workers once an operation is running. */
   const killedDuring = async <T>(operation: string, work: Promise<T>): Promise<T> => {
     const kill = async () => {
-      const isThere = async () => (await good('op', 'list', '--json')).stdout.includes(`"${operation}"`);
-      await until(`${operation} to begin`, 600, isThere, 4_000);
+      const isRunning = async () => (await good('op', 'list', '--json')).stdout.includes(`"${operation}"`);
+      await until(`${operation} to begin`, 600, isRunning, 4_000);
       await sleep(2_000);
       await killOwn('workers');
     };
     return (await Promise.all([work, kill()]))[0];
   };
-  /** Not one request of people is lost while `body` runs. */
-  const serving = async (t: TestContext, body: () => Promise<unknown>) => {
+  /** Runs `body` while the service is under load, and fails if a request does. */
+  const withoutLoss = async (t: TestContext, body: () => Promise<unknown>) => {
     const load = zone.load();
     await body().finally(() => load.stop());
     const report = load.report();
@@ -43,7 +43,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   };
   const replaced = (count: number) =>
     zone.watchSays(
-      `that it has replaced ${count}`,
+      `${count} replacements`,
       ({ done, failed }) => done.length === count && Object.keys(failed).length === 0,
     );
 
@@ -70,7 +70,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     await zone.heals();
   });
 
-  test('its network ACL holds, and a machine without pods gets none', async () => {
+  test('enforces its network ACL, and schedules no pods on a "pods: false" worker', async () => {
     const border = await zone.machine('border-0');
     const socket = connect({ host: border.publicIp, port: 22 });
     await assert.rejects(once(socket, 'connect', { signal: AbortSignal.timeout(3_000) }), {
@@ -93,13 +93,13 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     const join = run('node', 'join', zone.name, '--pool', '0', '--yes', '--on-failure', 'roll-back');
     assert.match((await killedDuring(`join-${zone.name}-worker-3`, join)).stderr, /everything was undone/);
     assert.equal(await running(), ALL);
-    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
   });
 
-  test('a director loses its power: API and service answer, and the watch replaces it', (t) =>
-    serving(t, async () => {
+  test('when a director loses power, the API and the service respond, and the watch replaces it', (t) =>
+    withoutLoss(t, async () => {
       await powerCut(await zone.machine('director-1'));
-      const noticed = await zone.watchSays('that it is off', ({ off }) =>
+      const noticed = await zone.watchSays('the stopped director', ({ off }) =>
         off.some(({ state }) => state.startsWith('stop')),
       );
       t.diagnostic(`noticed after ${noticed} s`);
@@ -108,7 +108,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       await zone.heals();
     }));
 
-  test('a kubelet stands still: it is reported, and replaced by the word of two witnesses', async (t) => {
+  test('a node with a hung kubelet is reported, and replaced once two checks agree', async (t) => {
     await inside(
       await zone.machine('worker-2'),
       'systemctl',
@@ -117,18 +117,18 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       '--kill-whom=main',
       'kubelet',
     );
-    const reported = await zone.watchSays('that it is silent', ({ off }) =>
+    const reported = await zone.watchSays('the unresponsive worker', ({ off }) =>
       off.some(({ machine }) => machine === 'worker-2'),
     );
     t.diagnostic(`reported after ${reported} s`);
-    assert.match((await illsOf(zone.name)).join('\n'), /^kubelets: worker-2: no answer/m);
+    assert.match((await illsOf(zone.name)).join('\n'), /^kubelets: worker-2: no response/m);
     await killedDuring(`replace-${zone.name}-worker-2`, replaced(2));
     assert.equal(await running(), ALL.replace('worker-2', 'worker-3'));
     await zone.heals();
   });
 
   test(
-    'an availability zone is cut off: nothing is replaced, and people are asked',
+    'when an availability zone is cut off, the watch asks instead of replacing machines',
     ifSampled('partition'),
     async (t) => {
       const ids = await Promise.all(
@@ -136,7 +136,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       );
       await front().links(ids, false);
       t.after(() => front().links(ids, true));
-      await zone.watchSays('what is wrong', ({ because = '' }) => because.includes('one availability zone'));
+      await zone.watchSays('the partition', ({ because = '' }) => because.includes('one availability zone'));
       await zone.watchSays('that EC2 agrees', ({ off }) =>
         off.every((one) => one.witnesses?.includes('EC2')),
       );
@@ -144,43 +144,47 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       const asks = async () => {
         const id =
           /"(replace-[\w-]+)"/.exec((await good('op', 'list', '--json')).stdout)?.[1] ??
-          assert.fail('nobody asks');
+          assert.fail('no replacement is waiting for approval');
         const { question } = (await json<{ explanation: Explanation }>('op', 'explain', id)).explanation;
         assert.match(question?.text ?? '', /although all 2 machines of one availability zone are off/);
         return id;
       };
       await good('op', 'reject', await until('a question', 400, asks, 5_000));
-      await serving(t, () => sleep(5_000));
+      await withoutLoss(t, () => sleep(5_000));
       await front().links(ids, true);
       await zone.watchSays('that all are back', ({ off, done }) => off.length === 0 && done.length === 2);
       await zone.heals();
     },
   );
 
-  test('the first director is removed, and a worker joins for it', ifSampled('first director'), (t) =>
-    serving(t, async () => {
-      await killedDuring(
-        `remove-${zone.name}-director-0`,
-        good('node', 'remove', zone.name, 'director-0', '--yes'),
-      );
-      await killedDuring(
-        `join-${zone.name}-worker-2`,
-        good('node', 'join', zone.name, '--pool', '0', '--yes'),
-      );
-      await zone.heals();
-    }),
+  test(
+    'the first director is removed and a worker joins, without a failed request',
+    ifSampled('first director'),
+    (t) =>
+      withoutLoss(t, async () => {
+        await killedDuring(
+          `remove-${zone.name}-director-0`,
+          good('node', 'remove', zone.name, 'director-0', '--yes'),
+        );
+        await killedDuring(
+          `join-${zone.name}-worker-2`,
+          good('node', 'join', zone.name, '--pool', '0', '--yes'),
+        );
+        await zone.heals();
+      }),
   );
 
-  test('all machines boot again at once', ifSampled('reboot'), async (t) => {
+  test('the zone recovers when all machines reboot at once', ifSampled('reboot'), async (t) => {
     await good('zone', 'watch', zone.name, '--after', '10m');
     const machines = [...(await machinesOf(zone.name)).values()];
-    const born = await Promise.all(machines.map(bornAt));
+    const bootTimes = await Promise.all(machines.map(bornAt));
     await Promise.all([reboot(machines), killOwn('workers')]);
-    const areNew = async () => (await Promise.all(machines.map(bornAt))).every((at, n) => at !== born[n]);
+    const areNew = async () =>
+      (await Promise.all(machines.map(bornAt))).every((at, n) => at !== bootTimes[n]);
     await until('all to have booted', 300, areNew, 2_000);
     await zone.heals();
     const { publicIp } = await zone.machine('border-0');
     await until('the service to answer', 120, async () => (await fetch(`http://${publicIp}/web`)).ok);
-    await serving(t, () => sleep(5_000));
+    await withoutLoss(t, () => sleep(5_000));
   });
 });

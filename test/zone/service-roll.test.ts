@@ -1,6 +1,6 @@
 /**
- * Rolls on real machines under a load through the border's Elastic IP, half of it over connections that are kept. The
- * service answers in 100 ms and dies at once when it is told to end; nothing is asked twice. No request may fail.
+ * Rolls a service on sandbox machines under load through the border's Elastic IP, half of it over keep-alive connections.
+ * The service responds in 100 ms and exits at once on SIGTERM. No request is retried, and none may fail.
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -29,12 +29,12 @@ import {
 
 const MAX_EVENTS = 2_000;
 
-const ill = () =>
+const unhealthyVersion = () =>
   fileOf('ill', (text) => text.replace('response.end(body)', 'response.writeHead(503).end()'));
 const change = (verb: string, ...more: string[]) =>
   good('service', verb, ZONE, 'web', ...more, '--yes', '--soak', '1s');
 
-/** A service that is well as long as the workers have a file with the name of its version. */
+/** A service that is healthy as long as the worker nodes have a file named after its version. */
 const frail = (version: string) =>
   fileOf(`frail-${version}`, () =>
     JSON.stringify({
@@ -67,7 +67,7 @@ async function deadService(): Promise<void> {
   await good('service', 'apply', frail('v1'), '--zone', ZONE, '--only', 'frail', '--yes', '--soak', '1s');
   await onWorkers('rm v1');
   const isFrozen = async () =>
-    (await run('zone', 'health', ZONE)).stdout.includes('all presence of "frail" is lost');
+    (await run('zone', 'health', ZONE)).stdout.includes('all registrations of "frail" are lost');
   await until('routers to keep its last instance', 120, isFrozen, 2_000);
   const never = await rollTo('v2', '--give-up', '8s', '--on-failure', 'roll-back');
   assert.match(never.stderr, /everything was undone/);
@@ -82,20 +82,20 @@ async function deadService(): Promise<void> {
   await good('service', 'rm', ZONE, 'frail', '--yes', '--wait', '3m');
 }
 
-/** What happens to a roll; each leaves five instances that serve. */
+/** Disturbed rolls. Each leaves five serving instances. */
 const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
-  'the worker process is killed while it withdraws': async () => {
+  'a roll completes if the Temporal worker is killed while it deregisters instances': async () => {
     assert.equal((await roll(versionFile('v3'), '--detach')).code, 0);
     await untilBegan('withdraw');
     await killOwn('workers');
     assert.match((await follow()).stdout, /"state": "done"/);
   },
-  'a version that never gets well is taken back': async () => {
-    const { code, stderr } = await roll(ill(), '--give-up', '8s', '--on-failure', 'roll-back');
+  'a version that never becomes healthy is rolled back': async () => {
+    const { code, stderr } = await roll(unhealthyVersion(), '--give-up', '8s', '--on-failure', 'roll-back');
     assert.equal(code, 1, stderr);
     assert.match(stderr, /waiting for 5 of 5 instances to run.*everything was undone/);
   },
-  'an image that nobody has is named, and taken back': async () => {
+  'a missing image is reported, and the roll is rolled back': async () => {
     const { code, stderr } = await roll(
       versionFile('v1'),
       '--image',
@@ -104,10 +104,10 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
       'roll-back',
     );
     assert.equal(code, 1, stderr);
-    assert.match(stderr, /web@\d+ cannot run: image "[^"]+" cannot be had: \S/);
+    assert.match(stderr, /web@\d+ cannot run: image "[^"]+" cannot be pulled: \S/);
   },
-  'a second one takes back one that gets nowhere, and a third waits for it': async () => {
-    assert.equal((await roll(ill(), '--detach')).code, 0);
+  'a second roll supersedes a stuck one, and a third queues behind it': async () => {
+    assert.equal((await roll(unhealthyVersion(), '--detach')).code, 0);
     await untilBegan('start');
     assert.equal((await roll(versionFile('v7'))).code, 3, 'refused without an option');
     assert.equal((await roll(versionFile('v7'), '--supersede', '--soak', '15s', '--detach')).code, 0);
@@ -116,11 +116,10 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(third.code, 0, third.stderr);
     assert.match((await good('service', 'history', ZONE, 'web')).stdout, /web v7[^]*web v8/);
   },
-  'beside it a service has died: it is rolled, taken back before and after it serves, and removed':
-    deadService,
-  'it is aborted while it withdraws': () => aborted('withdraw', versionFile('v4')),
-  'it is aborted while it stops old ones': () => aborted('stop', versionFile('v5')),
-  'it is aborted once old ones have stopped': () => aborted('watch', versionFile('v6')),
+  'another service without healthy instances can be rolled, rolled back and removed': deadService,
+  'a roll is aborted while it deregisters old instances': () => aborted('withdraw', versionFile('v4')),
+  'a roll is aborted while it stops old instances': () => aborted('stop', versionFile('v5')),
+  'a roll is aborted after old instances have stopped': () => aborted('watch', versionFile('v6')),
 };
 
 suite('rolls under load', { timeout: 1_200_000 }, () => {
@@ -139,11 +138,11 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     const answer = await fetch(`http://${border.publicIp}/web`, { headers: { host: 'any.example.com' } });
     assert.match(await answer.text(), /^web v1 web-g\d+-\d+$/m);
     const again = await good('service', 'apply', versionFile('v1'), '--zone', ZONE, '--yes');
-    assert.match(again.stdout, /as they are: web/);
+    assert.match(again.stdout, /unchanged: web/);
     loads.push(...startLoads(border));
   });
 
-  test('what cannot be rolled is refused before anything changes', async () => {
+  test('an invalid roll is refused before anything changes', async () => {
     const before = await services();
     for (const [args, code, message] of [
       [['web', '--file', versionFile('v1')], 3, /5 instances of version .* run already/],
@@ -162,7 +161,7 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     assert.deepEqual(await services(), before);
   });
 
-  test('v1 → v2: five new ones, numbered on', async () => {
+  test('a roll from v1 to v2 completes with a short history', async () => {
     await good('service', 'roll', ZONE, 'web', '--file', versionFile('v2'), '--yes', '--soak', '2s');
     const client = await connectTemporal(loadContext('sandbox'));
     const { historyLength } = await client.workflow.getHandle(ROLL).describe();
@@ -170,16 +169,16 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     assert.ok(historyLength < MAX_EVENTS, `${historyLength} events`);
   });
 
-  test('scaled, restarted and rolled back, it is what its history says', async () => {
+  test('scale, restart and rollback number the instances and record revisions correctly', async () => {
     const numbers = async () => {
       const [, first = '', last = first] = /^web@(\d+)(?:…(\d+))?$/.exec(await instances()) ?? [];
       return [Number(first), Number(last)] as const;
     };
     const [first] = await numbers();
     await change('scale', '3');
-    assert.deepEqual(await numbers(), [first, first + 2], 'the highest numbers go');
+    assert.deepEqual(await numbers(), [first, first + 2], 'the highest numbers are removed');
     await change('restart');
-    assert.deepEqual(await numbers(), [first + 3, first + 5], 'all are new, and numbered on');
+    assert.deepEqual(await numbers(), [first + 3, first + 5], 'all instances are new, with the next numbers');
     await change('rollback');
     assert.deepEqual(await numbers(), [first + 3, first + 7], 'two more join them');
     const { revisions } = await json<{ revisions: { revision: number; spec: { num_instances: number } }[] }>(
@@ -189,14 +188,14 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
       'web',
     );
     const counts = revisions.map(({ spec }) => spec.num_instances);
-    assert.deepEqual(counts.slice(-3), [5, 3, 5], 'a restart is no revision');
+    assert.deepEqual(counts.slice(-3), [5, 3, 5], 'a restart adds no revision');
     const unknown = await run('service', 'rollback', ZONE, 'web', '--to', '99', '--yes');
     assert.match(unknown.stderr, /there is no revision 99/);
   });
 
-  test('a roll that gets nowhere holds its service, and no other', async () => {
+  test('a stuck roll locks only its own service', async () => {
     const before = await instances();
-    assert.equal((await roll(ill(), '--detach')).code, 0);
+    assert.equal((await roll(unhealthyVersion(), '--detach')).code, 0);
     await untilBegan('start');
     const api = fileOf('api', (text) =>
       text
@@ -228,7 +227,7 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
   const chosen = isExhaustive ? names : names.filter((name) => name === sampled('service roll', names));
   for (const name of chosen) test(name, VARIANTS[name]);
 
-  test('no request failed, all the while', async (t) => {
+  test('no request failed during any of these tests', async (t) => {
     const reports = await Promise.all(loads.splice(0).map((load) => load.stop()));
     assert.equal(reports.length, 2);
     for (const report of reports) {

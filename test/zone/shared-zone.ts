@@ -1,4 +1,4 @@
-/** One zone for all tests of this folder, each of which leaves it as it found it: a border, a director, two workers. */
+/** The zone that this folder's tests share: one border, one director, two workers. Each test leaves it as it found it. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { isAlive } from '../../sandbox/processes.ts';
@@ -10,14 +10,14 @@ export const ZONE_FILE = join(import.meta.dirname, 'zone.yaml');
 export const ZONE = 'zone05';
 export const DOMAIN = `${ZONE}.dev.zonewright.test`;
 
-/** Brings the sandbox up where it is not. */
+/** Starts the sandbox unless it is running. */
 export async function sharedSandbox(): Promise<void> {
-  // Tests of the harness end the sandbox's own worker.
+  // Tests that use the operations harness stop the sandbox's own Temporal worker.
   const served = readState()?.processes.some((one) => one.name === 'workers' && isAlive(one));
   if (served !== true) await good('sandbox', 'up');
 }
 
-/** The same for the zone; returns its running machines by their names. */
+/** Creates the shared zone unless it exists, and returns its running machines by name. */
 export async function sharedZone(): Promise<Map<string, Machine>> {
   await sharedSandbox();
   const { zones } = await json<{ zones: { zone: string; state: string }[] }>('zone', 'list');

@@ -1,6 +1,6 @@
 /**
- * A zone takes the place of another while people use its service by the environment's public name: none of their requests
- * is lost, neither when the upgrade is aborted nor when the old zone is gone.
+ * Replaces a zone with a new one while its service is under load at the environment's public name. No request may fail,
+ * whether the upgrade is aborted or the old zone is destroyed.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,9 +17,9 @@ import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const [OLD, NEW] = ['zone07', 'zone08'];
 const UPGRADE = `upgrade-${OLD}`;
-const URL_ = 'http://web.dev.zonewright.test/';
+const SERVICE_URL = 'http://web.dev.zonewright.test/';
 
-suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
+suite('a zone upgrade', { timeout: 2_400_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-upgrade-'));
   const files = { [OLD]: join(folder, 'old.yaml'), [NEW]: join(folder, 'new.yaml') };
   let border: Machine;
@@ -35,10 +35,10 @@ suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
       zones.filter(({ zone }) => zone in files).map(({ zone, state, promoted }) => [zone, promoted || state]),
     );
   };
-  /** Until it says something; by then everything before that is done. */
-  const untilItSays = (what: RegExp) =>
+  /** Waits until the upgrade's headline matches, which means that all earlier steps are done. */
+  const waitForHeadline = (what: RegExp) =>
     until(
-      `${UPGRADE} to say ${String(what)}`,
+      `${UPGRADE} to report ${String(what)}`,
       1_200,
       async () => {
         const { explanation } = await json<{ explanation: Explanation }>('op', 'explain', UPGRADE);
@@ -47,7 +47,7 @@ suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
       },
       2_000,
     );
-  const nothingIsLost = () => {
+  const assertNoLoss = () => {
     const { sent, failed, errors } = load.report();
     assert.ok(sent > 100, `${sent} requests`);
     assert.deepEqual([failed, errors], [0, {}]);
@@ -73,14 +73,14 @@ suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
     await good('service', 'apply', services, '--zone', OLD, '--yes', '--soak', '1s');
     await good('zone', 'promote', OLD, '--yes');
     border = (await machinesOf(OLD)).get('border-0') ?? assert.fail('no border');
-    load = startLoad({ url: URL_, rate: 10, keepAlive: false, lookup: lookup() });
+    load = startLoad({ url: SERVICE_URL, rate: 10, keepAlive: false, lookup: lookup() });
   });
   after(async () => {
     await load?.stop();
     rmSync(folder, { recursive: true });
   });
 
-  test('one with a volume that nobody has declared recreatable is not replaced', async () => {
+  test('refuses a zone with a volume that is not annotated as recreatable', async () => {
     const volume = {
       apiVersion: 'v1',
       kind: 'PersistentVolume',
@@ -95,33 +95,33 @@ suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
     await inside(border, 'sh', '-c', `echo '${JSON.stringify(volume)}' | ${apply}`);
     const refused = await upgrade('--plan');
     assert.notEqual(refused.code, 0);
-    assert.match(refused.stderr, /what is on its volumes would be lost: ledger/);
+    assert.match(refused.stderr, /the data on its volumes would be lost: ledger/);
     await kubectl(border, 'annotate', 'pv', 'ledger', 'zonewright.dev/recreatable=true');
   });
 
-  test('aborted once the new one serves, everything is as it was', async () => {
+  test('is undone completely if it is aborted after the new zone serves', async () => {
     assert.equal((await upgrade('--yes', '--soak', '1h', '--detach')).code, 0);
-    await untilItSays(/zone08 to be healthy until/);
+    await waitForHeadline(/zone08 to be healthy until/);
     assert.deepEqual(await states(), { [OLD]: 'active', [NEW]: true });
     await good('op', 'abort', UPGRADE, '--yes');
     assert.match((await run('op', 'show', UPGRADE, '--follow', '--json')).stdout, /everything was undone/);
     assert.deepEqual(await states(), { [OLD]: true });
-    nothingIsLost();
+    assertNoLoss();
   });
 
-  test('it goes once somebody agrees, whatever becomes of the workers meanwhile', async () => {
+  test('survives killed Temporal workers, and destroys the old zone after approval', async () => {
     assert.equal((await upgrade('--yes', '--detach')).code, 0);
-    await untilItSays(/create-zone08 to create zone08/);
+    await waitForHeadline(/create-zone08 to create zone08/);
     await terminateProcesses(
       sandbox().processes.filter(({ name }) => name === 'workers'),
       0,
     );
     await good('sandbox', 'up');
-    await untilItSays(/Destroy zone07\?/);
+    await waitForHeadline(/Destroy zone07\?/);
     await good('op', 'approve', UPGRADE);
     assert.match((await run('op', 'show', UPGRADE, '--follow', '--json')).stdout, /"state": "done"/);
     assert.deepEqual(await states(), { [NEW]: true });
-    nothingIsLost();
+    assertNoLoss();
     await load.stop();
     await good('zone', 'promote', NEW, '--withdraw', '--yes');
     await good('zone', 'destroy', NEW, '--yes');

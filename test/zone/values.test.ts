@@ -19,7 +19,7 @@ const TEXTS = [
 const SECRET = '\uFEFF$$ $(V0) %i "\\" \0 é\r\n\n';
 const FOLDER = '/tmp/a $$ %i "é"';
 
-/** Each container copies what it was started with to a folder that both share. `$$` is the shell's process id. */
+/** Each container copies its arguments and environment to a shared folder. `$$` is the shell's process id. */
 const copy = (name: string): string =>
   `cat /proc/$$/cmdline > /dev/shm/${name}.args; cat /proc/$$/environ > /dev/shm/${name}.env; trap exit TERM`;
 const SERVE = `${copy('list')}; cat /run/secrets/awkward > /dev/shm/secret; cat /proc/mounts > /dev/shm/mounts; httpd -f -p 8080 -h /dev/shm & wait`;
@@ -83,23 +83,23 @@ suite('values of services', { timeout: 1_800_000 }, () => {
   }
   const entries = async (name: string): Promise<string[]> => (await served(name)).split('\0').slice(0, -1);
 
-  test('arguments from a list and from a line', async () => {
+  test('arguments arrive unchanged, from a list and from a command line', async () => {
     assert.deepEqual((await entries('list.args')).slice(2), [SERVE, ...TEXTS]);
     assert.deepEqual((await entries('line.args')).slice(2), [WAIT, '--match', '^\\d+\\.log$', "Bob's shop"]);
   });
 
-  test('variables', async () => {
-    const seen = (await entries('list.env')).filter((entry) => /^(UMASK|V\d)=/.test(entry)).toSorted();
-    assert.deepEqual(seen, ['UMASK=0022', ...TEXTS.map((text, index) => `V${index}=${text}`)]);
+  test('environment variables arrive unchanged', async () => {
+    const variables = (await entries('list.env')).filter((entry) => /^(UMASK|V\d)=/.test(entry)).toSorted();
+    assert.deepEqual(variables, ['UMASK=0022', ...TEXTS.map((text, index) => `V${index}=${text}`)]);
   });
 
-  test('a read-only mount', async () => {
+  test('a path with special characters is mounted read-only', async () => {
     const mounts = (await served('mounts')).split('\n').map((line) => line.split(' '));
     const [, , , options] = mounts.find(([, path]) => path?.replaceAll('\\040', ' ') === FOLDER) ?? [];
     assert.match(options ?? 'not mounted', /^ro\b/);
   });
 
-  test('a secret, in a container and in a unit', async () => {
+  test('a secret arrives unchanged in a container and in a unit', async () => {
     assert.equal(await served('secret'), SECRET);
     const unit = "$(systemctl show --property MainPID --value 'hello@*')";
     const read = `nsenter --mount --target ${unit} base64 /run/secrets/awkward`;

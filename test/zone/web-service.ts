@@ -1,4 +1,4 @@
-/** The service of `examples/services.yml` on the shared zone: its versions, and how it is rolled. */
+/** Helpers that roll the service of `examples/services.yml` on the shared zone. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,13 +13,13 @@ import { good, json, root, run, sandbox, until } from '../system/person.ts';
 import { DOMAIN, ZONE } from './shared-zone.ts';
 
 export const ROLL = `roll-${ZONE}-web`;
-/** Requests each second, over connections that are kept and over new ones. */
+/** Requests per second of each of the two loads (keep-alive and new connections). */
 export const RATE = 110;
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-services-'));
 const example = readFileSync(join(root, 'examples/services.yml'), 'utf8');
 
-/** The example, changed; returns where it lies. */
+/** Writes a modified copy of the example and returns its path. */
 export function fileOf(name: string, change: (text: string) => string): string {
   const path = join(folder, `${name}.yml`);
   writeFileSync(path, change(example));
@@ -28,10 +28,10 @@ export function fileOf(name: string, change: (text: string) => string): string {
 export const versionFile = (version: string): string =>
   fileOf(version, (text) => text.replace('web v1', `web ${version}`));
 
-/** What runs of the zone's services. */
+/** Lists the zone's running services. */
 export const services = () =>
   json<{ services: { service: string; instances: string; version: string }[] }>('service', 'list', ZONE);
-/** `web@6…10` */
+/** Returns the range of running instances, such as `web@6…10`. */
 export const instances = async (): Promise<string> =>
   (await services()).services.find(({ service }) => service === 'web')?.instances ?? '';
 
@@ -39,15 +39,15 @@ export const roll = (file: string, ...more: string[]) =>
   run('service', 'roll', ZONE, 'web', '--file', file, '--yes', '--soak', '2s', ...more);
 export const follow = () => run('op', 'show', ROLL, '--follow', '--json');
 
-/** Asks the operation itself: some steps are over before a command has begun. */
+/** Waits for a step to start. It queries the workflow directly, because some steps end faster than the CLI starts. */
 export async function untilBegan(step: string, id = ROLL): Promise<void> {
   const client = await connectTemporal(loadContext('sandbox'));
   try {
-    const look = async () => {
+    const hasStarted = async () => {
       const { steps } = await client.workflow.getHandle(id).query<Progress>('progress');
       return steps.some((one) => one.step.startsWith(step) && one.state !== 'waiting');
     };
-    await until(`"${step}" to begin`, 120, look, 50);
+    await until(`"${step}" to begin`, 120, hasStarted, 50);
   } finally {
     await client.connection.close();
   }
@@ -64,7 +64,7 @@ export async function rollClosedAt(): Promise<Date> {
   }
 }
 
-/** Rolls and thinks better of it once a step has begun: everything is as it was. */
+/** Starts a roll, aborts it once `step` has started, and checks that the same instances run as before. */
 export async function aborted(step: string, file: string): Promise<void> {
   const before = await instances();
   assert.equal((await roll(file, '--soak', '30s', '--detach')).code, 0);
@@ -83,7 +83,7 @@ export async function killOwn(name: string): Promise<void> {
   await good('sandbox', 'up');
 }
 
-/** Half of the requests over connections that are kept. */
+/** Starts two loads: one over keep-alive connections, one over new connections. */
 export const startLoads = (border: Machine, rate = RATE): readonly Load[] =>
   [true, false].map((keepAlive) =>
     startLoad({ url: `http://${border.publicIp}/`, host: `web.${DOMAIN}`, rate, keepAlive }),

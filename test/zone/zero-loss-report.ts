@@ -1,4 +1,4 @@
-/** The report of the zero-loss test, as a table and a picture: what clients and routers saw of each roll. */
+/** Writes the zero-loss test's report: a table and a picture of the requests and registered instances of each roll. */
 import { writeFileSync } from 'node:fs';
 import {
   truncateToWidth,
@@ -21,19 +21,19 @@ const HEAD = `# Requests during a roll
 A service of five instances was rolled under ${2 * RATE} requests a second, half of them over keep-alive connections.
 No request was retried. Seed: ${seed}.
 
-![Announced instances and requests during each roll](${PICTURE})
+![Registered instances and requests during each roll](${PICTURE})
 
-| while it is rolled | seconds | requests | failed | median ms | 99 % ms | slowest ms |
+| during the roll    | seconds | requests | failed | median ms | 99 % ms | slowest ms |
 | ------------------ | ------- | -------- | ------ | --------- | ------- | ---------- |
 `;
 const [MARGIN, TOP, STRIP, GAP] = [20, 84, 44, 14];
-/** Words, and right of them the time. */
-const [WORDS, TIME] = [380, 620];
-const LEFT = MARGIN + WORDS;
-const WIDTH = LEFT + TIME + MARGIN;
-const [ANSWERED, ANNOUNCED, LOST] = ['#c7d2de', '#3b7ddd', '#c9372c'];
+/** Widths of the label column and of the time axis to its right. */
+const [LABEL_WIDTH, AXIS_WIDTH] = [380, 620];
+const LEFT = MARGIN + LABEL_WIDTH;
+const WIDTH = LEFT + AXIS_WIDTH + MARGIN;
+const [ANSWERED, REGISTERED, LOST] = ['#c7d2de', '#3b7ddd', '#c9372c'];
 
-/** In words. */
+/** Summarizes a recording in one line. */
 export const figuresOf = ({ report: { sent, failed, seconds, latency } }: Recorded): string =>
   `${sent} requests in ${Math.round(seconds)} s, ${failed} failed, slowest ${latency.max} ms`;
 
@@ -47,17 +47,17 @@ export function writeReport(rows: readonly Row[]): void {
   writeFileSync(artifactPath(PICTURE), drawRows(rows));
 }
 
-/** A strip for each roll, all with one scale of time. */
+/** Draws one strip per roll, all on the same time scale. */
 export function drawRows(rows: readonly Row[]): string {
   const longest = Math.max(...rows.map(({ report }) => report.seconds * 1_000));
   const most = Math.max(...rows.flatMap(({ samples }) => samples.map(({ announced }) => announced)));
   const height = TOP + rows.length * (STRIP + GAP) + MARGIN;
-  const at = (ms: number): number => Math.round(LEFT + (TIME * ms) / longest);
-  return svgDocument({ width: WIDTH, height }, 'Announced instances and requests during each roll', [
-    svgText(MARGIN, 34, 16, TEXT_COLOR, 'Rolls while something dies', ' font-weight="bold"'),
-    svgText(MARGIN, 58, 12, ANNOUNCED, `announced instances, ${most} at most`),
+  const at = (ms: number): number => Math.round(LEFT + (AXIS_WIDTH * ms) / longest);
+  return svgDocument({ width: WIDTH, height }, 'Registered instances and requests during each roll', [
+    svgText(MARGIN, 34, 16, TEXT_COLOR, 'Rolls with injected faults', ' font-weight="bold"'),
+    svgText(MARGIN, 58, 12, REGISTERED, `registered instances, ${most} at most`),
     svgText(LEFT, 58, 12, MUTED_COLOR, `answered requests in grey, over ${Math.round(longest / 1_000)} s`),
-    svgText(LEFT + TIME, 58, 12, LOST, 'something dies; failed requests', ' text-anchor="end"'),
+    svgText(LEFT + AXIS_WIDTH, 58, 12, LOST, 'injected fault; failed requests', ' text-anchor="end"'),
     ...rows.map((row, place) => drawRow(row, TOP + place * (STRIP + GAP), at, most)),
   ]);
 }
@@ -80,10 +80,10 @@ function drawRow(row: Row, top: number, at: (ms: number) => number, most: number
   const first = Math.round(bottom - (STRIP * (samples[0]?.announced ?? 0)) / most);
   const end = at(samples.at(-1)?.atMs ?? 0);
   return [
-    svgText(MARGIN, top + 18, 12, TEXT_COLOR, truncateToWidth(name, 12, WORDS - 12)),
-    svgText(MARGIN, top + 36, 11, MUTED_COLOR, truncateToWidth(figuresOf(row), 11, WORDS - 12)),
+    svgText(MARGIN, top + 18, 12, TEXT_COLOR, truncateToWidth(name, 12, LABEL_WIDTH - 12)),
+    svgText(MARGIN, top + 36, 11, MUTED_COLOR, truncateToWidth(figuresOf(row), 11, LABEL_WIDTH - 12)),
     `<path d="M${LEFT} ${bottom}${answered.join('')}L${end} ${bottom}z" fill="${ANSWERED}"/>`,
-    `<path d="M${LEFT} ${first}${steps.join('')}" fill="none" stroke="${ANNOUNCED}" stroke-width="2"/>`,
+    `<path d="M${LEFT} ${first}${steps.join('')}" fill="none" stroke="${REGISTERED}" stroke-width="2"/>`,
     ...marks.map(
       (ms) => `<path d="M${at(ms)} ${top - 4}V${bottom}" stroke="${LOST}" stroke-dasharray="4 3"/>`,
     ),

@@ -28,7 +28,7 @@ import { figuresOf, writeReport, type Row } from './zero-loss-report.ts';
 
 const ROUTER = 'zonewright-haproxy';
 
-type Happens = (recording: Recording) => Promise<unknown>;
+type Scenario = (recording: Recording) => Promise<unknown>;
 
 suite('no request is lost', { timeout: 2_400_000 }, () => {
   let machines: ReadonlyMap<string, Machine>;
@@ -45,56 +45,56 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
   let version = 0;
   const next = () => versionFile(`v${++version}`, false);
   const killed =
-    (unit: string, ...names: string[]): Happens =>
+    (unit: string, ...names: string[]): Scenario =>
     () =>
       Promise.all(names.map((name) => inside(named(name), 'systemctl', 'kill', '-s', 'KILL', unit)));
 
-  /** Its successor takes over all the same. */
+  /** Injects a fault during a roll, and checks that the roll still completes. */
   const survives =
-    (happens: Happens): Happens =>
+    (scenario: Scenario): Scenario =>
     async (recording) => {
       assert.equal((await roll(next(), '--detach')).code, 0);
       await untilBegan('withdraw');
       recording.mark();
       const markedAt = new Date();
-      await happens(recording);
+      await scenario(recording);
       assert.match((await follow()).stdout, /"state": "done"/);
       assert.ok((await rollClosedAt()) > markedAt, 'the roll had ended before it was disturbed');
     };
 
-  /** Tells each instance at its own address; routers keep the last one when all are ill. */
-  const fallIll = async (): Promise<void> => {
+  /** Makes every instance fail its health check. Routers keep the last known instances when all are unhealthy. */
+  const makeUnhealthy = async (): Promise<void> => {
     const addresses = ['-o', 'jsonpath={.items[*].status.podIP}'];
     const pods = ['get', 'pods', '-l', 'zonewright.dev/service=web', ...addresses];
     const found = await kubectl(named('border-0'), ...pods);
     const urls = found.split(' ').map((address) => `http://${address}:8080/fall-ill`);
     const script = `Promise.all(${JSON.stringify(urls)}.map((url) => fetch(url)))`;
     await inside(named('border-0'), '/usr/local/bin/node', '-e', script);
-    await until('all to be ill', 30, async () =>
+    await until('all instances to be unhealthy', 30, async () =>
       (await json<DiscoveryState>('service', 'routes', ZONE)).frozen.includes('web'),
     );
   };
-  const isTakenBack = async (): Promise<void> => {
-    const before_ = await instances();
+  const assertRolledBack = async (): Promise<void> => {
+    const original = await instances();
     const bad = await roll(versionFile('bad', true), '--give-up', '8s', '--on-failure', 'roll-back');
     assert.match(bad.stderr, /everything was undone/);
-    assert.equal(await instances(), before_);
+    assert.equal(await instances(), original);
   };
 
   /** Up to 20 requests may fail between the power cut and the end of the machine, which must come within 60 s. */
-  const losesPower: Happens = async (recording) => {
+  const losesPower: Scenario = async (recording) => {
     const [, [, init]] = entering(named('worker-1'));
     await recording.outage(20, async () => {
       await powerCut(named('worker-1'));
-      // EC2 answers before the power is gone.
-      await until('it to be off', 60, async () => !existsSync(`/proc/${init}`), 20);
+      // StopInstances returns before the machine is off.
+      await until('the machine to be off', 60, async () => !existsSync(`/proc/${init}`), 20);
     });
     // The roll waits for its instances on that machine.
     await sleep(30_000);
     await powerOn(named('worker-1'));
   };
   /** Up to 100 requests, two seconds of the load, may fail between the kill and the restart, which must come within 30 s. */
-  const routerIsKilled: Happens = async (recording) => {
+  const routerIsKilled: Scenario = async (recording) => {
     const property = (name: string) => inside(named('border-0'), 'systemctl', 'show', '-P', name, ROUTER);
     const killedPid = await property('MainPID');
     const isBack = async () =>
@@ -105,38 +105,38 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     });
   };
 
-  const ROWS: Readonly<Record<string, Happens>> = {
-    'nothing else happens': survives(async () => undefined),
+  const ROWS: Readonly<Record<string, Scenario>> = {
+    'the roll is undisturbed': survives(async () => undefined),
     'the presence agents are killed': survives(killed('zonewright-presence', 'worker-0', 'worker-1')),
     'the discovery etcd is killed': survives(killed('etcd-discovery', 'director-0')),
     'the router agent is killed': survives(killed('zonewright-border-agent', 'border-0')),
     'the API server is killed': survives(killed('kube-apiserver', 'director-0')),
-    'the worker process is killed': survives(() => killOwn('workers')),
+    'the central Temporal worker is killed': survives(() => killOwn('workers')),
     'the Temporal server is killed': survives(() => killOwn('temporal')),
-    'good to bad: it is taken back': isTakenBack,
-    'it is aborted while old ones are withdrawn': () => aborted('withdraw', next()),
-    'it is aborted while old ones stop': () => aborted('stop', next()),
-    "the zone's worker is killed": survives(killed('zonewright-zone-worker', 'border-0')),
-    'it is aborted while new ones start': () => aborted('start', next()),
-    'bad to bad: it is taken back': async () => {
-      await fallIll();
-      await isTakenBack();
+    'a broken version is rolled back': assertRolledBack,
+    'the roll is aborted while it deregisters old instances': () => aborted('withdraw', next()),
+    'the roll is aborted while old instances stop': () => aborted('stop', next()),
+    "the zone's Temporal worker is killed": survives(killed('zonewright-zone-worker', 'border-0')),
+    'the roll is aborted while new instances start': () => aborted('start', next()),
+    'a broken version of a broken service is rolled back': async () => {
+      await makeUnhealthy();
+      await assertRolledBack();
     },
-    'bad to good': async (recording) => {
-      await fallIll();
+    'a healthy version replaces a broken one': async (recording) => {
+      await makeUnhealthy();
       await survives(async () => undefined)(recording);
     },
-    'it is aborted while they are announced': () => aborted('announce', next()),
-    'it is aborted once old ones have stopped': () => aborted('watch', next()),
+    'the roll is aborted while it registers new instances': () => aborted('announce', next()),
+    'the roll is aborted after old instances have stopped': () => aborted('watch', next()),
     'the router, HAProxy, is killed': survives(routerIsKilled),
     'a machine with instances loses its power': survives(losesPower),
   };
 
   const chosen = sample('zero loss', Object.keys(ROWS), 3);
-  for (const [name, happens] of Object.entries(ROWS))
+  for (const [name, scenario] of Object.entries(ROWS))
     test(name, onlyIfSampled(chosen.includes(name)), async (t) => {
       const recording = await Recording.start(named('border-0'));
-      const ended = await Promise.allSettled([happens(recording)]);
+      const ended = await Promise.allSettled([scenario(recording)]);
       const recorded = await recording.stop();
       rows.push({ name, ...recorded });
       t.diagnostic(figuresOf(recorded));
@@ -147,7 +147,7 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     });
 });
 
-/** A version whose probes fail from the beginning, or once it is told so; it answers everybody else all the same. */
+/** A version whose health check fails from the start or after a request to `/fall-ill`. Other requests still succeed. */
 const versionFile = (version: string, isIll: boolean): string =>
   fileOf(version, (text) =>
     text

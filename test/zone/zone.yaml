@@ -1,4 +1,4 @@
-# The zone that the tests of this folder share: made by the first that asks, taken down with the sandbox.
+# The zone that this folder's tests share. The first test that needs it creates it, and it is deleted with the sandbox.
 environment:
   name: dev
   domain: dev.zonewright.test
@@ -17,11 +17,11 @@ network:
 border:
   instanceType: t3.small
   publicPorts: [80, 443]
-  sshFrom: [198.18.0.0/15] # where the sandbox's computers are
+  sshFrom: [198.18.0.0/15] # the sandbox host's address range
 director:
   instanceType: t3.medium
 workers:
   - instanceType: t3.medium
     count: 2
 dns:
-  ttlSeconds: 5 # who promotes the zone waits as long
+  ttlSeconds: 5 # "zone promote" waits this long

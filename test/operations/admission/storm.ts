@@ -1,4 +1,4 @@
-/** Operations that only say when they act, and workers for them that can be killed. */
+/** Starts toy operations that only log their mutations, and killable Temporal workers for them. */
 import type { WorkflowHandle } from '@temporalio/client';
 import { bundleWorkflowCode } from '@temporalio/worker';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
@@ -12,8 +12,8 @@ import { KillableWorker } from '../harness/worker.ts';
 const nothing = (): void => undefined;
 const logger = { log: nothing, trace: nothing, debug: nothing, info: nothing, warn: nothing, error: nothing };
 
-/** Those in line and holders are looked at again after 2 seconds and more; no request takes longer than that. */
-const PACE = {
+/** Short timeouts: waiters and holders are rechecked after about 2 seconds, and no request takes longer. */
+const TIMEOUTS = {
   ZONEWRIGHT_POLL_MS: '200',
   ZONEWRIGHT_REQUEST_TIMEOUT_MS: '2000',
   ZONEWRIGHT_LONGEST_REQUEST_MS: '2000',
@@ -22,11 +22,11 @@ const PACE = {
 export interface Act {
   readonly number: number;
   readonly operation: string;
-  /** Worker process. */
+  /** Process id of the Temporal worker. */
   readonly pid: number;
 }
 
-/** Worker processes of operations that write down whenever they act. */
+/** Temporal worker processes that share a log of the toy operations' mutations. */
 export class Stage {
   readonly workers: readonly KillableWorker[];
   readonly #log: string;
@@ -47,7 +47,7 @@ export class Stage {
     );
     writeFileSync(log, '');
     const command = [join(import.meta.dirname, 'worker-process.ts'), code, log];
-    const workers = Array.from({ length: count }, () => new KillableWorker('plain', command, PACE));
+    const workers = Array.from({ length: count }, () => new KillableWorker('plain', command, TIMEOUTS));
     await Promise.all(workers.map((worker) => worker.start()));
     return new Stage(workers, log);
   }
@@ -56,14 +56,14 @@ export class Stage {
     await Promise.all(this.workers.map((worker) => worker.kill()));
   }
 
-  /** In the order in which they happened. */
+  /** Returns the logged mutations in the order in which they happened. */
   acts(): Act[] {
     const lines = readFileSync(this.#log, 'utf8').split('\n');
     return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Act);
   }
 }
 
-/** Starts an operation of the stage. */
+/** Starts a toy operation. */
 export const begin = (
   { temporal, context }: Laboratory,
   zone: string,

@@ -1,4 +1,4 @@
-/** `node worker-process.ts <bundle> <log>`: the product's worker with an activity that shows who is at work. */
+/** `node worker-process.ts <bundle> <log>`: the product's Temporal worker, plus an activity that logs its mutations. */
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
@@ -14,17 +14,17 @@ const context = loadContext();
 const { s3 } = createAwsClients({ ...context.aws, requestTimeoutMs: workerSettings.requestTimeoutMs });
 const readFence = fenceReader(s3, context.store.bucket);
 
-interface Acts {
+interface MutationInput {
   readonly lease: Fence;
   readonly acts: number;
   readonly everyMs: number;
 }
 
-/** After the process stood still its connections are closed: that must not be what ends it. */
-async function untilAnswered(look: () => Promise<void>): Promise<void> {
+/** Retries network errors. The process finds its connections closed after a freeze, which must not end the activity. */
+async function retryNetworkErrors(check: () => Promise<void>): Promise<void> {
   for (;;) {
     try {
-      return await look();
+      return await check();
     } catch (error) {
       if (error instanceof ZonewrightError) throw error;
     }
@@ -32,13 +32,13 @@ async function untilAnswered(look: () => Promise<void>): Promise<void> {
 }
 
 /**
- * Like effects: acts by leave only, whether anybody still waits for it or not. The file tells in which order
- * that was, whoever did it.
+ * Like a resource handler, checks the fence before each mutation and keeps going even if its workflow has ended. The log
+ * file records the order of the mutations across all workers.
  */
-const act = asActivity('act', async ({ lease: fence, acts, everyMs }: Acts) => {
+const toyMutation = asActivity('act', async ({ lease: fence, acts, everyMs }: MutationInput) => {
   const mustHold = createLeaseCheck(readFence, fence);
   for (let n = 0; n < acts; n++) {
-    await untilAnswered(() => mustHold('what the toy does'));
+    await retryNetworkErrors(() => mustHold('run the toy mutation'));
     const { number, operation } = fence;
     appendFileSync(log, `${JSON.stringify({ number, operation, pid: process.pid })}\n`);
     await sleep(everyMs);
@@ -48,7 +48,7 @@ const act = asActivity('act', async ({ lease: fence, acts, everyMs }: Acts) => {
 await runWorkers({
   context,
   hosts: HOSTS,
-  wrap: (activities): AnyActivities => ({ ...activities, 'toy.act': act }),
+  wrap: (activities): AnyActivities => ({ ...activities, 'toy.act': toyMutation }),
   bundle: { codePath },
   takesOver: true,
   options: {

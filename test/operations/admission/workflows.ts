@@ -1,4 +1,4 @@
-/** Operations that do nothing but show that they are alone. */
+/** Toy operations whose mutations are logged, so that a test can check that they never overlap. */
 import { executeChild, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../../domain/operations/definition.ts';
@@ -17,21 +17,21 @@ const input = operationInput.extend({
   everyMs: z.number().int(),
 });
 type Input = z.output<typeof input>;
-/** They have their zone for themselves. */
+/** They lock the whole zone. */
 const row = { ...toyRowOf(input), conflicts: 'zone' as const };
 
-/** Acts so many times, then makes one thing. */
+/** Runs the logged mutations, then creates one resource. */
 export const NodeJoin = (raw: unknown): Promise<number> =>
   runOperation(row, raw, async (operation, given) => {
-    await act(operation, given);
+    await runMutations(operation, given);
     await applyPlan(operation, [document(given)]);
     return operation.fence?.number ?? 0;
   });
 
-/** Acts, and lets children act under its lease. */
+/** Runs the logged mutations, then two child operations under its own lease. */
 export const ApplyServices = (raw: unknown): Promise<number[]> =>
   runOperation(row, raw, async (operation, given) => {
-    await act(operation, given);
+    await runMutations(operation, given);
     const mine = operation.fence?.number ?? 0;
     const theirs = await Promise.all(
       [0, 1].map((n) =>
@@ -44,12 +44,12 @@ export const ApplyServices = (raw: unknown): Promise<number[]> =>
     return [mine, ...theirs];
   });
 
-interface Acting {
+interface ToyOperation {
   readonly mutate: { readonly 'toy.act': (input: unknown, summary: string) => Promise<unknown> };
 }
 
-const act = (operation: Operation, { acts, everyMs }: Input): Promise<unknown> =>
-  (operation as unknown as Acting).mutate['toy.act']({ acts, everyMs }, 'acting');
+const runMutations = (operation: Operation, { acts, everyMs }: Input): Promise<unknown> =>
+  (operation as unknown as ToyOperation).mutate['toy.act']({ acts, everyMs }, 'acting');
 
 const document = ({ zone, bucket }: Input): PlannedStep => ({
   step: 'document',

@@ -1,4 +1,4 @@
-/** Aborts the operations of a row, each at a moment of its own: nothing of it stays, everything is as it was before. */
+/** Aborts each operation of a row at a given point, and reports what it left changed. */
 import type { WorkflowHandle } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { differences, MAY_STAY } from './end-state.ts';
@@ -12,15 +12,15 @@ import { oldDirectorBack, zoneState } from './zone-state.ts';
 export interface Aborted {
   readonly type: string;
   readonly event: number;
-  /** `aborted`; or `done` where it was too late for an abort. */
+  /** `aborted`, or `done` if the abort came too late. */
   readonly outcome: string;
   readonly problems: readonly string[];
 }
 
 /**
- * Runs each step aborted first, then to its end, so that the row comes back to where it began.
+ * Runs each step twice, first aborted and then to completion, so that the row returns the zone to its initial state.
  *
- * @param events after how many events each step is aborted
+ * @param events for each step, the number of history events after which it is aborted
  */
 export function runAborted(
   lab: Laboratory,
@@ -34,9 +34,9 @@ export function runAborted(
     for (const [n, { type, prepare }] of row.steps.entries()) {
       const run = async (during: (handle: WorkflowHandle) => Promise<void>): Promise<Ended> => {
         const start = { type, ...(await prepare(lab, zone, nextRun())) };
-        const ground = await lab.front.inventory();
+        const baseline = await lab.front.inventory();
         const before = await zoneState(lab, zone, start.own);
-        const { ended, endState } = await runPhase(lab, [start], ground, async ([handle]) =>
+        const { ended, endState } = await runPhase(lab, [start], baseline, async ([handle]) =>
           during(handle as WorkflowHandle),
         );
         const [one] = ended as readonly [Ended];
@@ -53,7 +53,7 @@ export function runAborted(
       const first = await run(abortAt(events[n] ?? 0));
       const last = first.record?.outcome === 'aborted' ? await run(nothing) : first;
       if (last.failure !== undefined)
-        throw new Error(`Cannot go on with "${row.name}": ${type} failed: ${last.failure}`);
+        throw new Error(`Cannot continue "${row.name}": ${type} failed: ${last.failure}`);
     }
     return all;
   });
@@ -61,7 +61,7 @@ export function runAborted(
 
 const nothing = (): Promise<void> => Promise.resolve();
 
-/** Asks for the abort once the history has so many events; that it is too late for one is no error. */
+/** Requests an abort once the history has this many events. It is not an error if the abort comes too late. */
 const abortAt =
   (events: number) =>
   async (handle: WorkflowHandle): Promise<void> => {

@@ -1,11 +1,11 @@
-/** Makes every call that changes something fail: before its effect, and after it. */
+/** Builds faults that fail every mutating AWS call, both before and after it takes effect. */
 import { isReadOnlyAction } from '../../../sandbox/aws/proxy/call.ts';
 import type { LoggedCall } from '../../../sandbox/aws/proxy/call-log.ts';
 import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 
 type Effect = FaultInput['effect'];
 
-/** Where the answer is lost is told to nobody: the connection is dropped, or the service says that it failed. */
+/** Ways to fail a call. The caller cannot tell whether the call took effect. */
 export const LOST = {
   dropped: {
     before: { kind: 'timeout-before', holdMs: 300 },
@@ -15,7 +15,7 @@ export const LOST = {
     before: { kind: 'error', code: 'InternalError', status: 500, when: 'before' },
     after: { kind: 'error', code: 'InternalError', status: 500, when: 'after' },
   },
-  /** Longer than a worker waits for an answer. */
+  /** Held for longer than the worker's request timeout. */
   silent: {
     before: { kind: 'timeout-before', holdMs: 8_000 },
     after: { kind: 'timeout-after', holdMs: 8_000 },
@@ -24,13 +24,13 @@ export const LOST = {
 
 export type Lost = keyof typeof LOST;
 
-/** Of three calls of one action the first has no effect, the second one that nobody hears of, the third succeeds. */
+/** Of three calls of an action, the first fails before it takes effect, the second fails after, and the third succeeds. */
 const CYCLE = 3;
-/** An activity of many calls gets on with some each time; more faults would only make it slow. */
+/** An activity with many calls makes some progress in each attempt, so more faults would only slow the test down. */
 const MAX_CYCLES = 2;
 
 /**
- * Faults for every changing call that an undisturbed run made.
+ * Returns faults for every mutating call of an undisturbed run.
  *
  * @param shift how many calls of each action pass before the first that fails
  */

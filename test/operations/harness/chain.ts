@@ -8,7 +8,7 @@ import { problems, runScenario, withWorker, type Mode } from './scenario.ts';
 
 export class Chain {
   readonly lab: Laboratory;
-  /** What an undisturbed run leaves. */
+  /** The phases of an undisturbed run. */
   readonly reference: readonly Phase[];
 
   private constructor(lab: Laboratory, reference: readonly Phase[]) {
@@ -26,7 +26,7 @@ export class Chain {
     return closeLaboratory(this.lab);
   }
 
-  /** Calls to AWS of the nth phase. */
+  /** Returns the AWS calls of one phase of the undisturbed run. */
   callsOf(phase: number): Phase['calls'] {
     return this.reference[phase]?.calls ?? [];
   }
@@ -37,16 +37,16 @@ export class Chain {
     return phases;
   }
 
-  /** Kills all workers after these events of each operation, and says when it did. */
+  /** Runs the scenario, kills all workers after the given events of each operation, and logs each kill. */
   async killed(
-    say: (text: string) => void,
+    log: (text: string) => void,
     pointsOf: (ended: Ended) => readonly number[],
     mode: Mode = {},
   ): Promise<readonly Phase[]> {
     const { disturb, report } = kills(this.lab.temporal, this.reference, pointsOf);
     const phases = await runScenario(this.lab, { ...mode, disturb });
-    const { said, tooFew } = report(phases);
-    for (const line of said) say(line);
+    const { lines, tooFew } = report(phases);
+    for (const line of lines) log(line);
     assert.deepEqual([...problems(this.reference, phases), ...tooFew], []);
     return phases;
   }

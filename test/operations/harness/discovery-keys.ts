@@ -1,15 +1,15 @@
 import { MACHINE_CONFIG_PATH } from '../../../domain/machine-config.ts';
 import { inside, type Machine } from '../../system/machines.ts';
 
-/** `etcdctl` on a machine, with answers to be read by programs. */
+/** The command that runs `etcdctl` with JSON output on a machine. */
 export const ETCDCTL = ['env', 'ETCDCTL_API=3', 'etcdctl', '-w', 'json'] as const;
 
-/** What agents say anew whenever they like. */
+/** Fields that agents may rewrite at any time. */
 const VOLATILE = new Set(['revision', 'drained', 'at', 'uid', 'bootId']);
-/** A revision, whenever something changed; and names and groups, which follow what is there in their own time. */
+/** Keys that are not compared: a change marker, and DNS names and groups, which are updated asynchronously. */
 const NOT_COMPARED = ['/projector/changed', '/skydns/', '/groups/'];
 
-/** Where a zone's discovery etcd is and as whom it is asked, for `etcdctl` on its border; nothing where it has none. */
+/** Returns the `etcdctl` flags for reaching the discovery etcd from a border, or `undefined` if the zone has none. */
 export async function discoveryAccess(border: Machine): Promise<string[] | undefined> {
   const config = JSON.parse(await inside(border, 'cat', MACHINE_CONFIG_PATH)) as {
     cluster: { discovery?: { endpoints: readonly string[] } };
@@ -34,12 +34,12 @@ export async function discoveryKeys(border: Machine): Promise<string[]> {
   return kvs
     .map(({ key, value }) => [decoded(key), decoded(value)] as const)
     .filter(([key]) => !NOT_COMPARED.some((one) => key.startsWith(one)))
-    .map(([key, value]) => `discovery ${key} ${steady(value)}`);
+    .map(([key, value]) => `discovery ${key} ${withoutVolatileFields(value)}`);
 }
 
 const decoded = (base64: string): string => Buffer.from(base64, 'base64').toString();
 
-function steady(text: string): string {
+function withoutVolatileFields(text: string): string {
   try {
     return JSON.stringify(JSON.parse(text, (key, value: unknown) => (VOLATILE.has(key) ? undefined : value)));
   } catch {

@@ -5,7 +5,7 @@ import type { Quotas } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxState } from '../../../sandbox/state.ts';
 import type { HollowInstance } from '../../../sandbox/aws/ec2/hollow.ts';
 
-/** The front's own door: what exists, what was called, and what shall go wrong. */
+/** Client for the control API of the sandbox's AWS API proxy: inventory, call log and fault injection. */
 export class Front {
   readonly #base: string;
 
@@ -26,7 +26,7 @@ export class Front {
     await this.#send('POST', 'faults', faults);
   }
 
-  /** Whether a fault for this action has struck. */
+  /** Returns whether a fault for this action has fired. */
   async struck(action: string): Promise<boolean> {
     const armed = (await this.#get('faults')) as ReturnType<Faults['list']>;
     return armed.some(({ match, struck }) => match.action === action && struck > 0);
@@ -36,17 +36,17 @@ export class Front {
     await this.#send('DELETE', 'faults');
   }
 
-  /** AWS gives the account more of something, or less. */
+  /** Changes the account's quotas. */
   async quotas(changed: Partial<Quotas>): Promise<void> {
     await this.#send('POST', 'quotas', changed);
   }
 
-  /** Pulls the cables of instances, which go on running, or puts them back. */
+  /** Disconnects running instances from the network, or reconnects them. */
   async links(instances: readonly string[], up: boolean): Promise<void> {
     await this.#send('POST', 'links', { instances, up });
   }
 
-  /** Boots plain Debian at an address outside the VPC, behind an interface of it. */
+  /** Boots a plain Debian host at an address outside the VPC, routed through one of the VPC's network interfaces. */
   async bootHost(interfaceId: string, address: string): Promise<void> {
     await this.#send('POST', 'hosts', { interfaceId, address });
   }
@@ -55,7 +55,7 @@ export class Front {
     await this.#send('DELETE', 'hosts');
   }
 
-  /** Instances of this type are hollow from now on. */
+  /** From now on, instances of this type do not boot a machine. */
   async hollow(instanceType: string | undefined): Promise<void> {
     await this.#send('POST', 'hollow', { instanceType });
   }
@@ -71,7 +71,9 @@ export class Front {
   async #get(path: string): Promise<unknown> {
     const response = await fetch(`${this.#base}/${path}`);
     if (!response.ok)
-      throw new Error(`Cannot get "${path}" from the front: ${response.status} ${await response.text()}`);
+      throw new Error(
+        `Cannot get "${path}" from the AWS API proxy: ${response.status} ${await response.text()}`,
+      );
     return response.json();
   }
 

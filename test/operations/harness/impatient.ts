@@ -1,7 +1,7 @@
-/** Interceptor of workflows in tests: that an activity's worker died is noticed sooner than people need it. */
+/** Workflow interceptor that shortens heartbeat timeouts, so that tests detect a dead worker sooner. */
 import type { WorkflowInterceptorsFactory } from '@temporalio/workflow';
 
-/** Above the pauses of a busy computer; activities beat every three seconds. */
+/** Activities heartbeat every three seconds. The rest allows for pauses on a busy host. */
 const HEARTBEAT_TIMEOUT = '5 seconds';
 
 export const interceptors: WorkflowInterceptorsFactory = () => ({

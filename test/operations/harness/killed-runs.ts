@@ -1,4 +1,4 @@
-/** Runs in which all workers are killed at chosen moments, and what is said of them. */
+/** Kills all Temporal workers at chosen points of a run, and reports the kills. */
 import type { Client } from '@temporalio/client';
 import { drawPoints, seed } from '../../sampling.ts';
 import { killAt, type Killed } from './kills.ts';
@@ -6,25 +6,25 @@ import type { Ended, Phase } from './run.ts';
 import type { Mode } from './scenario.ts';
 
 const KILLS = 10;
-/** Several points may be reached at once, the more so on a busy computer. */
+/** Extra kill points, because several may be passed at once, especially on a busy host. */
 const SPARE = 5;
-/** A short operation has no room for so many: its events come several at a time, on a busy computer twice as many. */
-const EVENTS_A_KILL = 24;
+/** Limits the kills expected of a short operation. Events arrive in batches, which are twice as large on a busy host. */
+const EVENTS_PER_KILL = 24;
 
-/** Events to kill after, from the seed. A run that is killed makes fewer writes in one go, so it may end some events earlier. */
+/** Draws kill points from the seed. They stop at 90% of the events, because a disturbed run may have fewer. */
 export const drawnPoints = ({ type, events }: Ended): readonly number[] =>
   drawPoints(type, KILLS + SPARE, 3, Math.floor(events * 0.9));
 
 export interface Kills {
   readonly disturb: NonNullable<Mode['disturb']>;
-  /** Where each operation was killed, in words, and which of them too seldom. */
+  /** Reports when each operation was killed, and which operations were killed too few times. */
   readonly report: (phases: readonly Phase[]) => {
-    readonly said: readonly string[];
+    readonly lines: readonly string[];
     readonly tooFew: readonly string[];
   };
 }
 
-/** @param reference the same run undisturbed: how many events each operation has */
+/** @param reference an undisturbed run, which gives each operation's number of events */
 export function kills(
   temporal: Client,
   reference: readonly Phase[],
@@ -44,11 +44,11 @@ export function kills(
         .map((ended) => {
           const { type, workflowId, events } = ended;
           const after = all.filter((one) => one.workflowId === workflowId).map(({ event }) => event);
-          const wanted = Math.min(pointsOf(ended).length - SPARE, Math.floor(events / EVENTS_A_KILL));
+          const wanted = Math.min(pointsOf(ended).length - SPARE, Math.floor(events / EVENTS_PER_KILL));
           return { type, after, enough: after.length >= wanted };
         });
       return {
-        said: each.map(
+        lines: each.map(
           ({ type, after }) => `seed ${seed}: ${type} was killed after events ${after.join(', ')}`,
         ),
         tooFew: each.flatMap(({ type, after, enough }) =>

@@ -3,14 +3,14 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { Disturb } from './run.ts';
 import type { Workers } from './workers.ts';
 
-/** Where each operation was when the workers were killed. */
+/** The history event that each operation had reached when the workers were killed. */
 export type Killed = readonly { readonly workflowId: string; readonly event: number }[];
 
 /**
- * Kills the workers as soon as an operation's history has reached its next point, and starts them at once. A kill
- * strikes all that run, so what another's point has killed since its last one needs no kill for its own.
+ * Kills and restarts the workers whenever an operation's history reaches its next kill point. A kill affects all running
+ * operations, so it also counts as the next kill point of the others.
  *
- * @param pointsOf events of each operation, in the order of the operations
+ * @param pointsOf the kill points (event ids) of each operation, in the order of the operations
  */
 export function killAt(
   temporal: Client,
@@ -30,7 +30,7 @@ export function killAt(
       await workers.kill();
       for (const one of watched.filter(({ open }) => open)) {
         killed.push({ workflowId: one.handle.workflowId, event: one.event });
-        // The point that is near counts as met.
+        // This kill counts as the operation's next point.
         one.waiting.shift();
         while (one.event >= (one.waiting[0] ?? Infinity)) one.waiting.shift();
       }
@@ -50,7 +50,7 @@ export function killAt(
   return { disturb, killed: () => killed };
 }
 
-/** Numbers of the last event of each answer, as the history grows. */
+/** Long-polls a workflow's history, and yields the last event id of each response. */
 async function* historyOf(
   temporal: Client,
   handle: WorkflowHandle,

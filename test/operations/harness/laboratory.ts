@@ -1,4 +1,4 @@
-/** The sandbox that these tests share, and what they look at it with. Its workers are the tests' own, to be killed. */
+/** The sandbox that these tests share, with clients for it. The tests run their own Temporal workers, to kill them. */
 import type { Client } from '@temporalio/client';
 import { connectTemporal } from '../../../connections/temporal.ts';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
@@ -18,13 +18,13 @@ export interface Laboratory {
 const GRACE_MS = 5_000;
 
 /**
- * The sandbox of `ZONEWRIGHT_SANDBOX_HOME`, brought up where it is not. It stays up for the files after this one;
- * workers that serve it are ended, since an operation must not be finished by somebody whom no test can kill.
+ * Opens the sandbox in `ZONEWRIGHT_SANDBOX_HOME`, starting it if necessary, and leaves it up for later test files. Stops
+ * the sandbox's own Temporal workers, so that only workers that a test can kill run operations.
  */
 export async function openLaboratory(): Promise<Laboratory> {
   process.env['ZONEWRIGHT_CONTEXT'] = 'sandbox';
-  const there = readState();
-  const state = there?.processes.some(isAlive) ? there : await up({ workers: [] });
+  const existing = readState();
+  const state = existing?.processes.some(isAlive) ? existing : await up({ workers: [] });
   await terminateProcesses(
     state.processes.filter((one) => one.name === 'workers' && isAlive(one)),
     GRACE_MS,

@@ -1,9 +1,9 @@
 import type { Client } from '@temporalio/client';
 
-/** A kill strikes no earlier after an event than this; what is written meanwhile belongs to the same moment. */
+/** The delay between an event and a kill. Events that are closer together than this count as one kill point. */
 const KILL_MS = 100;
 
-/** Events of a history after which nothing came for a while: the moments at which its workers can be killed. */
+/** Returns the ids of the events that are followed by a pause, which are the possible kill points. */
 export async function momentsOf(temporal: Client, workflowId: string): Promise<readonly number[]> {
   const { events } = await temporal.workflow.getHandle(workflowId).fetchHistory();
   const times = (events ?? []).map(

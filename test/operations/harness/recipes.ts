@@ -1,4 +1,4 @@
-/** Images that tests bake: a small one of their own, and the zone's. */
+/** Images that these tests bake: small unique ones, and the zone image. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,10 +11,10 @@ import { SANDBOX_KUBERNETES } from '../../../toolchain/index.ts';
 import type { Laboratory } from './laboratory.ts';
 import { runPhase, type Start } from './run.ts';
 
-/** A bake that nobody asked for before: a file with a text of its own, no packages, no tools. */
+/** Prepares the bake of a recipe that has one file with `text`, and no packages or tools. */
 export const smallBake = (lab: Laboratory, text: string): Promise<Start> => bakeOf(lab, text, {});
 
-/** The same with a builder that gives up. */
+/** Like `smallBake`, with an install script that fails. */
 export const failingBake = (lab: Laboratory, text: string): Promise<Start> =>
   bakeOf(lab, text, { install: 'install.sh' });
 
@@ -41,7 +41,7 @@ async function bakeOf(lab: Laboratory, text: string, more: { readonly install?: 
 
 const EXAMPLE = join(import.meta.dirname, '../../../examples/images/zone');
 
-/** Id of the verified image that zones boot from, baked where the sandbox has none. */
+/** Returns the id of the verified zone image, baking it if the sandbox has none. */
 export async function zoneImage(lab: Laboratory): Promise<string> {
   const request = await requestOf(lab, EXAMPLE);
   const wanted = { bake: bakeId(request.input.content) };
@@ -60,7 +60,7 @@ async function requestOf({ context }: Laboratory, folder: string): Promise<BakeR
   const request = await requestBake(context, {
     folder,
     kubernetes: SANDBOX_KUBERNETES,
-    // The same tools as the command line takes, so that both find the same baked image.
+    // Use the same tools as the CLI, so that both find the same baked image.
     resolveTool: toolResolver({ json: false, result: ignore, line: ignore, progress: ignore }),
     defaultSource: context.sourceImage ?? '',
   });

@@ -1,4 +1,4 @@
-/** Brings the account back to nothing but images and records, whatever a test that failed has left. */
+/** Deletes whatever a failed test left in the account, keeping only images and records. */
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import { createActivities } from '../../../activities/index.ts';
@@ -9,14 +9,14 @@ import type { Laboratory } from './laboratory.ts';
 import { runPhase } from './run.ts';
 import { clearImages, destruction } from './scenarios.ts';
 
-/** Needs a worker that serves. */
+/** Needs a running Temporal worker. */
 export async function restore(lab: Laboratory): Promise<void> {
   await lab.front.clearFaults();
   await terminateAll(lab);
   const { bucket } = lab.context.store;
   const manifests = await withAws(lab.context, (aws) => listManifests(aws, bucket));
-  const there = manifests.filter(({ state }) => state !== 'destroyed');
-  const ends = there.map(({ zone }) => destruction(lab, zone, `restore-${zone}-${Date.now()}`));
+  const remaining = manifests.filter(({ state }) => state !== 'destroyed');
+  const ends = remaining.map(({ zone }) => destruction(lab, zone, `restore-${zone}-${Date.now()}`));
   await runPhase(lab, await Promise.all(ends), []);
   await clearImages(lab);
   await sweepAll(lab);
@@ -27,20 +27,24 @@ async function terminateAll({ temporal }: Laboratory): Promise<void> {
     await temporal.workflow.getHandle(workflowId).terminate('left by a test that failed');
 }
 
-/** Deletes what bears the tags of any operation, but images. */
+/** Deletes all resources that are tagged with an operation, except images. */
 async function sweepAll({ context, front }: Laboratory): Promise<void> {
   const items = await front.inventory();
   const left = items.filter(({ kind }) => kind !== 'image' && kind !== 'snapshot');
   const operations = new Set(left.flatMap(({ tags }) => tags['zonewright:operation'] ?? []));
   if (operations.size === 0) return;
   const clients = createAwsClients({ ...context.aws, requestTimeoutMs: 10_000 });
-  const pace = { consistencyWindowMs: 0, pollMs: 500, requestTimeoutMs: 10_000 };
-  const acts = createActivities(clients, { ...pace, bucket: context.store.bucket, dns: new DnsLookup() });
+  const timeouts = { consistencyWindowMs: 0, pollMs: 500, requestTimeoutMs: 10_000 };
+  const activities = createActivities(clients, {
+    ...timeouts,
+    bucket: context.store.bucket,
+    dns: new DnsLookup(),
+  });
   const kept = items.filter(({ kind }) => kind === 'image').map(({ id }) => id);
   try {
     for (const operation of operations)
       await new MockActivityEnvironment().run(() =>
-        acts['sweep.remove']({ scope: { operation }, kept, lease: { none: operation } }),
+        activities['sweep.remove']({ scope: { operation }, kept, lease: { none: operation } }),
       );
   } finally {
     for (const client of Object.values(clients)) client.destroy();

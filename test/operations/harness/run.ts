@@ -1,4 +1,4 @@
-/** Runs operations, disturbed or not, and says what came of them. */
+/** Runs operations, optionally disturbed, and collects their outcomes. */
 import type { WorkflowHandle } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
@@ -16,55 +16,55 @@ export interface Start {
   readonly type: OperationType;
   readonly workflowId: string;
   readonly input: Readonly<Record<string, unknown>>;
-  /** Names that differ from run to run, in ids and tags of what it makes. */
+  /** Run-specific names that appear in the ids and tags of its resources. */
   readonly own: readonly string[];
-  /** Fields of its result that are the same in each run; absent: all of them. */
+  /** The result fields that are the same in every run. Default: all. */
   readonly counts?: readonly string[];
-  /** How long it waits before its first step; absent: not at all. */
+  /** Delay before the workflow starts. Default: none. */
   readonly startDelayMs?: number;
 }
 
 export interface Ended {
   readonly type: OperationType;
   readonly workflowId: string;
-  /** What went wrong, innermost words first; absent after success. */
+  /** The failure's messages, innermost cause first. Absent on success. */
   readonly failure?: string;
-  /** Without what each run draws anew. */
+  /** The result as JSON, with run-specific values masked. */
   readonly result: string;
   readonly record: OperationRecord | undefined;
   readonly events: number;
   readonly ms: number;
 }
 
-/** A few operations that ran side by side, and what is there since. */
+/** The outcome of operations that ran concurrently. */
 export interface Phase {
   readonly ended: readonly Ended[];
-  /** Against what was there before the first phase. */
+  /** Relative to the account before the first phase. */
   readonly endState: EndState;
   readonly calls: readonly LoggedCall[];
   readonly ms: number;
 }
 
-/** What happens to operations while they run; ends by itself, or when they have ended. */
+/** Disturbs running operations. It must return when it is done or when `over` aborts. */
 export type Disturb = (handles: readonly WorkflowHandle[], over: AbortSignal) => Promise<void>;
 
-/** A run that takes longer hangs. */
+/** A run that takes longer than this is considered hung. */
 const LIMIT_MS = 15 * 60_000;
-/** A workflow task that a dead worker took is given to the next after this long. */
+/** After this long, Temporal gives a dead worker's workflow task to another worker. */
 const TASK_TIMEOUT = '4 seconds';
 
 const undisturbed: Disturb = () => Promise.resolve();
 
 /**
- * Runs operations side by side until all have ended.
+ * Runs operations concurrently until all have ended.
  *
- * @param ground what was there before anything was made
- * @throws {Error} saying where an operation stands that does not end
+ * @param baseline the account's inventory before anything was created
+ * @throws {Error} with the operation's status if one does not end in time
  */
 export async function runPhase(
   lab: Laboratory,
   starts: readonly Start[],
-  ground: readonly InventoryItem[],
+  baseline: readonly InventoryItem[],
   disturb: Disturb = undisturbed,
 ): Promise<Phase> {
   const { front } = lab;
@@ -73,13 +73,13 @@ export async function runPhase(
   const handles = await Promise.all(starts.map((start) => begin(lab, start)));
   const over = new AbortController();
   const all = Promise.all(
-    starts.map((start, n) => ending(lab, start, handles[n] as WorkflowHandle, over.signal)),
+    starts.map((start, n) => waitForEnd(lab, start, handles[n] as WorkflowHandle, over.signal)),
   );
   const [ended] = await Promise.all([all.finally(() => over.abort()), disturb(handles, over.signal)]);
   const own = starts.flatMap((start) => start.own);
   return {
     ended,
-    endState: endState(ground, await front.inventory(), own),
+    endState: endState(baseline, await front.inventory(), own),
     calls: await front.calls(last?.sequence),
     ms: performance.now() - began,
   };
@@ -97,14 +97,14 @@ const begin = (
     args: [input],
   });
 
-async function ending(
+async function waitForEnd(
   lab: Laboratory,
   { type, own, counts }: Start,
   handle: WorkflowHandle,
   over: AbortSignal,
 ): Promise<Ended> {
   const began = performance.now();
-  const { failure, result } = await Promise.race([outcomeOf(handle), hanging(handle, over)]);
+  const { failure, result } = await Promise.race([outcomeOf(handle), rejectIfHung(handle, over)]);
   return {
     type,
     workflowId: handle.workflowId,
@@ -125,14 +125,14 @@ async function outcomeOf(handle: WorkflowHandle): Promise<Outcome> {
   try {
     return { result: (await handle.result()) as unknown };
   } catch (error) {
-    const words: string[] = [];
-    for (let at: unknown = error; at instanceof Error; at = at.cause) words.unshift(at.message);
-    return { failure: words.join(' < ') };
+    const messages: string[] = [];
+    for (let at: unknown = error; at instanceof Error; at = at.cause) messages.unshift(at.message);
+    return { failure: messages.join(' < ') };
   }
 }
 
-/** Rejects when the operation takes too long; as long as it does not, it never settles. */
-async function hanging(handle: WorkflowHandle, ended: AbortSignal): Promise<never> {
+/** Rejects if the operation takes too long, and otherwise never settles. */
+async function rejectIfHung(handle: WorkflowHandle, ended: AbortSignal): Promise<never> {
   try {
     await sleep(LIMIT_MS, undefined, { signal: ended, ref: false });
   } catch {
@@ -141,7 +141,7 @@ async function hanging(handle: WorkflowHandle, ended: AbortSignal): Promise<neve
   throw new Error(`"${handle.workflowId}" does not end: ${await standing(handle)}`);
 }
 
-/** Where an operation stands, in a few lines. */
+/** Describes an operation's state and unfinished steps in a few lines. */
 export async function standing(handle: WorkflowHandle): Promise<string> {
   const { headline, state } = await handle.query<Explanation>('explain');
   const { steps } = await handle.query<Progress>('progress');

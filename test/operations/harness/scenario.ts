@@ -1,4 +1,4 @@
-/** Runs the operations of a scenario, phase after phase, in one way of being disturbed, and compares with a run that was not. */
+/** Runs a scenario's phases under one kind of disturbance, and compares the outcome with an undisturbed run. */
 import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 import { differences, SURPLUS, withoutDrawn } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
@@ -15,31 +15,32 @@ export interface Mode {
   readonly faults?: (phase: number) => readonly FaultInput[];
   readonly disturb?: (phase: number, worker: Workers) => Disturb;
   readonly phases?: readonly (readonly Prepare[])[];
-  /** A zone that is there before and after, and is looked into; without it the account is empty at first. */
+  /** An existing zone whose internal state is compared too. Default: the run starts from an empty account. */
   readonly zone?: string;
 }
 
 let runs = 0;
-/** Unlike every other run's of this process and of others. */
+/** Returns a name for a run that is unique across processes. */
 export const nextRun = (): string => `${process.pid}-${++runs}`;
 
-/** Ends with the first phase of which an operation fails. */
+/** Stops after the first phase in which an operation fails. */
 export async function runScenario(lab: Laboratory, mode: Mode = {}): Promise<readonly Phase[]> {
   const { variant, faults, disturb, phases = SCENARIO, zone } = mode;
   if (zone === undefined) await withWorker('plain', () => restore(lab));
   return withWorker(variant, async (worker) => {
-    const ground = await lab.front.inventory();
-    const inside = zone === undefined ? [] : await zoneState(lab, zone);
+    const baseline = await lab.front.inventory();
+    const initialZoneState = zone === undefined ? [] : await zoneState(lab, zone);
     const done: Phase[] = [];
     const run = nextRun();
     for (const [n, prepares] of phases.entries()) {
       const starts = await Promise.all(prepares.map((prepare) => prepare(lab, run)));
       await lab.front.fault(faults?.(n) ?? []);
-      const phase = await runPhase(lab, starts, ground, disturb?.(n, worker));
+      const phase = await runPhase(lab, starts, baseline, disturb?.(n, worker));
       await lab.front.clearFaults();
       const own = starts.flatMap((start) => start.own);
       if (zone !== undefined) await oldDirectorBack(zone, phase.ended);
-      const changed = zone === undefined ? [] : differences(inside, await zoneState(lab, zone, own));
+      const changed =
+        zone === undefined ? [] : differences(initialZoneState, await zoneState(lab, zone, own));
       done.push({ ...phase, endState: [...phase.endState, ...changed] });
       if (phase.ended.some(({ failure }) => failure !== undefined)) break;
     }
@@ -60,14 +61,14 @@ export async function withWorker<T>(
   }
 }
 
-/** What distinguishes a disturbed run from an undisturbed one, a line each; empty when it came to the same. */
+/** Lists the differences between a disturbed run and an undisturbed one, one per line. */
 export function problems(expected: readonly Phase[], actual: readonly Phase[]): string[] {
   return actual.flatMap(({ ended, endState }, n) => {
     const failed = ended.some(({ failure }) => failure !== undefined);
     const different = differences(expected[n]?.endState ?? [], endState);
     return [
       ...ended.flatMap((one, m) => problemsOf(expected[n]?.ended[m], one)),
-      // What a failed operation has not made is no news.
+      // Resources are expected to be missing after a failed operation.
       ...different.filter((line) => !failed || line.startsWith(SURPLUS)),
     ];
   });
@@ -75,16 +76,16 @@ export function problems(expected: readonly Phase[], actual: readonly Phase[]): 
 
 function problemsOf(expected: Ended | undefined, { type, failure, result, record }: Ended): string[] {
   if (failure !== undefined) return [`${type} failed: ${failure}`];
-  const said = (what: string, before = '', now = '') =>
+  const compare = (what: string, before = '', now = '') =>
     before === now ? [] : [`${type} ended with ${what} ${now}, undisturbed with ${before}`];
   return [
-    ...said('result', expected?.result, result),
-    ...said('outcome', expected?.record?.outcome, record?.outcome),
-    ...said('steps', stepsOf(expected), stepsOf({ record })),
+    ...compare('result', expected?.result, result),
+    ...compare('outcome', expected?.record?.outcome, record?.outcome),
+    ...compare('steps', stepsOf(expected), stepsOf({ record })),
   ];
 }
 
-/** Steps and their states; they end in another order each time. */
+/** Lists steps and their states, sorted because they finish in a different order in each run. */
 const stepsOf = (ended: Pick<Ended, 'record'> | undefined): string =>
   (ended?.record?.steps ?? [])
     .map(({ step, state }) => withoutDrawn(`${step} ${state}`))

@@ -17,22 +17,22 @@ import type { Laboratory } from './laboratory.ts';
 import { smallBake, zoneImage } from './recipes.ts';
 import type { Start } from './run.ts';
 
-/** Makes ready what an operation needs and says how to start it; `run` is unlike that of every other run. */
+/** Prepares an operation and returns how to start it. `run` is a unique name for this run. */
 export type Prepare = (lab: Laboratory, run: string) => Promise<Start>;
 
 /**
- * Operations in phases: those of one phase run side by side. They lead from an empty account to one that holds but
- * images and records. Operations on a zone that is there are rows of `zone-rows.ts`.
+ * Phases of concurrent operations, which take an empty account to one that has only images and records. Operations on
+ * an existing zone are in `zone-rows.ts`.
  */
 export const SCENARIO: readonly (readonly Prepare[])[] = [
   [(lab, run) => createZone(lab, run), smallBake],
   [destroyZone],
 ];
 
-/** What of it are operations that make or take away what they are about; those on a zone are `ZONE_ROWS`. */
+/** The workflow types of the scenario. Those that work on an existing zone are in `ZONE_ROWS`. */
 export const SCENARIO_TYPES = ['CreateZone', 'BakeAmi', 'DestroyZone'] as const satisfies OperationType[];
 
-/** Takes away what the scenario leaves. */
+/** Deletes the images that the scenario leaves. */
 export const clearImages = ({ context }: Laboratory): Promise<void> =>
   withAws(context, async (aws) => {
     const small = (await listImages(aws)).filter(({ recipe }) => recipe === 'small');
@@ -41,12 +41,12 @@ export const clearImages = ({ context }: Laboratory): Promise<void> =>
 
 const ZONE_FILE = join(import.meta.dirname, '../../../examples/zone.yaml');
 
-export const createZone: Prepare = (lab, run) => creation(lab, run, {});
+export const createZone: Prepare = (lab, run) => prepareCreate(lab, run, {});
 
-/** A zone beside that of the example. */
-export const createOtherZone: Prepare = (lab, run) => creation(lab, run, { zone: 9 });
+/** Creates a second zone next to the example zone. */
+export const createOtherZone: Prepare = (lab, run) => prepareCreate(lab, run, { zone: 9 });
 
-async function creation(lab: Laboratory, run: string, other: Partial<ZoneSpec>): Promise<Start> {
+async function prepareCreate(lab: Laboratory, run: string, other: Partial<ZoneSpec>): Promise<Start> {
   const { context, state } = lab;
   const { environment, store } = context;
   const [read, imageId] = await Promise.all([readZoneSpec(ZONE_FILE), zoneImage(lab)]);

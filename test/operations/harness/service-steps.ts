@@ -1,4 +1,4 @@
-/** Steps of a service on a zone: it comes, another version takes its place, it goes. */
+/** Steps that apply, roll and remove a service. */
 import { readZoneState } from '../../../clients/services/zone-state.ts';
 import { sendServices } from '../../../clients/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
@@ -10,7 +10,7 @@ import type { Laboratory } from './laboratory.ts';
 import { startOn, type StartOnZone, type ZoneStep } from './zone-start.ts';
 
 export const SERVICE = 'harness';
-/** Instances that end at once, without a soak: here it counts what is left, not what is lost. */
+/** No soak time: these tests check the end state, not lost requests. */
 const OPTIONS = rollOptionsSchema.parse({ soakSeconds: 0 });
 
 const serviceOf = (version: string): ServiceSpec =>
@@ -27,7 +27,7 @@ const serviceOf = (version: string): ServiceSpec =>
         args: [
           'sh',
           '-c',
-          // A first process that has no handler for it would not hear SIGTERM.
+          // PID 1 ignores SIGTERM unless it has a handler.
           `trap 'exit 0' TERM; mkdir /tmp/www; echo ${version} >/tmp/www/index.html; httpd -f -p 8080 -h /tmp/www & wait`,
         ],
       },
@@ -40,54 +40,54 @@ export const applyService: ZoneStep = {
     apply(lab, zone, [run, 'apply'], (others) => ({ ...others, [SERVICE]: serviceOf('v1') })),
 };
 
-/** It goes forward only, once routers are told to forget the service. */
+/** It cannot be aborted once the service has been removed from the routers. */
 export const removeService: ZoneStep = {
   type: 'ApplyServices',
   abortBy: 14,
-  prepare: (lab, zone, run) => apply(lab, zone, [run, 'prune'], (there) => omitted(there, SERVICE)),
+  prepare: (lab, zone, run) => apply(lab, zone, [run, 'prune'], (current) => omitted(current, SERVICE)),
 };
 
 export const rollService: ZoneStep = {
   type: 'RollingServiceUpdate',
   prepare: async (lab, zone, run) => {
-    const ground = await readZoneState(lab.context, zone);
+    const state = await readZoneState(lab.context, zone);
     const spec = serviceOf('v2');
-    const recorded = ground.recorded[SERVICE];
+    const recorded = state.recorded[SERVICE];
     const { hash } = planRoll({
       zone,
       service: SERVICE,
       spec,
-      domain: ground.domain,
+      domain: state.domain,
       running: recorded?.generations ?? [],
       definedAs: recorded?.definition,
-      workers: ground.workers,
+      workers: state.workers,
       placedAt: recorded?.placement,
       options: OPTIONS,
     });
     const { bucket } = lab.context.store;
     const input = { bucket, service: SERVICE, spec, options: OPTIONS, approvedPlan: hash };
-    return startOn(ground, run, 'roll', input);
+    return startOn(state, run, 'roll', input);
   },
 };
 
 const omitted = (services: ServicesSpec, name: string): ServicesSpec =>
   Object.fromEntries(Object.entries(services).filter(([one]) => one !== name));
 
-/** Services of others in the zone stay as they are. */
+/** Applies a change to the zone's services, and leaves the other services unchanged. */
 async function apply(
   lab: Laboratory,
   zone: string,
   [run, verb]: readonly [run: string, verb: string],
-  change: (there: ServicesSpec) => ServicesSpec,
+  change: (current: ServicesSpec) => ServicesSpec,
 ): Promise<StartOnZone> {
-  const ground = await readZoneState(lab.context, zone);
-  const there = Object.entries(ground.recorded).map(([name, { spec }]) => [name, spec] as const);
-  const services = change(Object.fromEntries(there));
-  const request = { ground, services, running: ground.recorded, options: OPTIONS, prune: true };
+  const state = await readZoneState(lab.context, zone);
+  const current = Object.entries(state.recorded).map(([name, { spec }]) => [name, spec] as const);
+  const services = change(Object.fromEntries(current));
+  const request = { ground: state, services, running: state.recorded, options: OPTIONS, prune: true };
   const { hash } = planApply(request);
   const { bucket } = lab.context.store;
   await withAws(lab.context, (aws) => sendServices(aws, bucket, services));
-  return startOn(ground, run, verb, {
+  return startOn(state, run, verb, {
     bucket,
     services: servicesText(services).digest,
     options: OPTIONS,

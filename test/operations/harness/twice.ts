@@ -1,26 +1,23 @@
-/** Runs activities twice; what says something else the second time is not idempotent. */
+/** Runs activities twice. An activity that returns a different result the second time is not idempotent. */
 import { ApplicationFailure } from '@temporalio/activity';
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyActivities } from '../../../workers/host.ts';
 
-/**
- * What may differ between two runs: the change by which Route 53 writes a record again, how much a purge or a tidying found, when
- * something was looked at.
- */
+/** Result fields that may differ: Route 53's change id, the number of items that a cleanup found, and timestamps. */
 const MAY_DIFFER = new Set(['changeId', 'deleted', 'ended', 'startedAt', 'endedAt']);
 
 const compared = (result: unknown): unknown =>
   JSON.parse(JSON.stringify(result ?? null, (key, value: unknown) => (MAY_DIFFER.has(key) ? null : value)));
 
-/** They say what is there at the moment, which may change between two looks; each snapshot is one of its own. */
-const LOOKS = new Set(['sweep', 'instance.state', 'etcd.answers', 'etcd.restored', 'etcd.snapshot']);
+/** Activities whose results may differ, because they read live state or take a new snapshot each time. */
+const NOT_COMPARED = new Set(['sweep', 'instance.state', 'etcd.answers', 'etcd.restored', 'etcd.snapshot']);
 
-/** Runs every activity twice and insists that both runs say the same. */
+/** Runs every activity twice, and fails it if the results differ. */
 export const twice = (activities: AnyActivities): AnyActivities =>
   mapped(activities, (name, run) => async (...args) => {
     const first = await run(...args);
     const second = await run(...args);
-    if (!LOOKS.has(name) && !isDeepStrictEqual(compared(first), compared(second)))
+    if (!NOT_COMPARED.has(name) && !isDeepStrictEqual(compared(first), compared(second)))
       throw notIdempotent(name, first, second);
     return second;
   });

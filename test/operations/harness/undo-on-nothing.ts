@@ -1,4 +1,4 @@
-/** Undoes what operations once made, of which nothing is left. */
+/** Runs the undo of resources that no longer exist. */
 import type { Client } from '@temporalio/client';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,7 +14,7 @@ export interface Creation {
   readonly input: HandlerInput;
 }
 
-/** What an operation asked its activities to create, as its history has it. */
+/** Reads the inputs of an operation's create activities from its history. */
 export async function creationsOf(temporal: Client, workflowId: string): Promise<Creation[]> {
   const { events } = await temporal.workflow.getHandle(workflowId).fetchHistory();
   return (events ?? []).flatMap(({ activityTaskScheduledEventAttributes: scheduled }) => {
@@ -25,7 +25,7 @@ export async function creationsOf(temporal: Client, workflowId: string): Promise
   });
 }
 
-/** @throws what the activity threw, when it is not that something needs a while */
+/** @throws any error of a delete activity except `NotYet`, which is retried */
 export async function undo({ context }: Laboratory, creations: readonly Creation[]): Promise<void> {
   const clients = createAwsClients({ ...context.aws, requestTimeoutMs: 10_000 });
   const settings = {

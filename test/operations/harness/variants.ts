@@ -1,4 +1,4 @@
-/** What tests put around the activities of a worker. */
+/** Wrappers that tests put around a Temporal worker's activities. */
 import { createAwsClients } from '../../../activities/cloud/aws/clients.ts';
 import { cachedLeaseChecks, fenceReader } from '../../../activities/cloud/fences.ts';
 import { handlerActivities } from '../../../activities/runtime/handler-activities.ts';
@@ -9,7 +9,7 @@ import { mapped, twice } from './twice.ts';
 
 export type Wrap = (activities: AnyActivities, context: ZonewrightContext) => AnyActivities;
 
-/** Broken on purpose: a VPC's activities never see what they made, and nor does anybody who looks for leftovers. */
+/** Deliberately broken: the VPC handler never finds the VPCs that it created, and neither does the sweep. */
 const blind: Wrap = (activities, context) => {
   const clients = createAwsClients({ ...context.aws, requestTimeoutMs: workerSettings.requestTimeoutMs });
   const seesNothing = { ...vpcHandler(clients), describe: () => Promise.resolve([]) };

@@ -14,7 +14,7 @@ await runWorkers({
   bundle: await workflowBundle(['test/operations/harness/impatient.ts']),
   takesOver: true,
   options: {
-    // Each beat is sent, so that one missed is noticed.
+    // Send every heartbeat, so that a missed one is noticed.
     maxHeartbeatThrottleInterval: '1 second',
     stickyQueueScheduleToStartTimeout: '2 seconds',
   },

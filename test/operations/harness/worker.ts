@@ -5,15 +5,15 @@ import type { Variant } from './variants.ts';
 
 const script = join(import.meta.dirname, 'worker-process.ts');
 
-/** Short windows, so that ambiguity is waited out within a test. The front's stale reads stay below them. */
-const PACE = {
+/** Short windows, so that a test can wait out an ambiguous request. The AWS API proxy's stale reads are shorter. */
+const TIMEOUTS = {
   ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '2000',
   ZONEWRIGHT_POLL_MS: '500',
   ZONEWRIGHT_REQUEST_TIMEOUT_MS: '4000',
   ZONEWRIGHT_LONGEST_REQUEST_MS: '4000',
 };
 
-/** Kept of what a worker writes: enough to see why it ended. */
+/** How much of a worker's log is kept: enough to see why it exited. */
 const LOG_CHARACTERS = 20_000;
 
 /** A worker process that a test can kill at any moment, as a power cut would. */
@@ -23,12 +23,12 @@ export class KillableWorker {
   readonly #command: readonly string[];
   readonly #pace: Readonly<Record<string, string>>;
 
-  constructor(variant: Variant = 'plain', command = [script, variant], pace = {}) {
+  constructor(variant: Variant = 'plain', command = [script, variant], timeouts = {}) {
     this.#command = command;
-    this.#pace = { ...PACE, ...pace };
+    this.#pace = { ...TIMEOUTS, ...timeouts };
   }
 
-  /** Returns once it polls. @throws {Error} with its log when it ends before that */
+  /** Returns once the worker is polling. @throws {Error} with the worker's log if it exits before that */
   async start(): Promise<void> {
     const child = spawn(process.execPath, [...this.#command], {
       env: { ...process.env, ...this.#pace, ZONEWRIGHT_CONTEXT: 'sandbox' },
@@ -44,7 +44,7 @@ export class KillableWorker {
     await promise;
   }
 
-  /** SIGKILL: nothing of it can clean up. */
+  /** Sends SIGKILL, so the worker cannot clean up. */
   async kill(): Promise<void> {
     await this.#end('SIGKILL');
   }
@@ -53,7 +53,7 @@ export class KillableWorker {
     return this.#child?.pid;
   }
 
-  /** It stands still until it is thawed, and does not know that it did. */
+  /** Suspends the process until `thaw`. */
   freeze(): void {
     this.#child?.kill('SIGSTOP');
   }

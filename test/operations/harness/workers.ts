@@ -2,7 +2,7 @@ import type { Variant } from './variants.ts';
 import { KillableWorker } from './worker.ts';
 import { ZoneWorkers } from './zone-workers.ts';
 
-/** All that serve operations: the product's worker, and those of zones on their borders. */
+/** All Temporal workers that run operations: the central one, and the zones' workers on their borders. */
 export class Workers {
   readonly #product: KillableWorker;
   readonly #zones: ZoneWorkers;
@@ -16,12 +16,12 @@ export class Workers {
     await Promise.all([this.#product.start(), this.#zones.start()]);
   }
 
-  /** SIGKILL: nothing of them can clean up. Those of zones are started again by systemd. */
+  /** Sends SIGKILL, so the workers cannot clean up. systemd restarts the zones' workers. */
   async kill(): Promise<void> {
     await Promise.all([this.#product.kill(), this.#zones.kill()]);
   }
 
-  /** Brings back what was killed. */
+  /** Restarts the central worker. */
   async revive(): Promise<void> {
     await this.#product.start();
   }

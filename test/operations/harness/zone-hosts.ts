@@ -3,7 +3,7 @@ import { zoneQueue } from '../../../domain/queues.ts';
 
 const ZONES = zoneQueue('');
 
-/** Who ran the activities of zones in these operations, as histories name them; each once. */
+/** Returns the distinct identities of the workers that ran these operations' activities on zone task queues. */
 export async function zoneHosts(temporal: Client, workflowIds: readonly string[]): Promise<string[]> {
   const histories = await Promise.all(
     workflowIds.map((id) => temporal.workflow.getHandle(id).fetchHistory()),

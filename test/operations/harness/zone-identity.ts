@@ -1,2 +1,2 @@
-/** What histories call the worker of a zone that a test has taken over. */
+/** The Temporal identity of a zone's worker that a test has taken over. */
 export const zoneIdentity = (variant: string): string => `harness, zone worker, ${variant}`;

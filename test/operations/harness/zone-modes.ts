@@ -1,4 +1,4 @@
-/** The ways in which operations on a zone that is there are disturbed by `test/zone/disturbed.test.ts`. */
+/** The ways in which `test/zone/disturbed.test.ts` disturbs operations on an existing zone. */
 import assert from 'node:assert/strict';
 import { updateZoneRetention } from '../../../clients/etcd/backups.ts';
 import { withRules } from '../../../domain/etcd/retention-record.ts';
@@ -15,19 +15,19 @@ import { zoneHosts } from './zone-hosts.ts';
 import { zoneIdentity } from './zone-identity.ts';
 import type { ZoneRow } from './zone-rows.ts';
 
-type Say = (text: string) => void;
+type Log = (text: string) => void;
 
 const ABORTED = 'aborted, then run';
 const ZONE_MODES = {
   'activities run twice, calls fail': (zone, row) => zone.repeated(row),
-  'workers are killed': (zone, row, say) => zone.killed(row, say),
-  'all at once': (zone, row, say) => zone.atOnce(row, say),
-  [ABORTED]: (zone, row, say) => zone.aborted(row, say),
-} as const satisfies Record<string, (zone: DisturbedZone, row: ZoneRow, say: Say) => Promise<unknown>>;
+  'workers are killed': (zone, row, log) => zone.killed(row, log),
+  'all at once': (zone, row, log) => zone.atOnce(row, log),
+  [ABORTED]: (zone, row, log) => zone.aborted(row, log),
+} as const satisfies Record<string, (zone: DisturbedZone, row: ZoneRow, log: Log) => Promise<unknown>>;
 
 /** The modes in which a row is run, by name. */
-export const modesOf = ({ isOneAct }: ZoneRow) =>
-  Object.entries(ZONE_MODES).filter(([name]) => name !== ABORTED || !isOneAct);
+export const modesOf = ({ skipsAbort }: ZoneRow) =>
+  Object.entries(ZONE_MODES).filter(([name]) => name !== ABORTED || !skipsAbort);
 
 export class DisturbedZone {
   readonly lab: Laboratory;
@@ -40,14 +40,14 @@ export class DisturbedZone {
   static async open(): Promise<DisturbedZone> {
     await sharedZone();
     const lab = await openLaboratory();
-    // All backups stay, so that what one run finds there is no matter to the next.
+    // Keep all backups, so that no run depends on the backups that earlier runs left.
     await updateZoneRetention(lab.context, ZONE, (record) => withRules(record, { last: 1_000 }));
     return new DisturbedZone(lab);
   }
 
   async close(): Promise<void> {
     await closeLaboratory(this.lab);
-    // The workers of other tests, which the laboratory has ended.
+    // Restart the sandbox's own workers, which `openLaboratory` stopped, for other tests.
     await up();
   }
 
@@ -77,44 +77,44 @@ export class DisturbedZone {
     await this.#borderRanTwice(reference, phases);
   }
 
-  async killed(row: ZoneRow, say: Say, mode: Mode = {}): Promise<readonly Phase[]> {
+  async killed(row: ZoneRow, log: Log, mode: Mode = {}): Promise<readonly Phase[]> {
     const reference = await this.#referenceOf(row);
     const { disturb, report } = kills(this.lab.temporal, reference);
     const phases = await this.run(row, { ...mode, disturb });
-    const { said, tooFew } = report(phases);
-    for (const line of said) say(line);
+    const { lines, tooFew } = report(phases);
+    for (const line of lines) log(line);
     assert.deepEqual([...problems(reference, phases), ...tooFew], []);
     return phases;
   }
 
-  async atOnce(row: ZoneRow, say: Say): Promise<void> {
+  async atOnce(row: ZoneRow, log: Log): Promise<void> {
     const reference = await this.#referenceOf(row);
-    await this.#borderRanTwice(reference, await this.killed(row, say, twice(reference)));
+    await this.#borderRanTwice(reference, await this.killed(row, log, twice(reference)));
   }
 
-  async aborted(row: ZoneRow, say: Say): Promise<void> {
+  async aborted(row: ZoneRow, log: Log): Promise<void> {
     const reference = await this.#referenceOf(row);
     const events = reference.map(
       ({ ended: [one] }, n) =>
         drawPoints(`abort ${one?.type}`, 1, 4, row.steps[n]?.abortBy ?? (one?.events ?? 8) / 2)[0] ?? 4,
     );
     const all = await runAborted(this.lab, ZONE, row, events, 'twice');
-    for (const { type, event, outcome } of all) say(`${type}: ${outcome}, after event ${event}`);
+    for (const { type, event, outcome } of all) log(`${type}: ${outcome}, after event ${event}`);
     assert.deepEqual(
       all.map(({ outcome, problems: found }) => ({ outcome, found })),
       row.steps.map(() => ({ outcome: 'aborted', found: [] })),
     );
   }
 
-  /** Where the border has a part in the row, its worker, too, ran each activity twice. */
+  /** Checks that the border's worker also ran each activity twice, if the row uses it. */
   async #borderRanTwice(reference: readonly Phase[], phases: readonly Phase[]): Promise<void> {
     const hosts = (of: readonly Phase[]) =>
       zoneHosts(
         this.lab.temporal,
         of.flatMap(({ ended }) => ended.map(({ workflowId }) => workflowId)),
       );
-    const hasPart = (await hosts(reference)).length > 0;
-    assert.deepEqual(await hosts(phases), hasPart ? [zoneIdentity('twice')] : []);
+    const usesBorder = (await hosts(reference)).length > 0;
+    assert.deepEqual(await hosts(phases), usesBorder ? [zoneIdentity('twice')] : []);
   }
 }
 

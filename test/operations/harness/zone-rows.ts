@@ -1,4 +1,4 @@
-/** Operations on a zone that is there: how to start each, and what brings the zone back to where it was. */
+/** Sequences of operations on an existing zone. Each sequence returns the zone to its initial state. */
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../clients/etcd/backups.ts';
 import { readZoneStateIn } from '../../../clients/services/zone-state.ts';
@@ -27,10 +27,10 @@ import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
 
 export interface ZoneRow {
   readonly name: string;
-  /** One after the other; the last leaves the zone as the first found it. */
+  /** Run in order. The last step leaves the zone as the first found it. */
   readonly steps: readonly ZoneStep[];
-  /** It is over before an abort can reach it, or such an abort leaves something on purpose. */
-  readonly isOneAct?: true;
+  /** Set if the operations end before an abort can reach them, or if an abort leaves changes on purpose. */
+  readonly skipsAbort?: true;
 }
 
 const join = (role: JoiningRole, machine: string): ZoneStep => ({
@@ -46,15 +46,15 @@ const join = (role: JoiningRole, machine: string): ZoneStep => ({
 
 const remove = (machine: string): ZoneStep => ({
   type: 'NodeRemove',
-  // A node that carries nothing is drained in no time, and then there is no way back.
+  // An empty node drains at once, and then the removal cannot be undone.
   abortBy: 40,
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
-    const parts = selectEntries(manifest, machineSelector(machine));
-    const instanceId = refsOf(parts).get(instanceStep(machine))?.id;
+    const entries = selectEntries(manifest, machineSelector(machine));
+    const instanceId = refsOf(entries).get(instanceStep(machine))?.id;
     const request = { machine, instanceId, force: false, last: false };
-    const { hash } = planRemove(zoneOverview(manifest), parts, request);
+    const { hash } = planRemove(zoneOverview(manifest), entries, request);
     return startOn(manifest, run, 'remove', { ...request, bucket, approvedPlan: hash });
   },
 });
@@ -90,7 +90,7 @@ const restore = (verb: string): ZoneStep => ({
   },
 });
 
-/** What earlier runs were cut off from is no matter to this one. */
+/** Only `removed` is compared, because the other results depend on what earlier runs left. */
 const cleanUp: ZoneStep = {
   type: 'CleanUp',
   prepare: async (lab, zone, run) => {
@@ -107,8 +107,8 @@ const label = (verb: string, value: string | null): ZoneStep => ({
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
     const request = { machine: 'worker-0', labels: { 'example.com/harness': value } };
-    const ground = await withAws(lab.context, (aws) => readZoneStateIn(aws, bucket, manifest));
-    const { hash } = planLabels(manifest, ground, request);
+    const state = await withAws(lab.context, (aws) => readZoneStateIn(aws, bucket, manifest));
+    const { hash } = planLabels(manifest, state, request);
     return startOn(manifest, run, verb, { ...request, bucket, approvedPlan: hash });
   },
 });
@@ -125,7 +125,7 @@ const replace = (machine: string, joining: string): ZoneStep => ({
   },
 });
 
-/** The first pool has so many workers. */
+/** Sets the number of workers in the first pool. */
 const update = (count: number): ZoneStep => ({
   type: 'UpdateZone',
   prepare: async (lab, zone, run) => {
@@ -141,7 +141,7 @@ const update = (count: number): ZoneStep => ({
   },
 });
 
-/** Of a zone that is not there something is left. */
+/** Wipes a zone that has a leftover VPC but no manifest. */
 const wipe: ZoneStep = {
   type: 'WipeZone',
   prepare: async (lab, zone, run) => {
@@ -153,7 +153,7 @@ const wipe: ZoneStep = {
   },
 };
 
-/** As after the loss of Temporal, which this one has not gone through. */
+/** Adopts the zone as after a loss of Temporal's database, although none was lost. */
 const adopt: ZoneStep = {
   type: 'AdoptZone',
   prepare: async (lab, zone, run) => {
@@ -190,7 +190,7 @@ const checkDrift: ZoneStep = {
     startOn(await manifestOf(lab, zone), run, 'drift', { bucket: lab.context.store.bucket }),
 };
 
-/** `withdraw` leads the names nowhere again. */
+/** With `withdraw`, deletes the environment's DNS records again. */
 const promote = (withdraw: boolean): ZoneStep => ({
   type: 'PromoteZone',
   prepare: async (lab, zone, run) => {
@@ -207,19 +207,19 @@ const promote = (withdraw: boolean): ZoneStep => ({
 
 export const ZONE_ROWS: readonly ZoneRow[] = [
   {
-    name: 'the names of the environment lead to the zone, then nowhere',
+    name: 'a zone is promoted, and the promotion is withdrawn',
     steps: [promote(false), promote(true)],
-    isOneAct: true,
+    skipsAbort: true,
   },
   {
-    name: 'a complete zone is compared, adopted and migrated',
+    name: 'a complete zone is checked for drift, adopted and migrated',
     steps: [checkDrift, adopt, migrate],
-    isOneAct: true,
+    skipsAbort: true,
   },
-  { name: 'what is left of a lost zone is wiped', steps: [wipe], isOneAct: true },
-  { name: 'etcd is backed up, the backup proven again', steps: [backUp, proveBackup] },
-  { name: 'a service comes, is rolled and goes', steps: [applyService, rollService, removeService] },
-  { name: 'what others ended is looked for', steps: [cleanUp], isOneAct: true },
+  { name: 'the leftovers of a lost zone are wiped', steps: [wipe], skipsAbort: true },
+  { name: 'etcd is backed up, and the backup is proven again', steps: [backUp, proveBackup] },
+  { name: 'a service is applied, rolled and removed', steps: [applyService, rollService, removeService] },
+  { name: 'a clean-up looks for terminated operations', steps: [cleanUp], skipsAbort: true },
 ];
 
 export const WORKER_ROWS: readonly ZoneRow[] = [
@@ -227,17 +227,17 @@ export const WORKER_ROWS: readonly ZoneRow[] = [
   {
     name: 'a worker is replaced',
     steps: [join('worker', 'worker-2'), replace('worker-2', 'worker-3'), remove('worker-3')],
-    isOneAct: true,
+    skipsAbort: true,
   },
   {
     name: 'a node gets a label and loses it',
     steps: [label('label', 'yes'), label('unlabel', null)],
-    isOneAct: true,
+    skipsAbort: true,
   },
   {
-    name: 'its file wants another worker, and then none more',
+    name: 'an update adds a worker, and another removes it',
     steps: [update(3), update(2)],
-    isOneAct: true,
+    skipsAbort: true,
   },
 ];
 
@@ -247,8 +247,8 @@ export const DIRECTOR_ROWS: readonly ZoneRow[] = [
     steps: [join('director', 'director-1'), remove('director-1')],
   },
   {
-    // The second one leads back to the slot of the first director.
-    name: 'etcd is brought back on another director, and again',
+    // The second restore returns to the first director's slot.
+    name: 'etcd is restored on a new director, twice',
     steps: [backUp, restore('restore'), restore('restore-again')],
   },
 ];

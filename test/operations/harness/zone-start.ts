@@ -1,4 +1,4 @@
-/** How the operations on a zone that is there are started. */
+/** Helpers that start operations on an existing zone. */
 import { withAws } from '../../../connections/aws.ts';
 import { readManifest } from '../../../clients/zones/manifests.ts';
 import type { OperationType } from '../../../domain/operations.ts';
@@ -9,16 +9,16 @@ import type { Start } from './run.ts';
 export type StartOnZone = Omit<Start, 'type'>;
 
 export interface ZoneStep {
-  /** The last event after which it can be aborted in any case; half of all without it. */
+  /** The last history event at which an abort is sure to succeed. Default: half of the events. */
   readonly abortBy?: number;
   readonly type: OperationType;
-  /** @param run unlike that of every other run */
+  /** @param run a unique name for this run */
   readonly prepare: (lab: Laboratory, zone: string, run: string) => Promise<StartOnZone>;
 }
 
 export async function manifestOf({ context }: Laboratory, zone: string): Promise<ZoneManifest> {
   const manifest = await withAws(context, (aws) => readManifest(aws, context.store.bucket, zone));
-  if (manifest === undefined) throw new Error(`Cannot work on zone "${zone}": it has no manifest`);
+  if (manifest === undefined) throw new Error(`Cannot use zone "${zone}": it has no manifest`);
   return manifest;
 }
 

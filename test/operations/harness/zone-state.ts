@@ -1,4 +1,4 @@
-/** What is inside a zone, in words that do not differ between two runs: what AWS cannot see of an operation's end. */
+/** Describes a zone's internal state, which AWS does not show, so that runs can be compared. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
 import { listObjects, readDocument } from '../../../connections/zone-store.ts';
@@ -27,8 +27,8 @@ interface KubernetesObject {
   };
 }
 
-/** What counts of a kind of object; the rest is drawn anew, or follows from this. */
-const COUNTS: Readonly<Record<string, (object: KubernetesObject) => Fields>> = {
+/** The fields that are compared for each kind of object. The others are run-specific or derived from these. */
+const COMPARED_FIELDS: Readonly<Record<string, (object: KubernetesObject) => Fields>> = {
   Node: ({ spec = {}, ...node }) => ({
     ready: condition(node, 'Ready'),
     cordoned: spec['unschedulable'] ?? false,
@@ -46,8 +46,8 @@ const COUNTS: Readonly<Record<string, (object: KubernetesObject) => Fields>> = {
 };
 
 /**
- * One line for each thing that operations change in a zone: nodes, objects of services, members of etcd, keys of the
- * discovery etcd, parts of the manifest, documents of the store.
+ * Returns one line for each item that operations change in a zone: nodes, the services' Kubernetes objects, etcd
+ * members, discovery keys, manifest entries and zone store objects.
  *
  * @param own names that differ from run to run
  */
@@ -59,7 +59,7 @@ export async function zoneState(
   const machines = await machinesOf(zone);
   const anyOf = (role: string): Machine => {
     const [, machine] = [...machines].find(([name]) => name.startsWith(`${role}-`)) ?? [];
-    if (machine === undefined) throw new Error(`Cannot look into zone "${zone}": no ${role} runs`);
+    if (machine === undefined) throw new Error(`Cannot inspect zone "${zone}": no ${role} is running`);
     return machine;
   };
   const border = anyOf('border');
@@ -67,7 +67,7 @@ export async function zoneState(
     objects(border),
     members(anyOf('director')),
     discoveryKeys(border),
-    parts(lab, zone),
+    manifestEntries(lab, zone),
     keys(lab, zone),
   ]);
   return lines
@@ -76,7 +76,7 @@ export async function zoneState(
     .toSorted();
 }
 
-/** A restore that is undone starts the old director, and does not wait for it: it may be what was broken. No other end is waited for. */
+/** Waits for the old director after an undone restore. The undo starts it without waiting, as it may be broken. */
 export async function oldDirectorBack(zone: string, ended: readonly Ended[]): Promise<void> {
   if (!ended.some(({ type, record }) => type === 'EtcdRestore' && record?.outcome !== 'done')) return;
   await until('the old director answers again', 180, async () => {
@@ -85,11 +85,11 @@ export async function oldDirectorBack(zone: string, ended: readonly Ended[]): Pr
   });
 }
 
-/** Kubernetes has said by then what it makes of pods that serve. */
+/** How long Kubernetes may take to update the status of serving pods. */
 const SETTLED_MS = 30_000;
 
 async function objects(border: Machine): Promise<string[]> {
-  const kinds = Object.keys(COUNTS).join(',').toLowerCase();
+  const kinds = Object.keys(COMPARED_FIELDS).join(',').toLowerCase();
   const read = async (): Promise<readonly KubernetesObject[]> =>
     (JSON.parse(await kubectl(border, 'get', kinds, '-o', 'json')) as { items: KubernetesObject[] }).items;
   let items = await read();
@@ -105,14 +105,14 @@ async function objects(border: Machine): Promise<string[]> {
       labels: sorted(labels),
       ...(ours.length === 0 ? {} : { annotations: ours.toSorted() }),
       ...(deletionTimestamp === undefined ? {} : { leaving: true }),
-      ...COUNTS[kind]?.(object),
+      ...COMPARED_FIELDS[kind]?.(object),
     });
   });
 }
 
 /**
- * An operation has what it needs once pods are up and serve, or have been told to go; that they are ready, how many, and that they are
- * gone is said a moment later.
+ * An operation ends once its pods serve or are being deleted. Kubernetes updates their readiness and the replica counts,
+ * and removes deleted pods, a moment later.
  */
 function isSettled(items: readonly KubernetesObject[]): boolean {
   const pods = items.filter(({ kind }) => kind === 'Pod');
@@ -135,7 +135,7 @@ const condition = ({ status }: Pick<KubernetesObject, 'status'>, wanted: string)
 const sorted = (fields: Fields): Fields =>
   Object.fromEntries(
     Object.entries(fields)
-      // The hash of a pod's template holds what it was made from; any node of its group may have a pod.
+      // Template hashes are run-specific, and a pod may run on any node of its group.
       .filter(([key]) => !key.endsWith('-hash') && !key.startsWith('topology.kubernetes.io/'))
       .toSorted(([a], [b]) => a.localeCompare(b)),
   );
@@ -150,7 +150,7 @@ async function members(director: Machine): Promise<string[]> {
   );
 }
 
-async function parts({ context }: Laboratory, zone: string): Promise<string[]> {
+async function manifestEntries({ context }: Laboratory, zone: string): Promise<string[]> {
   const manifest = await withAws(context, (aws) => readManifest(aws, context.store.bucket, zone));
   return [
     `manifest: ${manifest?.state}`,
@@ -161,10 +161,10 @@ async function parts({ context }: Laboratory, zone: string): Promise<string[]> {
   ];
 }
 
-/** Which activity's attempt streamed a snapshot. */
+/** The part of a snapshot's key that identifies the activity attempt. */
 const ATTEMPT = /\/\d+-\d+\/(?=snapshot)/;
 
-/** Documents of the zone; the record of its services by what it names, since an empty one stays, as their revisions do. */
+/** Lists the zone's store keys. For the services record it lists the services, because an empty record is kept. */
 const keys = ({ context }: Laboratory, zone: string): Promise<string[]> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;

@@ -1,4 +1,4 @@
-/** Bundled for borders: the zone's worker as tests run it. `<program> <variant>` */
+/** `<program> <variant>`: the zone's Temporal worker as tests run it. It is bundled and copied to borders. */
 import { runZoneWorker } from '../../../workers/zone.ts';
 import { twice } from './twice.ts';
 import { zoneIdentity } from './zone-identity.ts';
@@ -8,7 +8,7 @@ await runZoneWorker({
   ...(variant.endsWith('twice') ? { wrap: twice } : {}),
   options: {
     identity: zoneIdentity(variant),
-    // Each beat is sent, so that one missed is noticed.
+    // Send every heartbeat, so that a missed one is noticed.
     maxHeartbeatThrottleInterval: '1 second',
   },
 });

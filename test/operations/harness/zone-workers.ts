@@ -1,4 +1,4 @@
-/** Workers of zones, on their borders, taken over by a test: they serve in its variant, and it can kill them. */
+/** Replaces the Temporal workers on borders with a test variant that the test can kill. */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,19 +13,19 @@ import type { Variant } from './variants.ts';
 const UNIT = 'zonewright-zone-worker.service';
 const NAME = 'harness-zone-worker';
 const PROGRAM = `/usr/local/lib/zonewright/agents/${NAME}.mjs`;
-/** Of this boot only. */
+/** Under `/run`, so it lasts until the next reboot. */
 const DROP_IN = `/run/systemd/system/${UNIT}.d/harness.conf`;
-const LOOK_MS = 300;
+const POLL_MS = 300;
 
 const dropIn = (variant: Variant): string =>
   `[Service]\nRestartSec=0\nExecStart=\nExecStart=/usr/local/bin/node ${PROGRAM} ${variant}\n`;
 
-/** A border that runs: its first process, as this computer counts, stands for this boot of it. */
+/** The host's process id of a running border's init process, which identifies one boot of that border. */
 type Init = number;
 
 /**
- * From `start` on each border is taken over as soon as it knows that it has a worker, which is before it starts that:
- * user data is written long before a machine has joined.
+ * After `start`, each border is taken over as soon as its machine config exists. That is before its worker starts,
+ * because the user data is written long before a machine has joined.
  */
 export class ZoneWorkers {
   readonly #variant: Variant;
@@ -38,7 +38,7 @@ export class ZoneWorkers {
     this.#variant = variant;
   }
 
-  /** Returns once all borders that run are taken over. */
+  /** Returns once all running borders are taken over. */
   async start(): Promise<void> {
     this.#program ||= await bundle();
     this.#over = new AbortController();
@@ -46,13 +46,13 @@ export class ZoneWorkers {
     this.#watching = this.#watch(this.#over.signal);
   }
 
-  /** SIGKILL to all that their units run; systemd starts them at once. A unit that does not run yet has nothing to kill. */
+  /** Sends SIGKILL to the units that are running. systemd restarts them at once. */
   async kill(): Promise<void> {
     const kill = `systemctl kill --signal=SIGKILL ${UNIT}`;
     await this.#each(['sh', '-ec', `if systemctl is-active -q ${UNIT}; then ${kill}; fi`]);
   }
 
-  /** Gives the units back what they ran before. */
+  /** Restores the units' original programs. */
   async stop(): Promise<void> {
     this.#over.abort();
     await this.#watching;
@@ -66,7 +66,7 @@ export class ZoneWorkers {
 
   async #watch(over: AbortSignal): Promise<void> {
     while (!over.aborted) {
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
       await this.#takeAll();
     }
   }
@@ -90,7 +90,7 @@ export class ZoneWorkers {
   }
 }
 
-/** What the entry loads counts for the bundle's cache only where it is named. */
+/** `twice.ts` is listed as a program so that it is part of the bundle's cache key. */
 const bundle = async (): Promise<string> => {
   const at = (file: string): string => join(import.meta.dirname, file);
   const programs = { [NAME]: at('zone-worker-process.ts'), 'harness-twice': at('twice.ts') };
@@ -108,12 +108,12 @@ function borders(): Init[] {
       const text = readFileSync(join(`/proc/${init}/root`, MACHINE_CONFIG_PATH), 'utf8');
       return (JSON.parse(text) as Partial<MachineConfig>).role === 'border' ? [init] : [];
     } catch {
-      return []; // it is booting, or is no machine of a zone, or has ended meanwhile
+      return []; // the machine is booting, belongs to no zone, or has just stopped
     }
   });
 }
 
-/** A machine that has ended meanwhile has no worker to command. */
+/** Runs a command in a machine. Ignores the failure if the machine has stopped in the meantime. */
 async function inside(init: Init, ...command: string[]): Promise<void> {
   try {
     await run('nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]);

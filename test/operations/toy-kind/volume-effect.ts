@@ -1,4 +1,4 @@
-/** How a volume is looked up, made and unmade: all that a kind needs besides what it is. */
+/** The resource handler of the toy kind: describes, creates and deletes an EBS volume. */
 import { CreateVolumeCommand, DeleteVolumeCommand, DescribeVolumesCommand } from '@aws-sdk/client-ec2';
 import type { z } from 'zod';
 import { ignoreNotFound } from '../../../activities/cloud/aws/errors.ts';

@@ -1,4 +1,4 @@
-/** A kind that the product does not know: what one is, and its line in the registry. */
+/** Defines and registers a resource kind that the product does not have. */
 import { z } from 'zod';
 import { kinds, resources, type Kind } from '../../../domain/resources/index.ts';
 import { resource } from '../../../domain/resources/resource.ts';
@@ -12,7 +12,7 @@ export const volume = resource({
   actions: ['ec2:DescribeVolumes', 'ec2:CreateVolume', 'ec2:DeleteVolume', 'ec2:CreateTags'],
 });
 
-/** The registry's types are closed outside the product, so a test says that its kind is one. */
+/** `Kind` is a closed union, so the test has to cast its own kind. */
 export const VOLUME = 'volume' as Kind;
 Object.assign(resources, { volume });
 kinds.push(VOLUME);

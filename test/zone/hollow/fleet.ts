@@ -1,4 +1,4 @@
-/** Speaks for all hollow instances of a zone: each asks for its certificates by its own role, and is a node while it runs. */
+/** Simulates a zone's hollow instances. Each requests certificates with its own role, and is a Node while it runs. */
 import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import assert from 'node:assert/strict';
@@ -22,7 +22,7 @@ import { front, sandbox, until } from '../../system/person.ts';
 import type { HollowNode } from './kubelet.ts';
 import type { Order } from './nodes-process.ts';
 
-/** One for all: thousands would take longer than the rest. */
+/** All nodes share one key, because generating thousands would take longer than the test. */
 const { privateKey: key } = generateKeyPairSync('rsa', {
   modulusLength: 2048,
   publicKeyEncoding: { type: 'spki', format: 'pem' },
@@ -45,8 +45,8 @@ async function follow(nodes: ChildProcess, signal: AbortSignal): Promise<void> {
     void booted.get(id)?.then((node) => nodes.send(of(node)), console.error);
   };
   for (let before = new Set<string>(); !signal.aborted; await sleep(300)) {
-    // The front may close a connection that it takes for idle.
-    const now = new Set(await until('the front to answer', 60, () => front().runningHollow()));
+    // Retried because the AWS API proxy may close a connection that it considers idle.
+    const now = new Set(await until('the AWS API proxy to respond', 60, () => front().runningHollow()));
     for (const id of before) if (!now.has(id)) order(id, () => ({ stop: id }));
     for (const id of now) if (!before.has(id)) order(id, (start) => ({ start }));
     before = now;
@@ -62,12 +62,12 @@ async function boot(instanceId: string): Promise<HollowNode> {
   const config = parseMachineConfig(parse(userData).write_files[0].content);
   const { domain, role, slot, region, bucket: Bucket, cluster } = config;
   const { accessKeyId, secretAccessKey, token: sessionToken } = credentials;
-  const asItself = {
+  const clientConfig = {
     region,
     endpoint: sandbox().awsEndpoint,
     credentials: { accessKeyId, secretAccessKey, sessionToken },
   };
-  const [sts, s3] = [new STSClient(asItself), new S3Client({ ...asItself, forcePathStyle: true })];
+  const [sts, s3] = [new STSClient(clientConfig), new S3Client({ ...clientConfig, forcePathStyle: true })];
   const { UserId = '' } = await sts.send(new GetCallerIdentityCommand({}));
   const keys = machineKeys(UserId, config.storePrefix);
   const facts = { domain, role, slot, instanceId, privateIp, serviceCidr: cluster.serviceCidr };

@@ -1,4 +1,4 @@
-/** A kubelet that runs nothing: it registers by its own certificate, renews its lease, and says of its pods that they are well. */
+/** A kubelet that runs no containers. It registers its Node, renews its Lease, and reports its pods as Ready. */
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
 import { connect, type ClientHttp2Session } from 'node:http2';
@@ -12,20 +12,20 @@ export interface HollowNode {
   readonly name: string;
   readonly instanceId: string;
   readonly privateIp: string;
-  /** All its pods have the same. */
+  /** Shared by all pods of the node. */
   readonly podIp: string;
   readonly tls: Readonly<Record<'ca' | 'cert' | 'key', string>>;
 }
 
-/** As kubelets do. */
+/** The kubelet's default Lease renewal interval. */
 const RENEW_MS = 10_000;
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
-const ROOM = { cpu: '2', memory: '4Gi', pods: '110' };
+const CAPACITY = { cpu: '2', memory: '4Gi', pods: '110' };
 
 const microTime = (): string => new Date().toISOString().replace('Z', '000Z');
 
 export class HollowKubelet {
-  /** What the last pod that has one was told to serve. */
+  /** The `NONCE` variable of the latest probe pod, which the node serves on its behalf. */
   nonce = '';
   readonly #node: HollowNode;
 
@@ -33,7 +33,7 @@ export class HollowKubelet {
     this.#node = node;
   }
 
-  /** Connects anew whenever something fails. */
+  /** Runs until `signal` aborts, and reconnects after any failure. */
   async run(signal: AbortSignal): Promise<void> {
     for (let isRegistered = false; !signal.aborted; await sleep(2_000 + Math.random() * 8_000)) {
       const api = connect(LOCAL_API, this.#node.tls).on('error', () => undefined);
@@ -60,7 +60,7 @@ export class HollowKubelet {
         providerID: `aws:///hollow/${instanceId}`,
         taints: [{ key: JOINING_TAINT, effect: 'NoSchedule' }],
       },
-      status: { capacity: ROOM, allocatable: ROOM, addresses: [{ type: 'InternalIP', address }] },
+      status: { capacity: CAPACITY, allocatable: CAPACITY, addresses: [{ type: 'InternalIP', address }] },
     });
     await send(api, 'POST', LEASES, {
       metadata: { name },
@@ -105,7 +105,7 @@ export class HollowKubelet {
 
 class Refused extends Error {}
 
-/** What is there already, or no more, is no failure. */
+/** Sends an API request. Ignores 409 for a POST and 404 for other methods. */
 async function send(api: ClientHttp2Session, method: string, path: string, body?: object): Promise<void> {
   const type = method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json';
   const request = api
@@ -113,8 +113,8 @@ async function send(api: ClientHttp2Session, method: string, path: string, body?
     .on('error', () => undefined);
   if (body) request.end(JSON.stringify(body));
   const [{ ':status': status }] = await once(request, 'response', { signal: AbortSignal.timeout(20_000) });
-  const said = await text(request);
+  const responseText = await text(request);
   if (status === 429) throw new Error('the API server is busy');
   if (status >= 300 && status !== (method === 'POST' ? 409 : 404))
-    throw new Refused(`Cannot ${method} "${path}": ${said}`);
+    throw new Refused(`Cannot ${method} "${path}": ${responseText}`);
 }

@@ -1,4 +1,4 @@
-/** Hollow nodes in the network of a border, which has their addresses as its own: each answers what the border asks of a worker. */
+/** Runs hollow nodes in a border's network namespace, with their addresses routed locally, and answers its probes. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -8,17 +8,17 @@ import { HollowKubelet, type HollowNode } from './kubelet.ts';
 
 export type Order = { readonly start: HollowNode } | { readonly stop: string };
 
-const living = new Map<string, AbortController>();
+const running = new Map<string, AbortController>();
 
 process.on('disconnect', () => process.exit());
 process.on('message', (order: Order) => {
-  if ('stop' in order) return living.get(order.stop)?.abort();
-  const life = new AbortController();
-  living.set(order.start.instanceId, life);
-  void live(order.start, life.signal);
+  if ('stop' in order) return running.get(order.stop)?.abort();
+  const controller = new AbortController();
+  running.set(order.start.instanceId, controller);
+  void runNode(order.start, controller.signal);
 });
 
-async function live(node: HollowNode, signal: AbortSignal): Promise<void> {
+async function runNode(node: HollowNode, signal: AbortSignal): Promise<void> {
   const { privateIp, podIp, tls } = node;
   for (const address of [privateIp, podIp])
     await run('ip', ['route', 'replace', 'local', address, 'dev', 'lo']);
@@ -44,7 +44,7 @@ async function live(node: HollowNode, signal: AbortSignal): Promise<void> {
   for (const server of servers) server.closeAllConnections();
 }
 
-/** Every name is 192.0.2.1: RFC 1035, 4.1. */
+/** Answers every DNS query with 192.0.2.1 (RFC 1035, section 4.1). */
 function answerTo(query: Buffer): Buffer {
   const question = query.subarray(12, query.indexOf(0, 12) + 5);
   const header = Buffer.from('81800001000100000000', 'hex');
