@@ -153,10 +153,7 @@ test('commands are printed in a form that the user can run', (t) => {
   assert.equal(name(join(folder, 'app/deploy'), localBin), 'npx zonewright');
   assert.equal(name(folder, ''), launcher);
   assert.equal(name(folder, `${otherBin}:${globalBin}`), launcher);
-  assert.equal(
-    commandLine(['init', "Bob's zone"], 'zonewright'),
-    String.raw`zonewright init 'Bob'\''s zone'`,
-  );
+  assert.equal(commandLine(['init', "Bob's zone"], 'zonewright'), `zonewright init 'Bob'"'"'s zone'`);
   assert.deepEqual(
     ['/a/b/zone.yaml', '/a/zone.yaml', '/a/b/-zone.yaml'].map((path) => displayPath(path, '/a/b')),
     ['zone.yaml', '/a/zone.yaml', './-zone.yaml'],

@@ -10,6 +10,6 @@ test('an unresponsive router is reported separately only while its machine is ru
     const border = { machine: 'border-0', role: 'border', instanceId: 'i-0a', state } as MachineView;
     return diagnoseZone([border], { problems }, []).problems;
   };
-  assert.deepEqual(problemsFor('running'), ['routing: "i-0a" is silent']);
+  assert.deepEqual(problemsFor('running'), ['routing: "i-0a" is not reporting']);
   assert.deepEqual(problemsFor('stopped'), ['border-0 is stopped']);
 });
