@@ -9,7 +9,7 @@ import { buildProgram } from '../../clients/cli/program.ts';
 import { serveDashboard } from '../../clients/dashboard/serve.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { keepPicture, openBrowser } from '../../docs/pictures/browser.ts';
+import { openBrowser } from '../../docs/pictures/browser.ts';
 import { explained } from '../workflows/frame.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
@@ -94,7 +94,6 @@ test(
     await page.getByRole('link', { name: 'zone03', exact: true }).click();
     await page.getByRole('img', { name: 'Zone zone03.prod.example.com' }).waitFor();
     await assertFits();
-    await keepPicture(page, 'dashboard', 600);
     await page.getByRole('link', { name: 'zonewright' }).click();
     await page.getByRole('link', { name: run.id }).click();
     await page.getByRole('img', { name: /^Timeline of/ }).waitFor();
