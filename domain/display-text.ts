@@ -1,6 +1,7 @@
 /**
- * Rewords texts that users read but that cannot change at their source. Step summaries are part of hashed plans, which
- * released clients must still be able to approve. The zone watch compares its reasons with its memo during replay.
+ * Rewords texts that users read but that cannot change at their source. Step summaries, notes, difference lines and
+ * the effects of a label change are part of hashed plans, which released clients must still be able to approve. The
+ * zone watch compares its reasons with its memo during replay.
  */
 
 const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
@@ -22,6 +23,39 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   [/^giving (\S+) the snapshot to start from$/, 'copying the etcd snapshot to $1'],
   [/^making an image of the stopped builder$/, 'creating an AMI from the stopped builder'],
   [/^opening the way out$/, 'allowing outbound traffic'],
+  // Notes of service plans
+  [
+    /^(\S+: port \d+) is not among the border's publicPorts, so nobody outside reaches it$/,
+    '$1 is not reachable from outside the zone: it is not in "border.publicPorts"',
+  ],
+  [
+    /^(\S+): type of public_endpoints changes nothing: routers always follow the instances$/,
+    '$1: "type" in public_endpoints has no effect: routers always route to the registered instances',
+  ],
+  [
+    /^(\S+: public endpoint "\S+") is https, by default or as it says, and is not published: .*$/,
+    '$1 is not published: its scheme is https (the default), but the zone file has no "https"; set "scheme: http" to publish it without TLS',
+  ],
+  [
+    /^(\S+: image "\S+") has neither tag nor digest: nodes may run different ones$/,
+    '$1 has neither tag nor digest, so nodes may run different versions of it',
+  ],
+  [
+    /^(\S+: memory "\S+" is less than 1Mi), in which no container starts: .*$/,
+    '$1, too little to start a container; a number without a suffix means bytes',
+  ],
+  // Difference lines of service plans. Values are JSON, so only a "nothing" outside quotes means an absent value.
+  [/^([^"]+): nothing → /, '$1: (not set) → '],
+  [/ → nothing$/, ' → (not set)'],
+  // Effects of a label change on a service
+  [
+    /^may run here from its next change on, as group ("\S+") does$/,
+    'can be placed on this node at its next rollout, because the node joins group $1',
+  ],
+  [
+    /^runs here until its next change, which moves it within ("\S+")$/,
+    'stays on this node until its next rollout, which moves it to another node of group $1',
+  ],
   // Reasons of the zone watch
   [/^its machines cannot be looked at: /, "cannot check the zone's machines: "],
   [/^nobody in the zone answers: /, "the zone's Temporal worker is not responding: "],
@@ -36,7 +70,7 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   ],
 ];
 
-/** The wording to show for a step summary or a reason of the zone watch. Any other text is returned unchanged. */
+/** The wording to show for a text of a hashed plan or of the zone watch. Any other text is returned unchanged. */
 export function displayText(text: string): string {
   const rewording = REWORDINGS.find(([pattern]) => pattern.test(text));
   return rewording === undefined ? text : text.replace(...rewording);

@@ -1,4 +1,5 @@
 import { withAws } from '../../connections/aws.ts';
+import { displayText } from '../../domain/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
@@ -68,6 +69,6 @@ function planText({ machine, domain, labels, before, services, hash }: LabelPlan
   return [
     `label ${machine} of ${domain}, plan ${hash.slice(0, 12)}`,
     formatTable(['label', 'current', 'new'], rows),
-    ...Object.entries(services).map(([service, what]) => `${service} ${what}`),
+    ...Object.entries(services).map(([service, what]) => `${service} ${displayText(what)}`),
   ].join('\n');
 }

@@ -1,4 +1,5 @@
 /** Shared by `service roll`, `restart`, `scale` and `rollback`: plans the change of one service to a given spec. */
+import { displayText } from '../../domain/display-text.ts';
 import {
   changeRequest,
   changeText,
@@ -6,7 +7,7 @@ import {
   queuedChangeHash,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
-import { changesText } from '../../domain/services/plan/difference.ts';
+import { displayedChanges } from '../../domain/services/plan/difference.ts';
 import { definitionsOf, assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
@@ -40,7 +41,10 @@ export async function prepareServiceChange(
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
-    plan: [changeText(plan, recorded[service]?.spec), ...notes.map((line) => `note: ${line}`)].join('\n'),
+    plan: [
+      changeText(plan, recorded[service]?.spec),
+      ...notes.map((line) => `note: ${displayText(line)}`),
+    ].join('\n'),
     document: { plan: withOldChangeFields(plan), notes, hash: plan.hash },
     hash: plan.hash,
     input: { environment, zone, bucket: context.store.bucket, ...desired },
@@ -72,7 +76,7 @@ async function queueBehindRunningRoll(
     input: { ...request.input, queued: true },
     plan: [
       `${service}: ${spec.num_instances} instances of ${images}, once ${first.id} ${supersede ? 'is rolled back' : 'has ended'}`,
-      ...changesText(recorded[service]?.spec, spec).map((line) => `  ${line}`),
+      ...displayedChanges(recorded[service]?.spec, spec).map((line) => `  ${line}`),
       'the instances to start and stop are determined at that time',
     ].join('\n'),
     document: { wish: desired, after: first.id, supersede, hash },

@@ -1,7 +1,7 @@
 /** The read-only commands of `zonewright service`. */
 import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
-import { changesText } from '../../../domain/services/plan/difference.ts';
+import { displayedChanges } from '../../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { instancesText } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
@@ -73,7 +73,7 @@ async function history(output: Output, zone: string, service: string): Promise<v
   const state = await readZoneState(context, zone);
   const revisions = await readRevisions(context, state, service);
   const lines = revisions.map(({ revision, at, version, actor, reason, spec }, index) => {
-    const changes = changesText(revisions[index - 1]?.spec, spec).map((line) => `    ${line}`);
+    const changes = displayedChanges(revisions[index - 1]?.spec, spec).map((line) => `    ${line}`);
     const head = `${revision}  ${at.slice(0, 19)}  ${version}  ${printable(actor)}${reasonSuffix(reason)}`;
     return [head, ...changes].join('\n');
   });

@@ -153,7 +153,8 @@ export function serviceDefinitionOf(
 }
 
 /**
- * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: do not reword them.
+ * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: reword them only in
+ * `displayText`.
  */
 export function specificationNotes(name: string, spec: ServiceSpec): string[] {
   const notes: string[] = [];

@@ -1,3 +1,4 @@
+import { displayText } from '../../display-text.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
   changeRequest,
@@ -119,7 +120,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
-/** The notes of each service that has any. They are part of the plan's hash: do not reword them. */
+/** The notes of each service that has any. They are part of the plan's hash: reword them only in `displayText`. */
 function notesOf(
   { publicPorts }: ZoneState,
   services: ServicesSpec,
@@ -163,7 +164,7 @@ export function applyPlanText(plan: ApplyPlan, zoneState: ZoneState): string {
     ),
     ...Object.values(notes)
       .flat()
-      .map((line) => `note: ${line}`),
+      .map((line) => `note: ${displayText(line)}`),
   ];
   return [...lines, `plan ${plan.hash.slice(0, 12)}`].join('\n');
 }

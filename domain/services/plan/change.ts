@@ -15,7 +15,7 @@ import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from '../spec/values.t
 import { instancesText } from '../state/instances.ts';
 import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
 import { assertBorderSupports } from './border-support.ts';
-import { changesText } from './difference.ts';
+import { displayedChanges } from './difference.ts';
 import { ALL_WORKERS_GROUP, nodesText, placeAfterScaling } from './placement.ts';
 import {
   assertServiceCanRun,
@@ -203,7 +203,7 @@ function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpe
 
 /** @param specified the specification that was applied last */
 export function changeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
-  const differences = changesText(specified, change.spec).map((line) => `  ${line}`);
+  const differences = displayedChanges(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
     const isLegacy = specified !== undefined && change.old.some((one) => isLegacyVersion(one, specified));
     const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);

@@ -1,4 +1,5 @@
-/** Compares two specifications of a service. The resulting lines are part of the plan's hash: do not reword them. */
+/** Compares two specifications of a service. */
+import { displayText } from '../../display-text.ts';
 import { isEqualJson } from '../../hash.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
@@ -35,13 +36,20 @@ function fieldsOf(value: unknown): Fields | undefined {
   return areNames ? Object.fromEntries(value.map((entry, at) => [names[at], entry])) : undefined;
 }
 
-/** One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. */
+/**
+ * One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. The lines are part of
+ * the plan's hash: reword them only in `displayText`.
+ */
 export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
   before === undefined
     ? []
     : specDifferences(before, after).map(
         ({ path, ...values }) => `${path}: ${valueText(values.before)} → ${valueText(values.after)}`,
       );
+
+/** The lines of `changesText` as they are shown to users. */
+export const displayedChanges = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
+  changesText(before, after).map(displayText);
 
 const MAX_VALUE_LENGTH = 100;
 

@@ -83,7 +83,7 @@ export function planLabels(
   return { ...plan, hash: sha256Hex(canonicalJson({ label: plan })) };
 }
 
-/** A service is not moved until its next change. These texts are part of the hashed plan, so they must not change. */
+/** A service is not moved until its next change. These texts are hashed: reword them only in `displayText`. */
 function affectedServices(
   recorded: Placements,
   machine: string,
