@@ -58,7 +58,7 @@ for (const [environment, zone] of [
   });
 }
 
-test('zones of all environments fill the space without overlap', () => {
+test('the zones of all environments fill the address space without overlap', () => {
   const seen = new Set<string>();
   const space = parseCidr('172.16.0.0/12');
   for (let environment = 0; environment < ENVIRONMENTS; environment++) {
@@ -87,7 +87,7 @@ test('zoneAddresses() splits the VPC into six subnets and leaves two free', () =
   for (const { cidr } of subnets) assert.ok(cidrContains(parseCidr(vpcCidr), parseCidr(cidr)));
 });
 
-test('zoneAddresses() finds API and DNS in the service range', () => {
+test('zoneAddresses() derives the API and DNS service addresses from the service range', () => {
   const { apiServiceIp, dnsServiceIp } = zoneAddresses(given);
   assert.deepEqual([apiServiceIp, dnsServiceIp], ['10.96.0.1', '10.96.0.10']);
 });
@@ -114,7 +114,7 @@ for (const [role, slot, subnet, address] of [
   });
 }
 
-test('no two slots share an address and none takes what AWS keeps', () => {
+test('no two slots share an address, and no slot uses an address that AWS reserves', () => {
   const addresses = zoneAddresses(given);
   const seen = new Set<string>();
   for (const role of ROLES) {
@@ -163,7 +163,7 @@ for (const text of ['10.0.0.0', '10.0.0/8', '10.0.0.256/32', '10.0.0.0/33', '10.
   });
 }
 
-test('parseCidr() reads the whole space and its ends', () => {
+test('parseCidr() handles /0, /32 and the highest address', () => {
   assert.deepEqual(parseCidr('0.0.0.0/0'), { first: 0, prefix: 0 });
   assert.deepEqual(parseCidr('255.255.255.255/32'), { first: 2 ** 32 - 1, prefix: 32 });
   assert.equal(formatAddress(2 ** 32 - 1), '255.255.255.255');

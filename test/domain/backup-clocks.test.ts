@@ -11,20 +11,20 @@ import { backup, SHA256 } from './backup-fixture.ts';
 const NOW = Date.parse('2026-07-15T12:30:00Z');
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-interface Taken {
-  /** How long ago it was really taken. */
+interface BackupSetup {
+  /** The backup's true age. */
   readonly age: number;
-  /** How far each clock was ahead then. */
+  /** How far each clock was ahead when the backup was taken. */
   readonly temporal?: number;
   readonly border?: number;
   readonly store?: number;
-  /** An hour apart, each with how far the border's clock was ahead. */
+  /** Verification results, an hour apart, each with how far the border's clock was ahead. */
   readonly proofs?: readonly (readonly [verdict: string, ahead: number])[];
   readonly unfinished?: true;
 }
 
-function objectsOf(name: string, taken: Taken): { key: string; text: string; modifiedAt: Date }[] {
-  const { age, temporal = 0, border = 0, store = 0, proofs = [['proven', border]] } = taken;
+function objectsOf(name: string, setup: BackupSetup): { key: string; text: string; modifiedAt: Date }[] {
+  const { age, temporal = 0, border = 0, store = 0, proofs = [['proven', border]] } = setup;
   const at = NOW - age;
   const keys = backupKeys(backupFolder('zone03', name));
   const { claim, snapshot } = backup({}, { backup: name, startedAt: iso(at + temporal) });
@@ -34,7 +34,7 @@ function objectsOf(name: string, taken: Taken): { key: string; text: string; mod
     text: JSON.stringify(document),
     modifiedAt: new Date(at + store + later),
   });
-  if (taken.unfinished) return [stored(keys.claim, claim)];
+  if (setup.unfinished) return [stored(keys.claim, claim)];
   const object = { key, versionId: 'v1', sha256: SHA256, bytes: 4096 };
   return [
     stored(keys.claim, claim),
@@ -47,8 +47,8 @@ function objectsOf(name: string, taken: Taken): { key: string; text: string; mod
   ];
 }
 
-function catalogue(backups: Readonly<Record<string, Taken>>): Promise<Backup[]> {
-  const objects = Object.entries(backups).flatMap(([name, taken]) => objectsOf(name, taken));
+function catalogue(backups: Readonly<Record<string, BackupSetup>>): Promise<Backup[]> {
+  const objects = Object.entries(backups).flatMap(([name, setup]) => objectsOf(name, setup));
   const read = (key: string) => ({ text: objects.find((one) => one.key === key)?.text ?? '', etag: '' });
   return readBackups(
     { list: async () => objects, read: async (key) => read(key), write: () => assert.fail() },
@@ -68,29 +68,29 @@ for (const clocks of [['temporal'], ['border'], ['temporal', 'border']])
     test(`the clock of ${clocks.join(' and ')} is off by ${error / MINUTE} minutes during one backup`, async () => {
       for (const wrong of Object.keys(AGES)) {
         const errors = Object.fromEntries(clocks.map((clock) => [clock, error]));
-        const taken = Object.entries(AGES).map(([name, age]) => [
+        const setup = Object.entries(AGES).map(([name, age]) => [
           name,
           { age, ...(name === wrong && errors) },
         ]);
-        const backups = await catalogue(Object.fromEntries(taken) as Record<string, Taken>);
+        const backups = await catalogue(Object.fromEntries(setup) as Record<string, BackupSetup>);
         assert.equal(latest(backups), 'fresh', wrong);
         assert.deepEqual(planRetention(backups, RULES, NOW).remove, ['oldest', 'earlier'], wrong);
       }
     });
 
-test('backups keep their dates when the bucket is copied, in whatever order', async () => {
+test('backups keep their dates when the bucket is copied in any order', async () => {
   const copied = Object.entries(AGES).map(([name, age], place) => [
     name,
     { age, store: age - place * 1_000 },
   ]);
-  const backups = await catalogue(Object.fromEntries(copied) as Record<string, Taken>);
+  const backups = await catalogue(Object.fromEntries(copied) as Record<string, BackupSetup>);
   assert.deepEqual(
     backups.map(({ startedAt }) => NOW - Date.parse(startedAt)),
     Object.values(AGES).toReversed(),
   );
 });
 
-test('the latest proof decides, whatever date it has', async () => {
+test('the most recently stored verification result counts, regardless of its timestamp', async () => {
   for (const [first, second] of [
     [365 * DAY, 0],
     [0, -365 * DAY],
@@ -102,7 +102,7 @@ test('the latest proof decides, whatever date it has', async () => {
   }
 });
 
-test('the store says how long a backup has been unfinished', async () => {
+test('the age of an unfinished backup comes from its S3 modification time', async () => {
   const backups = await catalogue({
     running: { age: MINUTE, temporal: -365 * DAY, unfinished: true },
     dead: { age: 2 * DAY, temporal: 365 * DAY, unfinished: true },
@@ -110,7 +110,7 @@ test('the store says how long a backup has been unfinished', async () => {
   assert.deepEqual(planRetention(backups, RULES, NOW).remove, ['dead']);
 });
 
-test('a backup that is still dated in the future stays and displaces no other', () => {
+test('a backup dated in the future is kept and does not displace other backups', () => {
   const backups = Object.entries({ ahead: -365 * DAY, ...AGES }).map(([name, age]) =>
     backup({ backup: name, startedAt: iso(NOW - age) }),
   );

@@ -1,6 +1,6 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 
-/** When the zone was created that it is of. */
+/** The creation time of the zone that the backup belongs to. */
 export const CREATED = '2026-01-31T12:00:00.000Z';
 export const SHA256 = 'a1'.repeat(32);
 

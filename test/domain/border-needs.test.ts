@@ -1,4 +1,4 @@
-/** What borders serve, what operations need from them, and how the release of a machine is recognised. */
+/** Which activities borders serve, which ones operations need, and how a machine's release is recognised. */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ const manifestOf = (release: string): ZoneManifest =>
   readStored(zoneManifestSchema, sample(release, 'stored/store/zones/zone03/manifest.json'), 'the sample');
 const tagsOf = (release: string): Tags => JSON.parse(sample(release, 'stored/image-tags.json')) as Tags;
 
-/** Every image has these tags, and every machine this report. */
+/** Returns these tags for every image, and this report for every machine. */
 const sources = (tags?: Tags, report?: string): ReleaseSources => ({
   imageTags: async (ids) => new Map(tags === undefined ? [] : ids.map((id) => [id, tags])),
   text: async () => report,
@@ -96,7 +96,7 @@ for (const release of ['0.1.0', '0.2.0']) {
   });
 }
 
-test("a border's report counts before its image; a malformed report is ignored", async () => {
+test("a border's report takes precedence over its image tags; a malformed report is ignored", async () => {
   const tags = { ...tagsOf('0.2.0'), 'zonewright:release': '0.3.0' };
   const software = { release: '0.10.0', agents: ['join'], activities: ['etcd.snapshot'] };
   const borderWith = async (report: string) =>
@@ -138,7 +138,7 @@ test('a zone of 0.1.0 can be backed up, destroyed and given a new border, but no
   assert.ok((await allowedOn('0.1.0', 'border-0')).includes('NodeReplace'));
 });
 
-test("the border's own image decides, not the zone's", async () => {
+test("a border's release comes from its own image, not from the zone's", async () => {
   const manifest = manifestOf('0.1.0');
   const made = manifest.made.map((entry) =>
     entry.step === 'machines/border-0/instance'

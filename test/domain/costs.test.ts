@@ -15,7 +15,7 @@ const costsOf = (spec: Partial<ZoneSpecInput> = {}) => {
   return monthlyCosts(steps, region, prices);
 };
 
-test('a zone costs what its instances, volumes, gateways, addresses and names do in 730 hours', () => {
+test("a zone's monthly cost is 730 hours of its instances, volumes, gateways, addresses and hosted zones", () => {
   const costs = costsOf();
   assert.deepEqual(costs, {
     monthly: 125.53,
@@ -35,11 +35,11 @@ test('a zone costs what its instances, volumes, gateways, addresses and names do
   });
   assert.equal(
     costsText(costs),
-    'about $126 a month: 3 instances $76, 1 NAT gateway $33, 3 volumes $8.96, 2 Elastic IPs $7.30, 1 hosted zone $0.50; traffic and requests come on top',
+    'about $126 a month: 3 instances $76, 1 NAT gateway $33, 3 volumes $8.96, 2 Elastic IPs $7.30, 1 hosted zone $0.50; traffic and requests are extra',
   );
 });
 
-suite('a volume costs by size and by the speed that is beyond what is free', () => {
+suite('a volume is priced by size, and by IOPS and throughput above the free baseline', () => {
   const table = [
     // 100 × 0.08
     [{ sizeGib: 100, type: 'gp3', iops: 3_000, throughput: 125 }, 8],
@@ -59,26 +59,26 @@ suite('a volume costs by size and by the speed that is beyond what is free', () 
   }
 });
 
-test('what the list has no price of is named, and not counted', () => {
+test('a resource without a price is named and excluded from the total', () => {
   const costs = costsOf({ workers: [{ instanceType: 'm7i.large', count: 1 }] });
   assert.deepEqual([costs.monthly, costs.unpriced], [95.16, ['m7i.large']]); // 125.53 − 30.37
-  assert.match(costsText(costs), /, without m7i\.large, whose price is not in the list; traffic/);
+  assert.match(costsText(costs), /, excluding m7i\.large \(not in the price list\); traffic/);
 });
 
-test('a region that the list does not have costs an unknown sum, not none', () => {
+test('the cost in a region without prices is unknown, not zero', () => {
   const region = 'eu-central-1';
   const costs = costsOf({ region, availabilityZones: ['a', 'b', 'c'].map((letter) => region + letter) });
   assert.equal(costs.monthly, null);
-  assert.equal(costsText(costs), 'unknown: the price list of 2026-01-19 has none for eu-central-1');
+  assert.equal(costsText(costs), 'unknown: the price list of 2026-01-19 has no prices for eu-central-1');
 });
 
-test('our list has all that the example takes', async () => {
+test('the built-in price list covers the example zone', async () => {
   const { spec } = await readZoneSpec(join(import.meta.dirname, '../../examples/zone.yaml'));
   const { border, director, workers } = spec;
   assert.deepEqual(costsOf({ border, director, workers }).unpriced, []);
 });
 
-test('the list of the context is taken instead of ours', async (t) => {
+test("the context's price list replaces the built-in one", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'prices-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'prices.yaml');

@@ -7,7 +7,7 @@ import { planRemove } from '../../domain/zone/operations/remove.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
-const about = (...machines: string[]): ZoneOverview => ({
+const zoneWith = (...machines: string[]): ZoneOverview => ({
   zone: 'zone03',
   environment: 'prod.example.com',
   domain: 'zone03.prod.example.com',
@@ -24,14 +24,14 @@ const stepOf = (steps: readonly PlannedStep[], name: string): PlannedStep => {
   return found;
 };
 
-suite('steps of a director that joins', () => {
+suite('a joining director', () => {
   const { steps, machine, needs } = joinSteps(
-    about('border-0', 'director-0', 'worker-0'),
+    zoneWith('border-0', 'director-0', 'worker-0'),
     { role: 'director' },
     nodeUserData,
   );
 
-  test('it takes the next slot, and its etcd expects to be let in by those that are there', () => {
+  test('takes the next slot and is configured to join the existing etcd clusters', () => {
     assert.equal(machine.name, 'director-1');
     const instance = stepOf(steps, 'machines/director-1/instance');
     assert.ok(instance.kind === 'instance');
@@ -47,7 +47,7 @@ suite('steps of a director that joins', () => {
     assert.ok(String(text).includes(`director-1=${String(member.plan.peerUrl)}`));
   });
 
-  test('its place in etcd comes before its machine and its vote last, so that undo takes the vote back first', () => {
+  test('is added to etcd before its instance launches and promoted last, so that undo removes the voter first', () => {
     const layers = layersOf(steps, new Set(needs)).map((layer) => layer.map(({ step }) => step));
     const layerOf = (name: string) =>
       layers.findIndex((layer) => layer.includes(`machines/director-1/${name}`));
@@ -56,9 +56,9 @@ suite('steps of a director that joins', () => {
     assert.equal(layerOf('etcd-voter-kubernetes'), layers.length - 1);
   });
 
-  test('a third counts on two, after the first is gone as well', () => {
+  test('reuses the slot of a removed director and joins the two remaining members', () => {
     const third = joinSteps(
-      about('border-0', 'director-1', 'director-2'),
+      zoneWith('border-0', 'director-1', 'director-2'),
       { role: 'director' },
       nodeUserData,
     );
@@ -69,22 +69,26 @@ suite('steps of a director that joins', () => {
     assert.ok(!third.needs.some((step) => step.startsWith('machines/director-')));
   });
 
-  test('there is no fourth', () => {
-    const full = about('border-0', 'director-0', 'director-1', 'director-2');
+  test('is refused if the zone already has three directors', () => {
+    const full = zoneWith('border-0', 'director-0', 'director-1', 'director-2');
     assert.throws(() => joinSteps(full, { role: 'director' }, nodeUserData), {
       type: 'Conflict',
       message: /its 3 slots are taken/,
     });
     assert.throws(
-      () => joinSteps(about('border-0'), { role: 'director', machine: 'director-3' }, nodeUserData),
+      () => joinSteps(zoneWith('border-0'), { role: 'director', machine: 'director-3' }, nodeUserData),
       {
         type: 'InvalidInput',
       },
     );
   });
 
-  test('a worker’s join knows nothing of etcd', () => {
-    const worker = joinSteps(about('border-0', 'director-0', 'worker-0'), { role: 'worker' }, nodeUserData);
+  test('has etcd steps that a joining worker does not have', () => {
+    const worker = joinSteps(
+      zoneWith('border-0', 'director-0', 'worker-0'),
+      { role: 'worker' },
+      nodeUserData,
+    );
     assert.deepEqual(
       worker.steps.filter(({ kind }) => kind === 'etcd-member' || kind === 'etcd-voter'),
       [],
@@ -93,7 +97,7 @@ suite('steps of a director that joins', () => {
   });
 });
 
-test('a director that leaves names its members, a worker has none', () => {
+test("the plan to remove a director lists its etcd members; a worker's lists none", () => {
   const entry = (machine: string): ManifestEntry => ({
     step: `machines/${machine}/instance`,
     kind: 'instance',
@@ -102,7 +106,7 @@ test('a director that leaves names its members, a worker has none', () => {
     ref: { id: 'i-0123456789abcdef0' },
   });
   const request = { instanceId: 'i-0123456789abcdef0', force: false, last: false };
-  const zone = about('border-0', 'director-0', 'director-1', 'worker-0', 'worker-1');
+  const zone = zoneWith('border-0', 'director-0', 'director-1', 'worker-0', 'worker-1');
   const director = planRemove(zone, [entry('director-1')], { ...request, machine: 'director-1' });
   assert.deepEqual(
     director.members?.map(({ cluster, name }) => [cluster, name]),

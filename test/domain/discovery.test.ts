@@ -23,15 +23,15 @@ const MEMBERS = [
 ];
 const WEB = entry(definitionKey('web'), { scheme: 'http', port: 8080, publicNames: ['shop.example.com'] });
 const projected = (
-  presence: readonly EtcdEntry[],
+  registrations: readonly EtcdEntry[],
   definitions: readonly EtcdEntry[] = [WEB],
   current: ServiceViews = new Map(),
 ) => {
-  const { services, problems, live } = projectRegistrations(presence, MEMBERS, definitions, current);
+  const { services, problems, live } = projectRegistrations(registrations, MEMBERS, definitions, current);
   return { services: Object.fromEntries(services), problems, live: [...live] };
 };
 
-test('what cannot be read is named, and is not as if it were gone', () => {
+test('unreadable entries are reported and are not treated as deleted', () => {
   const { unread, problems } = projectRegistrations(
     [],
     [...MEMBERS, entry(memberKey('c'), '{"podCidr":')],
@@ -45,7 +45,7 @@ test('what cannot be read is named, and is not as if it were gone', () => {
   );
 });
 
-suite('keys of nodes', () => {
+suite('node keys', () => {
   for (const [key, reason] of [
     ['/other/a/web/1', 'it is not below /nodes/'],
     ['/nodes/a/web', 'expected /nodes/<node>/<service>/<number>'],
@@ -65,7 +65,7 @@ suite('keys of nodes', () => {
     });
   }
 
-  test('an instance and the agent itself are told apart, even where a service is called agent', () => {
+  test('an instance key is distinguished from the agent key, even for a service named "agent"', () => {
     assert.deepEqual(parseNodeKey(instanceRegistrationKey('a', 'agent', 0)), {
       kind: 'instance',
       node: 'a',
@@ -77,7 +77,7 @@ suite('keys of nodes', () => {
 });
 
 suite('projection', () => {
-  test('what is announced is projected by number', () => {
+  test('registered instances are listed by number', () => {
     const { services, problems, live } = projected([
       entry('/nodes/a/agent', {}),
       entry(instanceRegistrationKey('a', 'web', 7), at('10.64.0.5:8080')),
@@ -99,13 +99,13 @@ suite('projection', () => {
       /outside of the node's pod range 10\.64\.0\.0\/24/,
     ],
     [
-      'an address outside of all',
+      'an address outside all pod ranges',
       instanceRegistrationKey('a', 'web', 1),
       at('169.254.169.254:80'),
       /outside/,
     ],
     [
-      'an octet that is none',
+      'an invalid octet',
       instanceRegistrationKey('a', 'web', 1),
       at('10.64.0.500:80'),
       /is not an address and port/,
@@ -113,14 +113,19 @@ suite('projection', () => {
     ['port 0', instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:0'), /has no port/],
     ['port 70000', instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:70000'), /has no port/],
     [
-      'a second line',
+      'an address with a line break',
       instanceRegistrationKey('a', 'web', 1),
       at('10.64.0.5:80\n  server x 1.2.3.4:1'),
       /cannot read its value at "address"/,
     ],
-    ['what is no JSON', instanceRegistrationKey('a', 'web', 1), 'hello', /its value is not JSON/],
-    ['what is no object', instanceRegistrationKey('a', 'web', 1), [], /cannot read its value/],
-    ['an unknown node', instanceRegistrationKey('c', 'web', 1), at('10.64.0.5:80'), /node "c" is no member/],
+    ['a value that is not JSON', instanceRegistrationKey('a', 'web', 1), 'hello', /its value is not JSON/],
+    ['a value that is not an object', instanceRegistrationKey('a', 'web', 1), [], /cannot read its value/],
+    [
+      'an unknown node',
+      instanceRegistrationKey('c', 'web', 1),
+      at('10.64.0.5:80'),
+      /node "c" is not a member of the zone/,
+    ],
     [
       'an unknown service',
       instanceRegistrationKey('a', 'db', 1),
@@ -129,7 +134,7 @@ suite('projection', () => {
     ],
     ['a malformed key', '/nodes/a/web/one', at('10.64.0.5:80'), /"one" is not the number/],
   ] as const) {
-    test(`${what} is skipped and named`, () => {
+    test(`${what} is skipped and reported`, () => {
       const { services, problems } = projected([
         entry(key, value),
         entry(instanceRegistrationKey('a', 'web', 2), at('10.64.0.6:80')),
@@ -142,18 +147,18 @@ suite('projection', () => {
     });
   }
 
-  test('an instance that a living node holds is taken over by none, in whatever order they come', () => {
+  test('a node cannot take over an instance that another live node has registered, in any order of entries', () => {
     const held = entry(instanceRegistrationKey('b', 'web', 1), at('10.64.1.5:80'), 5);
     const thief = entry(instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:80'), 9);
-    const anew = { ...held, created: 12 };
+    const reregistered = { ...held, created: 12 };
     const routed: ServiceView = { scheme: 'http', names: [], hosts: { 1: '10.64.1.5:80' } };
-    for (const [presence, current] of [
+    for (const [registrations, current] of [
       [[held, thief], new Map()],
       [[thief, held], new Map()],
-      // Its agent has lost its lease for a moment, and routers have it still.
-      [[thief, anew], new Map([['web', routed]])],
+      // The owner's agent briefly lost its lease, and the instance is still in the routing table.
+      [[thief, reregistered], new Map([['web', routed]])],
     ] as const) {
-      const { services, problems } = projected(presence, [WEB], current);
+      const { services, problems } = projected(registrations, [WEB], current);
       assert.deepEqual(services['web']?.hosts, { 1: '10.64.1.5:80' });
       assert.deepEqual(
         problems.map(({ key }) => key),
@@ -162,7 +167,7 @@ suite('projection', () => {
     }
   });
 
-  test('a port goes to one service; the router’s own to none', () => {
+  test("a port is assigned to one service only, and the router's own ports to none", () => {
     const tcp = (name: string, hostPort: number) =>
       entry(definitionKey(name), { scheme: 'tcp', hostPort, port: 1 });
     const { services, problems } = projected([], [tcp('b', 5432), tcp('a', 5432), tcp('c', 80)]);
@@ -175,10 +180,10 @@ suite('projection', () => {
       ],
     );
     assert.match(problems[0]?.reason ?? '', /port 5432 is that of service "a"/);
-    assert.match(problems[1]?.reason ?? '', /port 80 is the router’s own/);
+    assert.match(problems[1]?.reason ?? '', /port 80 is the router’s HTTP port/);
   });
 
-  test('a service is known by its own name, whoever publishes it; other names and ports stay with who has them', () => {
+  test("a service's own name is reserved for it; other names and ports stay with their current owner", () => {
     const define = (name: string, publicNames: readonly string[], hostPort?: number) =>
       entry(definitionKey(name), { scheme: 'http', publicNames, port: 1, ...(hostPort ? { hostPort } : {}) });
     const definitions = [
@@ -202,12 +207,12 @@ suite('projection', () => {
         ['old', 'name border.zone03.example.com is that of the zone’s borders'],
       ],
     );
-    // Given up, it is free.
+    // Once the owner is removed, its name and port are free.
     const after = projected([], definitions.slice(0, 2), new Map([['old', old]]));
     assert.deepEqual(after.services['new'], { ...old, hosts: {} });
   });
 
-  test('definitions and members that cannot be read are named', () => {
+  test('unreadable definitions and members are reported', () => {
     const { problems } = projectRegistrations(
       [],
       [entry(memberKey('x'), { podCidr: 'all' })],
@@ -224,14 +229,14 @@ suite('projection', () => {
   });
 });
 
-suite('layout', () => {
+suite('key layout', () => {
   const view: ServiceView = {
     scheme: 'tcp',
     hostPort: 5432,
     names: ['db.example.com'],
     hosts: { 10: '10.64.0.5:80', 9: '10.64.0.6:80' },
   };
-  test('a service is written as the layout says and read back', () => {
+  test('a service is written to the documented keys and read back', () => {
     const keys = serviceKeys('db', view);
     assert.deepEqual(
       [...keys],
@@ -247,7 +252,7 @@ suite('layout', () => {
     assert.deepEqual([Object.fromEntries(services), problems], [{ db: view }, []]);
   });
 
-  test('what is no part of it is left out and named', () => {
+  test('invalid keys and values are skipped and reported', () => {
     const { services, problems } = readServices(
       [
         ['/services/web/scheme', 'http'],
@@ -265,7 +270,7 @@ suite('layout', () => {
   });
 });
 
-suite('what routers read next', () => {
+suite('the next routing table', () => {
   const members = new Map<string, Member>([
     ['a', { podCidr: '10.64.0.0/24', instanceId: 'i-1', name: 'worker-0' }],
     ['b', { podCidr: '10.64.1.0/24', instanceId: 'i-2', name: 'worker-1' }],
@@ -287,16 +292,16 @@ suite('what routers read next', () => {
     frozen?: boolean;
     lookAt?: number;
   }[] = [
-    { what: 'what comes is taken', current: {}, wanted: { 1: A }, live: ['a'], hosts: { 1: A } },
+    { what: 'adds a newly registered instance', current: {}, wanted: { 1: A }, live: ['a'], hosts: { 1: A } },
     {
-      what: 'what its node withdrew goes at once',
+      what: 'drops a deregistered instance at once',
       current: { 1: A, 2: B },
       wanted: { 2: B },
       live: ['a', 'b'],
       hosts: { 2: B },
     },
     {
-      what: 'what a silent node had stays for a while',
+      what: 'keeps the instances of an unresponsive node during the grace period',
       current: { 1: A, 2: B },
       wanted: { 2: B },
       live: ['b'],
@@ -305,7 +310,7 @@ suite('what routers read next', () => {
       lookAt: NOW + SILENT_NODE_GRACE_MS - 1000,
     },
     {
-      what: 'and goes after it',
+      what: 'drops the instances of an unresponsive node after the grace period',
       current: { 1: A, 2: B },
       wanted: { 2: B },
       live: ['b'],
@@ -313,7 +318,7 @@ suite('what routers read next', () => {
       hosts: { 2: B },
     },
     {
-      what: 'all nodes silent: nothing goes, however long',
+      what: 'keeps all instances indefinitely if all nodes are unresponsive',
       current: { 1: A, 2: B },
       wanted: {},
       live: [],
@@ -322,7 +327,7 @@ suite('what routers read next', () => {
       frozen: true,
     },
     {
-      what: 'the last of a service stays, though it was withdrawn',
+      what: 'keeps the last instance of a service even if it was deregistered',
       current: { 1: A },
       wanted: {},
       live: ['a', 'b'],
@@ -330,7 +335,7 @@ suite('what routers read next', () => {
       frozen: true,
     },
     {
-      what: 'a number that moved is where it is announced',
+      what: 'uses the new address of an instance that moved',
       current: { 1: A },
       wanted: { 1: B },
       live: ['b'],
@@ -338,14 +343,14 @@ suite('what routers read next', () => {
       hosts: { 1: B },
     },
     {
-      what: 'a node that is no member keeps nothing',
+      what: 'drops the instances of a node that is not a member',
       current: { 1: '10.64.9.1:80', 2: B },
       wanted: { 2: B },
       live: ['b'],
       hosts: { 2: B },
     },
     {
-      what: 'while a member cannot be read, what may be its own stays',
+      what: 'keeps instances that may belong to an unreadable member',
       current: { 1: '10.64.9.1:80', 2: B },
       wanted: { 2: B },
       live: ['b'],
@@ -353,7 +358,7 @@ suite('what routers read next', () => {
       hosts: { 1: '10.64.9.1:80', 2: B },
     },
     {
-      what: 'a service whose definition cannot be read stays as it is',
+      what: 'keeps a service unchanged if its definition is unreadable',
       current: { 1: A },
       wanted: undefined,
       live: ['a'],
@@ -362,7 +367,7 @@ suite('what routers read next', () => {
       frozen: true,
     },
     {
-      what: 'without its definition a service goes',
+      what: 'drops a service whose definition was deleted',
       current: { 1: A },
       wanted: undefined,
       live: [],

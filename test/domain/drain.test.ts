@@ -44,7 +44,7 @@ const budget = (changes: Partial<BudgetView> = {}): BudgetView => ({
 });
 const NEEDS = 'The disruption budget web needs 2 healthy pods and has 2 currently';
 
-test('what a node carries: what must go, what stays, what is lost, and what blocks first', () => {
+test("nodeLoadOf() lists a node's pods that are evicted, stay, are lost or block the drain", () => {
   const { controller: _controller, ...lone } = pod('lone', { labels: {}, emptied: true });
   const pods = [
     pod('web-1', { service: 'web' }),
@@ -80,16 +80,16 @@ for (const [matchExpressions = [], expected] of EXPRESSIONS) {
     assert.equal(selectorMatches({ matchExpressions }, { app: 'web' }), expected));
 }
 
-test('a pod blocks once its time to end is over, and who holds it is named', () => {
+test('a pod blocks the drain after its termination deadline, and its finalizer is named', () => {
   const held = { finalizers: ['example.net/reporter'] };
   assert.equal(stuckTerminating(pod('web', held), NOW), undefined);
   assert.equal(stuckTerminating(pod('web', { ...held, endsBy: at(600) }), NOW), undefined);
   const late = stuckTerminating(pod('web', { ...held, endsBy: at(-60) }), NOW);
   assert.equal(late?.by, 'end');
-  assert.match(late.because, /^it was to end by .*; finalizer example\.net\/reporter holds it$/);
+  assert.match(late.because, /^it should have terminated by .*; finalizer example\.net\/reporter holds it$/);
 });
 
-test('a pod that came after the cordon stays; clocks may differ a little', () => {
+test('a pod counts as created after the cordon only beyond a margin for clock skew', () => {
   assert.equal(createdAfterCordon(pod('web', { createdAt: at(5) }), at(0)), false);
   assert.equal(createdAfterCordon(pod('web', { createdAt: at(15) }), at(0)), true);
 });
@@ -97,38 +97,38 @@ test('a pod that came after the cordon stays; clocks may differ a little', () =>
 const instances = (...changes: readonly Partial<PodView>[]): readonly PodView[] =>
   changes.map((change, number) => pod(`web-${number + 1}`, { service: 'web', ...change }));
 
-interface Withdrawal {
+interface DeregistrationCase {
   readonly when: string;
   readonly instances: readonly PodView[];
-  /** How many of them are on the node. */
+  /** How many of the instances are on the drained node. */
   readonly here: number;
   readonly budget?: Partial<BudgetView>;
   readonly skipBudgets?: true;
   readonly then: readonly ('withdraw' | 'evict' | BlockedPod['by'])[];
 }
-const WITHDRAWALS: readonly Withdrawal[] = [
+const DEREGISTRATION_CASES: readonly DeregistrationCase[] = [
   {
-    when: 'the budget lets one go',
+    when: 'the budget allows one disruption',
     instances: instances({}, {}, {}),
     here: 2,
     budget: { allowed: 1 },
     then: ['withdraw', 'eviction'],
   },
   {
-    when: 'one is withdrawn, which the budget does not know yet',
+    when: "one instance is deregistered, and the budget's status does not show it yet",
     here: 2,
     instances: instances({}, {}, { withdrawn: true }),
     budget: { allowed: 1 },
     then: ['eviction', 'eviction'],
   },
   {
-    when: 'the budget lets none go',
+    when: 'the budget allows no disruption',
     instances: instances({}, {}),
     here: 1,
     then: ['eviction'],
   },
   {
-    when: 'it crashes, and its budget frees it',
+    when: 'the instance is not ready, and the budget allows evicting unready pods',
     instances: instances({ ready: false }, {}),
     here: 1,
     budget: { freesUnready: true, healthy: 1 },
@@ -142,40 +142,40 @@ const WITHDRAWALS: readonly Withdrawal[] = [
     then: ['withdraw', 'withdraw'],
   },
   {
-    when: 'budgets are skipped, and all are here',
+    when: 'budgets are skipped, and all instances are on this node',
     instances: instances({}, {}, {}),
     here: 3,
     skipBudgets: true,
     then: ['withdraw', 'withdraw', 'routers'],
   },
   {
-    when: 'budgets let all go, and all are here',
+    when: 'the budget allows all disruptions, and all instances are on this node',
     instances: instances({}, {}),
     here: 2,
     budget: { allowed: 2, desired: 0 },
     then: ['withdraw', 'routers'],
   },
   {
-    when: 'there is no other, nor will be',
+    when: 'the service has a single instance',
     instances: instances({}),
     here: 1,
     budget: { allowed: 1, desired: 0 },
     then: ['evict'],
   },
 ];
-for (const one of WITHDRAWALS) {
-  test(`instances are withdrawn together as far as others serve: ${one.when}`, () => {
-    const going = one.instances.slice(0, one.here);
-    const steps = planDeregistrations(going, one.instances, [budget(one.budget)], one.skipBudgets === true);
-    const said = going.map(({ uid }) => steps.get(uid));
+for (const one of DEREGISTRATION_CASES) {
+  test(`instances are deregistered together only while others keep serving: ${one.when}`, () => {
+    const onNode = one.instances.slice(0, one.here);
+    const steps = planDeregistrations(onNode, one.instances, [budget(one.budget)], one.skipBudgets === true);
+    const decisions = onNode.map(({ uid }) => steps.get(uid));
     assert.deepEqual(
-      said.map((step) => (typeof step === 'object' ? step.by : step)),
+      decisions.map((step) => (typeof step === 'object' ? step.by : step)),
       one.then,
     );
   });
 }
 
-test('what blocks is said for a few pods, and told apart by all of them', () => {
+test('blockedText() lists only the first pods, while blockedKey() depends on all of them', () => {
   const blocked = ['a', 'b', 'c'].map((name): BlockedPod => ({
     pod: `default/${name}`,
     by: 'eviction',

@@ -11,7 +11,7 @@ import { backup, CREATED, SHA256 } from './backup-fixture.ts';
 import { activeZone } from './zone-fixtures.ts';
 
 const zone = activeZone({}, CREATED);
-/** What user data writes to `machine.json`. */
+/** The `machine.json` that the user data writes. */
 const configIn = (userData: string) =>
   machineConfigSchema.parse(JSON.parse(userData.slice(userData.indexOf('{'), userData.lastIndexOf('}') + 1)));
 
@@ -19,10 +19,10 @@ const anotherDirector = zone.made
   .filter(({ step }) => step === instanceStep('director-0'))
   .map((part) => ({ ...part, step: instanceStep('director-1') }));
 
-suite('plan of a restore', () => {
+suite('restore plan', () => {
   const plan = planRestore(zone, backup(), nodeUserData);
 
-  test('a fresh director in a free slot, alone in its etcd, that waits for the very snapshot', () => {
+  test('launches a new director in a free slot, as a single etcd member that expects this snapshot', () => {
     assert.equal(plan.machine.name, 'director-1');
     assert.deepEqual(plan.old, { machine: 'director-0', instanceId: 'id-of-machines/director-0/instance' });
     const instance = plan.steps.find(({ kind }) => kind === 'instance');
@@ -33,7 +33,7 @@ suite('plan of a restore', () => {
     assert.match(config.cluster.etcd.initialCluster, /^director-1=https:\/\/[\d.]+:2380$/);
   });
 
-  test('discovery begins as a new cluster of the fresh director alone', () => {
+  test('starts the discovery etcd as a new cluster with only the new director', () => {
     const instance = plan.steps.find(({ kind }) => kind === 'instance');
     assert.ok(instance);
     const { discovery } = configIn((instance.plan as { userData: string }).userData).cluster;
@@ -41,7 +41,7 @@ suite('plan of a restore', () => {
     assert.match(discovery.initialCluster, /^director-1=https:\/\/[\d.]+:2390$/);
   });
 
-  test('the old director is halted once the fresh one only waits for its snapshot, and started again last', () => {
+  test('stops the old director only when the new one is ready for its snapshot, and restarts it last on undo', () => {
     const layers = layersOf(plan.steps, new Set(Object.keys(plan.uses))).map((layer) =>
       layer.map(({ kind }) => kind),
     );
@@ -55,24 +55,24 @@ suite('plan of a restore', () => {
       for (const needed of dependenciesOf(step)) assert.ok(made.has(needed) || needed in plan.uses, needed);
   });
 
-  test('equal arguments give the same hash, another backup another one', () => {
+  test('has the same hash for the same arguments, and a different hash for another backup', () => {
     assert.equal(planRestore(zone, backup(), nodeUserData).hash, plan.hash);
     const other = backup({ snapshot: { ...backup().snapshot!, versionId: 'v2' } });
     assert.notEqual(planRestore(zone, other, nodeUserData).hash, plan.hash);
   });
 
-  test('revisions never come a second time, however often a zone was restored from whatever age', () => {
+  test('never reuses etcd revisions, even after repeated restores from older backups', () => {
     const after = (lastRevision: string, ...seen: string[]) =>
       Number(lastRevision) + revisionBump({ lastRevision }, seen);
     const first = after('2250', '3000');
     assert.ok(first > 3000 + 999_000_000);
-    // Once more from the same, or from an older one: above what the first restore began with.
+    // A second restore from the same or an older backup starts above the revisions of the first.
     assert.ok(after('2250', String(first + 500_000_000)) > first + 500_000_000);
     const second = after(String(first), String(first + 10));
     assert.ok(after('7', String(second)) > second);
   });
 
-  test('nor do they where a restored etcd died before anybody backed it up', () => {
+  test('does not reuse revisions if a restored etcd was lost before it was backed up', () => {
     const [first = 0, second = 0] = [0, 60_000].map(
       (later) => 2250 + revisionBump({ lastRevision: '2250' }, [], Date.parse('2026-01-01') + later),
     );
@@ -81,41 +81,41 @@ suite('plan of a restore', () => {
   });
 
   const REFUSED: readonly (readonly [string, Partial<ZoneManifest>, Backup, RegExp])[] = [
-    ['one that was never proven', {}, backup({ state: 'unproven' }), /it is unproven, expected a proven one/],
-    ['one that is damaged', {}, backup({ state: 'damaged' }), /it is damaged, expected a proven one/],
+    ['an unproven backup', {}, backup({ state: 'unproven' }), /it is unproven, expected a proven one/],
+    ['a damaged backup', {}, backup({ state: 'damaged' }), /it is damaged, expected a proven one/],
     [
-      'one of another zone',
+      'a backup from another zone',
       {},
       backup({}, { zone: 'zone04', domain: 'zone04.prod.example.com' }),
-      /it is of zone "zone04/,
+      /it belongs to zone "zone04/,
     ],
     [
-      'one of another environment',
+      'a backup from another environment',
       {},
       backup({}, { domain: 'zone03.test.example.com' }),
-      /it is of zone "zone03.test/,
+      /it belongs to zone "zone03.test/,
     ],
     [
-      'one of an earlier zone of the same name',
+      'a backup from an earlier zone of the same name',
       {},
       backup({}, { zoneCreatedAt: '2025-01-01T00:00:00.000Z' }),
-      /of a zone of this name that was created at 2025-01-01/,
+      /belongs to a zone of the same name that was created at 2025-01-01/,
     ],
     ['a zone that is being destroyed', { state: 'destroying' }, backup(), /it is destroying/],
     [
       'a zone with several directors',
       { made: [...zone.made, ...anotherDirector] },
       backup(),
-      /it has 2 directors \(director-0, director-1\), supported is 1/,
+      /it has 2 directors \(director-0, director-1\), but a restore needs exactly 1/,
     ],
   ];
   for (const [what, change, given, message] of REFUSED) {
-    test(`refused: ${what}`, () => {
+    test(`refuses ${what}`, () => {
       assert.throws(() => planRestore({ ...zone, ...change }, given, nodeUserData), { message });
     });
   }
-  test('refused: one that lost its claim', () => {
+  test('refuses a backup whose claim is missing', () => {
     const { claim: _, ...without } = backup();
-    assert.throws(() => planRestore(zone, without, nodeUserData), /it is of an unknown zone/);
+    assert.throws(() => planRestore(zone, without, nodeUserData), /it belongs to an unknown zone/);
   });
 });

@@ -8,7 +8,10 @@ const HOUR = 3_600_000;
 /** A Wednesday. */
 const NOON = Date.parse('2026-07-15T12:30:00Z');
 
-/** `p24`: proven, 24 hours old; `u` unproven, `h` half of it, `d` damaged, `w` under way, `a` abandoned. Named after itself. */
+/**
+ * Builds backups from names such as `p24`: proven, 24 hours old. The other states are `u` unproven, `h` partly proven,
+ * `d` damaged, `w` under way and `a` abandoned.
+ */
 function candidates(...texts: string[]): RetentionCandidate[] {
   const states: Record<string, BackupState> = {
     p: 'proven',
@@ -31,31 +34,41 @@ const CASES: readonly (readonly [
   given: string,
   removed: string,
 ])[] = [
-  ['nothing', { last: 1 }, '', ''],
-  ['the newest proven one stays whatever the rules say', {}, 'p1 p2 p3', 'p3 p2'],
-  ['also when what is newer is damaged', {}, 'd1 p2 p3', 'p3'],
-  ['what is newer than any proven one stays', {}, 'u1 d2 p3 u4 d5', 'd5 u4'],
-  ['nothing is proven: nothing goes but what was abandoned', {}, 'u1 d2 u300 a30', 'a30'],
-  ['what is under way stays, however old', {}, 'p1 w2 w400', ''],
-  ['what was abandoned goes', { last: 9 }, 'p1 a25 p26', 'a25'],
-  ['the last so many', { last: 2 }, 'p1 p2 p3 p4', 'p4 p3'],
-  ['only proven ones count for them', { last: 2 }, 'u1 p2 d3 p4 p5', 'p5 d3'],
-  ['what is partly proven never takes a place', { last: 2 }, 'h0 h1 p2 h3 p4 p5', 'p5 h3'],
-  ['nor goes before its time', { last: 3 }, 'p1 h2 u3 p4 p5 p6', 'p6'],
-  ['the latest of each hour', { hourly: 2 }, 'p0 p0.1 p0.4 p1 p1.4 p2', 'p2 p1.4 p0.4 p0.1'],
-  ['hours without one are not counted', { hourly: 3 }, 'p0 p7 p99 p100', 'p100'],
-  ['the latest of each day', { daily: 2 }, 'p0 p5 p12 p13 p20 p40', 'p40 p20 p12 p5'],
-  ['the latest of each week, which begins on Monday', { weekly: 2 }, 'p0 p60 p61 p200 p230', 'p230 p200 p60'],
-  ['rules add up', { last: 1, daily: 2, weekly: 2 }, 'p0 p1 p13 p14 p61 p300', 'p300 p14 p1'],
+  ['removes nothing if there are no backups', { last: 1 }, '', ''],
+  ['keeps the newest proven backup regardless of the rules', {}, 'p1 p2 p3', 'p3 p2'],
+  ['keeps the newest proven backup if a newer one is damaged', {}, 'd1 p2 p3', 'p3'],
+  ['keeps backups that are newer than the newest proven one', {}, 'u1 d2 p3 u4 d5', 'd5 u4'],
+  ['removes only abandoned backups if none is proven', {}, 'u1 d2 u300 a30', 'a30'],
+  ['keeps running backups of any age', {}, 'p1 w2 w400', ''],
+  ['removes abandoned backups', { last: 9 }, 'p1 a25 p26', 'a25'],
+  ['keeps the last N backups', { last: 2 }, 'p1 p2 p3 p4', 'p4 p3'],
+  ['counts only proven backups towards the last N', { last: 2 }, 'u1 p2 d3 p4 p5', 'p5 d3'],
+  ['does not count partly proven backups towards the last N', { last: 2 }, 'h0 h1 p2 h3 p4 p5', 'p5 h3'],
+  ['does not remove recent partly proven or unproven backups early', { last: 3 }, 'p1 h2 u3 p4 p5 p6', 'p6'],
+  ['keeps the latest backup of each hour', { hourly: 2 }, 'p0 p0.1 p0.4 p1 p1.4 p2', 'p2 p1.4 p0.4 p0.1'],
+  ['does not count hours without a backup', { hourly: 3 }, 'p0 p7 p99 p100', 'p100'],
+  ['keeps the latest backup of each day', { daily: 2 }, 'p0 p5 p12 p13 p20 p40', 'p40 p20 p12 p5'],
+  [
+    'keeps the latest backup of each week from Monday',
+    { weekly: 2 },
+    'p0 p60 p61 p200 p230',
+    'p230 p200 p60',
+  ],
+  [
+    'keeps a backup if any rule keeps it',
+    { last: 1, daily: 2, weekly: 2 },
+    'p0 p1 p13 p14 p61 p300',
+    'p300 p14 p1',
+  ],
 ];
 
-suite('retention of backups', () => {
+suite('backup retention', () => {
   for (const [what, rules, given, removed] of CASES) {
     test(what, () => {
       const list = candidates(...given.split(' ').filter(Boolean));
       const { keep, remove } = planRetention(list, { rules: { ...NONE, ...rules }, pins: {} });
       assert.equal(remove.join(' '), removed);
-      // The order in which they are listed decides nothing.
+      // The order of the list does not matter.
       assert.deepEqual(
         planRetention(list.toReversed(), { rules: { ...NONE, ...rules }, pins: {} }).remove,
         remove,
@@ -67,7 +80,7 @@ suite('retention of backups', () => {
     });
   }
 
-  test('whatever there is and whatever the rules, the newest proven one, what is under way and what is pinned stay', () => {
+  test('always keeps the newest proven, running and pinned backups, for random backups and rules', () => {
     let seed = 7;
     const random = (below: number) => (seed = (seed * 48_271) % 2_147_483_647) % below;
     for (let round = 0; round < 500; round++) {
@@ -86,7 +99,7 @@ suite('retention of backups', () => {
     }
   });
 
-  test('each is said why it stays', () => {
+  test('gives the reasons for keeping each backup', () => {
     const rules = { last: 1, hourly: 0, daily: 1, weekly: 2 };
     const pins = { p99: { actor: 'alice', reason: 'audit', at: '2026-07-15T12:00:00Z' } };
     const { keep } = planRetention(candidates('p0', 'w1', 'p30', 'p99'), { rules, pins });
@@ -97,7 +110,7 @@ suite('retention of backups', () => {
     ]);
   });
 
-  test('rules have defaults, and no negative counts', () => {
+  test('has default rules, and refuses negative counts and unknown keys', () => {
     assert.deepEqual(retentionSchema.parse({}), { last: 3, hourly: 24, daily: 7, weekly: 4 });
     assert.throws(() => retentionSchema.parse({ last: -1 }));
     assert.throws(() => retentionSchema.parse({ lasst: 1 }));

@@ -1,6 +1,6 @@
 /**
- * Files as nobody would think of: examples in which anything is changed, as YAML and as JSON, with slips of the hand.
- * Each is read, or refused with a path; what is read can be planned. The seed of a run repeats it.
+ * Fuzzes the example files with random changes and typos, as YAML and as JSON. Each result must either be refused
+ * with a path, or be parsed and planned. Set ZONEWRIGHT_SEED to repeat a run.
  */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
@@ -43,7 +43,7 @@ const CONTEXT = {
   dns: { resolvers: ['192.0.2.1'] },
 };
 
-/** What people put where something else belongs, and what no person would. */
+/** Replacement values: common mistakes and extreme cases. */
 const anything = fc.oneof(
   fc.constantFrom<unknown>(
     null,
@@ -82,7 +82,7 @@ const change = fc.record({
   value: anything,
   key: fc.oneof(fc.constantFrom('__proto__', 'toString', 'name', 'port', 'image', 'x'), fc.string()),
 });
-const slip = fc.record({
+const typo = fc.record({
   at: fc.nat(),
   drop: fc.nat(3),
   text: fc.constantFrom(
@@ -119,15 +119,15 @@ const slip = fc.record({
     '[['.repeat(2_000),
   ),
 });
-const wishes = fc.record({
+const editsArbitrary = fc.record({
   changes: fc.array(change, { maxLength: 4 }),
-  slips: fc.array(slip, { maxLength: 2 }),
+  slips: fc.array(typo, { maxLength: 2 }),
   json: fc.boolean(),
 });
-type Wishes = typeof wishes extends fc.Arbitrary<infer T> ? T : never;
-type Change = Wishes['changes'][number];
+type Edits = typeof editsArbitrary extends fc.Arbitrary<infer T> ? T : never;
+type Change = Edits['changes'][number];
 
-/** Every place of a document, the whole first. */
+/** Every key of a document with its parent object, depth first. */
 const placesOf = (value: unknown): { holder: Record<string, unknown>; key: string }[] =>
   typeof value === 'object' && value !== null
     ? Object.keys(value).flatMap((key) => {
@@ -151,7 +151,7 @@ function changeOne(document: unknown, { at, how, value, key: name }: Change): vo
   }
 }
 
-function textOf(document: unknown, { changes, slips, json }: Wishes): string {
+function textOf(document: unknown, { changes, slips, json }: Edits): string {
   const changed = structuredClone(document);
   for (const one of changes) changeOne(changed, one);
   const text = json ? JSON.stringify(changed, null, 1) : stringify(changed, { aliasDuplicateObjects: false });
@@ -161,16 +161,16 @@ function textOf(document: unknown, { changes, slips, json }: Wishes): string {
   }, text);
 }
 
-/** @param use what is done with what was read; it, too, may only refuse with a path */
+/** @param use processes the parsed value; like parsing, it may fail only with an `InvalidInput` that has a path */
 const property = <S extends z.ZodType>(
   document: unknown,
   schema: S,
   use: (read: z.output<S>) => void | Promise<void>,
 ) =>
-  fc.asyncProperty(wishes, async (wish) => {
+  fc.asyncProperty(editsArbitrary, async (edits) => {
     try {
-      const read = parse(schema, parseYaml(textOf(document, wish), 'it', schema), 'it');
-      assert.deepEqual(parse(schema, read, 'it'), read, 'what was read is read as the same');
+      const read = parse(schema, parseYaml(textOf(document, edits), 'it', schema), 'it');
+      assert.deepEqual(parse(schema, read, 'it'), read, 'parsing a parsed value does not change it');
       await use(read);
     } catch (error) {
       if (!(error instanceof InvalidInput)) throw error;
@@ -181,7 +181,7 @@ const property = <S extends z.ZodType>(
 
 const prices = await readPrices();
 
-test('zones', () =>
+test('a fuzzed zone file is planned or refused with a path', () =>
   fc.assert(
     property(
       { ...(example('zone.yaml') as object), image: { id: 'ami-0123456789abcdef0' } },
@@ -194,8 +194,8 @@ test('zones', () =>
     settings,
   ));
 
-test('services', () => {
-  const ground = {
+test('a fuzzed services file is planned or refused with a path', () => {
+  const zoneState = {
     zone: 'zone03',
     environment: 'prod',
     domain: 'zone03.prod.example.com',
@@ -207,14 +207,14 @@ test('services', () => {
   const options = rollOptionsSchema.parse({});
   return fc.assert(
     property(example('services.yml'), servicesSchema, (services) => {
-      const plan = planApply({ ground, services, running: {}, options, prune: false });
-      assert.ok(applyPlanText(plan, ground));
+      const plan = planApply({ ground: zoneState, services, running: {}, options, prune: false });
+      assert.ok(applyPlanText(plan, zoneState));
     }),
     settings,
   );
 });
 
-test('recipes', () => {
+test('a fuzzed recipe is accepted or refused with a path', () => {
   const folder = join(examples, 'images/zone');
   return fc.assert(
     property(example('images/zone/recipe.yaml'), recipeSchema, (recipe) =>
@@ -224,13 +224,13 @@ test('recipes', () => {
   );
 });
 
-test('contexts', () =>
+test('a fuzzed context is accepted or refused with a path', () =>
   fc.assert(
     property(CONTEXT, contextSchema, () => undefined),
     settings,
   ));
 
-test('what is JSON is read as JSON is', () =>
+test('parseYaml() agrees with JSON.parse() on JSON input', () =>
   fc.assert(
     fc.property(fc.jsonValue(), fc.boolean(), (value, wide) => {
       const text = JSON.stringify(value, null, wide ? '\t' : '');

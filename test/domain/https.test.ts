@@ -1,4 +1,4 @@
-/** HTTPS for public names: what a zone's file changes when it says so, and which certificates there shall be when. */
+/** HTTPS for public names: what `https` in a zone file changes, and which certificates are ordered and when. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { publicHosts, nextOrderAttemptAt } from '../../domain/discovery/https.ts';
@@ -19,7 +19,7 @@ const https = { contact: 'ops@example.com' };
 const stepOf = (spec: Parameters<typeof planOf>[0], step: string) =>
   JSON.stringify(planOf(spec).steps.find((one) => one.step === step)?.plan);
 
-test('names of services lead to the borders where they are certified, unless they are of another domain', () => {
+test('with https, a wildcard DNS record points at the borders, unless services use another domain', () => {
   const records = (spec: Parameters<typeof planOf>[0]) =>
     (JSON.parse(stepOf(spec, 'dns/public-names')) as PlanOf<'dns-records'>).records.map(({ name }) => name);
   const always = [`border.${DOMAIN}`, `border-0.${DOMAIN}`];
@@ -28,7 +28,7 @@ test('names of services lead to the borders where they are certified, unless the
   assert.deepEqual(records({ https: { ...https, domain: 'example.com' } }), always);
 });
 
-test('borders alone reach the certificates in the store, and only where there are any', () => {
+test('only borders can access the certificates in the zone store, and only with https', () => {
   const reaches = (spec: Parameters<typeof planOf>[0], role: string) =>
     stepOf(spec, `access/role-${role}`).includes('zones/zone03/https/*');
   assert.deepEqual(
@@ -37,7 +37,7 @@ test('borders alone reach the certificates in the store, and only where there ar
   );
 });
 
-test('borders write to DNS where certificates come by it, and only what authorities look for there', () => {
+test('borders can write DNS records only for the DNS challenge, and only _acme-challenge records', () => {
   const role = (more: object) => stepOf({ https: { ...https, ...more } }, 'access/role-border');
   assert.doesNotMatch(role({}), /route53/);
   assert.match(
@@ -46,9 +46,12 @@ test('borders write to DNS where certificates come by it, and only what authorit
   );
 });
 
-test('a zone whose borders cannot be asked at port 80 is refused', () => {
+test('https is refused if port 80 of the borders is closed', () => {
   const border = { instanceType: 't3.small', publicPorts: [443] };
-  assert.throws(() => zoneSpec({ https, border }), /border\.publicPorts: .*expected 80 and 443 among them/);
+  assert.throws(
+    () => zoneSpec({ https, border }),
+    /border\.publicPorts: .*expected a list that includes 80 and 443/,
+  );
 });
 
 const read = (more: object) =>
@@ -65,12 +68,12 @@ const read = (more: object) =>
   );
 const known = { service_credentials: [{ name: 'web' }] };
 
-test('an endpoint without a scheme is https where there are certificates, and published nowhere else', () => {
+test('an endpoint without a scheme is https in a zone with https, and is otherwise not published', () => {
   const definedIn = (spec: Parameters<typeof activeZone>[0]) => {
-    const ground = zoneStateOf({ ...activeZone(spec), made: [] }, undefined);
-    const { web } = resolveEndpoints(ground, read(known));
-    const definition = definitionForDomain('web', web!, ground.publicDomain ?? ground.domain);
-    return [definition.scheme, definition.publicNames, serviceUrls('web', definition, ground)];
+    const zoneState = zoneStateOf({ ...activeZone(spec), made: [] }, undefined);
+    const { web } = resolveEndpoints(zoneState, read(known));
+    const definition = definitionForDomain('web', web!, zoneState.publicDomain ?? zoneState.domain);
+    return [definition.scheme, definition.publicNames, serviceUrls('web', definition, zoneState)];
   };
   assert.deepEqual(definedIn({}), ['tcp', [], []]);
   assert.deepEqual(definedIn({ https: { ...https, domain: 'example.com' } }), [
@@ -80,24 +83,24 @@ test('an endpoint without a scheme is https where there are certificates, and pu
   ]);
 });
 
-test('a service that routers could not know by its certificate is refused there', () => {
-  const ground = zoneStateOf({ ...activeZone({ https }), made: [] }, undefined);
+test('an https endpoint is refused if the service has no certificate that routers can verify', () => {
+  const zoneState = zoneStateOf({ ...activeZone({ https }), made: [] }, undefined);
   assert.throws(
-    () => resolveEndpoints(ground, read({})),
+    () => resolveEndpoints(zoneState, read({})),
     (error) => error instanceof InvalidInput && /web\.public_endpoints\[0\]\.scheme/.test(error.message),
   );
 });
 
 const signIn = { issuer: 'https://id.example.com', clientId: 'zone03', emailDomains: ['example.com'] };
 
-test('people sign in by HTTPS, at a provider whose address can be written down', () => {
-  assert.throws(() => zoneSpec({ signIn }), /signIn: .*expected "https" beside it/);
+test('signIn requires https, a valid issuer URL and an email domain', () => {
+  assert.throws(() => zoneSpec({ signIn }), /signIn: .*expected "https" to be set too/);
   for (const issuer of ['http://id.example.com', 'https://id.example.com/ "x"', 'id.example.com'])
     assert.throws(() => zoneSpec({ https, signIn: { ...signIn, issuer } }), /signIn\.issuer/, issuer);
   assert.throws(() => zoneSpec({ https, signIn: { ...signIn, emailDomains: [] } }), /signIn\.emailDomains/);
 });
 
-test('borders reach whom they ask also at a port of its own', () => {
+test('borders can reach an ACME server and an identity provider on non-standard ports', () => {
   const spec = {
     https: { ...https, directory: 'https://acme.example.com:9000/dir' },
     signIn: { ...signIn, issuer: 'https://id.example.com:8443/staff' },
@@ -112,13 +115,13 @@ test('borders reach whom they ask also at a port of its own', () => {
     );
 });
 
-test('a service for who is signed in is reached by its own names alone, and runs where people can sign in', () => {
+test('a service that requires sign-in is reachable only by its own host names, and needs a zone with signIn', () => {
   const endpoint = (more: object) => ({ name: 'www', port: 8443, scheme: 'http', ...more });
   const staff = read({ public_endpoints: [endpoint({ enable_sso_proxy: true })] });
-  const ground = zoneStateOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
-  const definition = definitionForDomain('web', resolveEndpoints(ground, staff)['web']!, DOMAIN);
+  const zoneState = zoneStateOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
+  const definition = definitionForDomain('web', resolveEndpoints(zoneState, staff)['web']!, DOMAIN);
   assert.equal(definition.signIn, true);
-  assert.deepEqual(serviceUrls('web', definition, ground), [
+  assert.deepEqual(serviceUrls('web', definition, zoneState), [
     `https://web.${DOMAIN}/`,
     `https://www.${DOMAIN}/`,
   ]);
@@ -133,11 +136,11 @@ test('a service for who is signed in is reached by its own names alone, and runs
   );
   assert.throws(
     () => read({ public_endpoints: [endpoint({ enable_sso_proxy: true, scheme: 'tcp' })] }),
-    /enable_sso_proxy: true .*nobody signs in by TCP/,
+    /enable_sso_proxy: true .*sign-in does not work with scheme tcp/,
   );
 });
 
-test('there is a certificate for each name that services are asked for by, and for the border', () => {
+test("certificates cover each of the services' host names and the border's", () => {
   const view = (scheme: ServiceView['scheme'], names: readonly string[] = []): ServiceView => ({
     scheme,
     names,
@@ -161,7 +164,7 @@ test('there is a certificate for each name that services are asked for by, and f
   assert.deepEqual(publicHosts(services, { ...byDns, publicDomain: DOMAIN }), [`*.${DOMAIN}`]);
 });
 
-test('who was refused asks ever more seldom, and not before the authority says', () => {
+test("a failed certificate order is retried with exponential backoff, and not before the CA's retry time", () => {
   const now = Date.parse('2030-01-31T12:00:00Z');
   const wait = (error: string, failures: number) => (nextOrderAttemptAt(error, failures, now) - now) / MINUTE;
   assert.deepEqual(

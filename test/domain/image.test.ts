@@ -23,7 +23,7 @@ const content: BakeContent = {
   },
 };
 
-test('bakeId() is the same for the same content, whatever the order of keys', () => {
+test('bakeId() is the same for the same content, regardless of key order', () => {
   const { recipe, ...rest } = content;
   assert.equal(bakeId({ recipe, ...rest }), bakeId(content));
   assert.match(bakeWorkflowId(content), /^bake-[0-9a-f]{32}$/);
@@ -49,7 +49,7 @@ const input = {
   access: { read: ['recipes/x.tar.gz'], write: ['bakes/y/*'] },
 };
 const plan = planBake(input);
-const parts: readonly (readonly PlannedStep[])[] = [
+const phases: readonly (readonly PlannedStep[])[] = [
   plan.surroundings,
   plan.builder,
   plan.image,
@@ -57,15 +57,15 @@ const parts: readonly (readonly PlannedStep[])[] = [
   plan.verification,
 ];
 
-test('planBake() can be done part by part', () => {
+test('planBake() returns phases that can run one after another', () => {
   const done = new Set<string>();
-  for (const steps of parts) {
+  for (const steps of phases) {
     assert.ok(layersOf(steps, done).length > 0);
     for (const step of steps) done.add(step.step);
   }
 });
 
-test('planBake() gives the machines no more than the recipe and the folder of the bake', () => {
+test("planBake() grants the machines access only to the recipe and the bake's folder", () => {
   const role = plan.surroundings.find((step) => step.kind === 'role');
   assert.deepEqual(role?.plan, {
     roleName: 'bake-zone-' + bakeId(content).slice(0, 8),
@@ -87,7 +87,7 @@ test('planBake() boots no machine before it can reach the store', () => {
   }
 });
 
-test('an image names the agents that it has programs of', () => {
+test('an image is tagged with the agents whose programs it contains', () => {
   const agents = (lacks?: ('monitoring' | 'signIn')[]) => {
     const recipe = { ...content.recipe, ...(lacks && { lacks }) };
     const [image] = planBake({ ...input, content: { ...content, recipe } }).image;
@@ -101,13 +101,13 @@ test('an image names the agents that it has programs of', () => {
   assert.ok(!agents(['signIn'])?.includes('sign-in'));
 });
 
-test('an image names the release that packed its agents', () => {
+test('an image is tagged with the release that packed its agents', () => {
   const recipe = { ...content.recipe, release: '0.7.1' };
   const [image] = planBake({ ...input, content: { ...content, recipe } }).image;
   assert.equal(imageRelease((image!.plan as { lineage: Record<string, string> }).lineage), '0.7.1');
 });
 
-test('an image names the Kubernetes that its recipe tests for', async () => {
+test('an image is tagged with the Kubernetes version that its recipe tests for', async () => {
   const kubernetes = testedKubernetesVersion(
     (await readRecipe('builtin:zone', { toolNames: undefined })).recipe,
   );

@@ -1,4 +1,7 @@
-/** Never two at work on one zone, or on one service of it, whatever stands still, is terminated, reset or restored, and whenever. */
+/**
+ * Model-checks the zone lock: two operations never mutate the same zone or service at once, even if processes pause,
+ * workflows are terminated or reset, or a database is restored.
+ */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import type { Fence } from '../../domain/lock/fence.ts';
@@ -30,29 +33,29 @@ const RULES: Rules = {
 
 interface Zone {
   readonly rules?: Partial<Rules>;
-  /** C is a child of A, and works under its lease. */
+  /** C is a child of A and runs under A's lease. */
   readonly isFamily?: boolean;
-  /** What A, B and C work on; the whole zone without it. */
+  /** The scopes of A, B and C. Default: the whole zone. */
   readonly scopes?: readonly Scope[];
-  /** Databases are restored, too. */
+  /** Include database restores. */
   readonly restores?: boolean;
 }
 
 const WEB: Scope = { services: ['web'] };
 const API: Scope = { services: ['api'] };
 const ZONE: Scope = {};
-/** Whoever asks first: two share a lease, and the third must wait for one of them, or for both. */
+/** In each case two operations can share a lease, and the third must wait for one or both of them. */
 const SCOPES = {
   'two services and the zone': [WEB, API, ZONE],
-  'two services, and one again': [WEB, API, WEB],
+  'two services, one of them twice': [WEB, API, WEB],
   'the zone between two services': [WEB, ZONE, API],
 };
 
-const asking = ({ isFamily = false, scopes }: Zone) => requestsOf(isFamily, scopes);
+const requestsFor = ({ isFamily = false, scopes }: Zone) => requestsOf(isFamily, scopes);
 
 const stepsOf = ({ rules, restores = false, ...zone }: Zone) => {
   const all = { ...RULES, ...rules };
-  const requests = asking(zone);
+  const requests = requestsFor(zone);
   return function* steps(world: World): Generator<Step> {
     yield* operationSteps(world, all);
     yield* keeperSteps(world, requests, all);
@@ -61,13 +64,13 @@ const stepsOf = ({ rules, restores = false, ...zone }: Zone) => {
   };
 };
 
-function assertNever({ states, depth, isAll, wrong }: Explored, what: string): void {
-  assert.equal(wrong, undefined, `two at work:\n${wrong?.join('\n')}`);
-  console.log(`${what}: ${states} states${isAll ? ', all there are' : ''}, up to ${depth} steps`);
+function assertNoViolation({ states, depth, isAll, wrong }: Explored, what: string): void {
+  assert.equal(wrong, undefined, `mutual exclusion is violated:\n${wrong?.join('\n')}`);
+  console.log(`${what}: ${states} states${isAll ? ' (exhaustive)' : ''}, up to ${depth} steps`);
 }
 
-/** Numbers that are the same for the same seed (mulberry32). */
-function drawer(seed: number): () => number {
+/** A seeded random number generator (mulberry32). */
+function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
@@ -78,82 +81,88 @@ function drawer(seed: number): () => number {
 }
 
 const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000);
-/** In the gate everything is looked at further. */
 
-suite('never two at work', () => {
+suite('two operations never mutate the same scope at once', () => {
   const explore = (zone: Zone, faults: number, depth: number) =>
-    exploreAll(beginning(faults), stepsOf(zone), twoAtWork(asking(zone)), depth);
+    exploreAll(beginning(faults), stepsOf(zone), twoAtWork(requestsFor(zone)), depth);
 
-  test('when one thing goes wrong, whatever and whenever', () => {
+  test('with any single fault at any time', () => {
     for (const isFamily of [false, true]) {
       const explored = explore({ isFamily }, 1, Infinity);
-      assertNever(explored, isFamily ? 'with a child' : 'three strangers');
+      assertNoViolation(explored, isFamily ? 'with a child' : 'three unrelated operations');
       assert.ok(explored.isAll);
     }
   });
 
   for (const [what, scopes] of Object.entries(SCOPES))
-    test(`on ${what}, when one thing goes wrong`, () => {
+    test(`with a single fault, on ${what}`, () => {
       const explored = explore({ scopes }, 1, isExhaustive ? Infinity : 19);
-      assertNever(explored, what);
+      assertNoViolation(explored, what);
       assert.equal(explored.isAll, isExhaustive);
     });
 
-  test('when two things go wrong, and when a database is restored', () => {
-    assertNever(explore({}, 2, isExhaustive ? 30 : 16), 'two faults');
-    assertNever(explore({ isFamily: true }, 2, isExhaustive ? 28 : 14), 'two faults, with a child');
-    assertNever(explore({ restores: true }, 1, isExhaustive ? 30 : 14), 'a restored database');
+  test('with two faults, or with a restored database', () => {
+    assertNoViolation(explore({}, 2, isExhaustive ? 30 : 16), 'two faults');
+    assertNoViolation(explore({ isFamily: true }, 2, isExhaustive ? 28 : 14), 'two faults, with a child');
+    assertNoViolation(explore({ restores: true }, 1, isExhaustive ? 30 : 14), 'a restored database');
   });
 
-  test(`in long courses where everything goes wrong (seed ${seed})`, () => {
-    const drawn = { courses: isExhaustive ? 20_000 : 400, length: 200, draw: drawer(seed) };
+  test(`in long random runs with many faults (seed ${seed})`, () => {
+    const randomRuns = { courses: isExhaustive ? 20_000 : 400, length: 200, draw: seededRandom(seed) };
     for (const zone of [{}, { isFamily: true }, ...Object.values(SCOPES).map((scopes) => ({ scopes }))]) {
       const steps = stepsOf({ ...zone, restores: true });
-      assertNever(exploreSome(beginning(12), steps, twoAtWork(asking(zone)), drawn), 'drawn courses');
+      assertNoViolation(
+        exploreSome(beginning(12), steps, twoAtWork(requestsFor(zone)), randomRuns),
+        'random runs',
+      );
     }
   });
 });
 
-suite('each rule is needed: without it', () => {
+suite('the model finds a violation if', () => {
   const broken: readonly [string, Zone, RegExp][] = [
-    ['nobody waits for requests of who was lost', { rules: { waits: false } }, /is terminated/],
     [
-      'what was known before a zone was let go is believed afterwards',
-      { rules: { next: (holding, requests, findings) => twice(holding, requests, findings) } },
-      /is reset to where it had its lease/,
+      "the lock manager does not wait for a lost operation's requests",
+      { rules: { waits: false } },
+      /is terminated/,
     ],
     [
-      'an operation that was reset, or gave an activity up, counts as ended',
+      'observations from before a lock release are reused after it',
+      { rules: { next: (lock, requests, observations) => twice(lock, requests, observations) } },
+      /is reset to after it got its lease/,
+    ],
+    [
+      'an operation that was reset or abandoned an activity counts as ended',
       { rules: { lifeOf: (operation) => RULES.lifeOf({ ...operation, unsure: false }) } },
-      / is reset | gives an activity up /,
+      / is reset | abandons an activity /,
     ],
     [
-      'a fence is its number alone',
-      { restores: true, rules: { isOpen: (holding, fence) => holding.number === fence.number } },
+      'a fence is checked only by its number',
+      { restores: true, rules: { isOpen: (lock, fence) => lock.number === fence.number } },
       /the database of store is restored/,
     ],
     [
-      'who shares a lease carries no turn',
+      'operations that share a lease have no fence of their own',
       {
-        scopes: SCOPES['two services, and one again'],
-        rules: { isOpen: (holding, { number, operation }) => agree(holding, { number, operation }) },
+        scopes: SCOPES['two services, one of them twice'],
+        rules: { isOpen: (lock, { number, operation }) => isSameLease(lock, { number, operation }) },
       },
-      /is terminated|gives an activity up|is reset/,
+      /is terminated|abandons an activity|is reset/,
     ],
   ];
   for (const [what, zone, because] of broken)
     test(what, () => {
       const alone = { ...beginning(1), keepers: [{}] };
-      const { wrong = [] } = exploreAll(alone, stepsOf(zone), twoAtWork(asking(zone)), 24);
+      const { wrong = [] } = exploreAll(alone, stepsOf(zone), twoAtWork(requestsFor(zone)), 24);
       const trace = wrong.join('\n');
-      assert.match(trace, /act at the same time$/);
+      assert.match(trace, /mutate at the same time$/);
       assert.match(trace, because);
       console.log(`${what}:\n${trace}`);
     });
 });
 
-const agree = (one: Pick<Fence, 'number' | 'operation'>, other: Pick<Fence, 'number' | 'operation'>) =>
+const isSameLease = (one: Pick<Fence, 'number' | 'operation'>, other: Pick<Fence, 'number' | 'operation'>) =>
   one.number === other.number && one.operation === other.operation;
 
-const twice: Rules['next'] = (holding, requests, findings) =>
-  nextLockState(nextLockState(holding, requests, findings), requests, findings);
+const twice: Rules['next'] = (lock, requests, observations) =>
+  nextLockState(nextLockState(lock, requests, observations), requests, observations);

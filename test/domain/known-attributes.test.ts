@@ -1,4 +1,4 @@
-/** What a border of an earlier image cannot do is refused, by what it says that it can. */
+/** A service is refused if it uses an attribute that the zone's border does not report as supported. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
@@ -34,9 +34,9 @@ const plan = (service: keyof typeof SERVICES, known?: readonly string[]) => {
   });
 };
 
-test('a border that says nothing is asked for nothing that came later', () => {
+test('newer attributes are refused if the border reports none', () => {
   const refused = {
-    surge: /surge\.strategy\.surge: 1 — expected nothing: the border of zone03 has an earlier image/,
+    surge: /surge\.strategy\.surge: 1 — expected no value: the border of zone03 has an older image/,
     missing: /missing\.strategy\.max_unavailable: "10%"/,
     gate: /gate\.strategy\.gate\.query: "errors"/,
     port: /port\.containers\[0\]\.host_port: 8125/,
@@ -47,13 +47,13 @@ test('a border that says nothing is asked for nothing that came later', () => {
   assert.ok(plan('plain', []));
 });
 
-test('one of this version knows all, and one in between what it says', () => {
+test('a current border supports all attributes, and an older one only those it reports', () => {
   for (const service of Object.keys(SERVICES) as (keyof typeof SERVICES)[])
     assert.ok(plan(service, newerAttributes()));
   assert.ok(plan('surge', ['strategy.surge']));
   assert.throws(() => plan('port', ['strategy.surge']), /host_port/);
 });
 
-test('before the zone is asked a plan is shown all the same', () => {
+test('a plan can be made before the border has been queried', () => {
   assert.ok(plan('surge'));
 });

@@ -1,4 +1,4 @@
-/** The limits of docs/files.md: input at a limit is taken, and the refusal past it names the limit. */
+/** The limits in docs/files.md: input at a limit is accepted, and the error beyond it names the limit. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { parseYaml } from '../../domain/input/yaml.ts';
 const lines = (count: number, line: (at: number) => string): string =>
   Array.from({ length: count }, (_, at) => line(at)).join('\n');
 const nested = (levels: number, inner = '1'): string => `${'['.repeat(levels)}${inner}${']'.repeat(levels)}`;
-const names = (limit: keyof typeof LIMITS) => (error: unknown) =>
+const namesLimit = (limit: keyof typeof LIMITS) => (error: unknown) =>
   String(error).includes(LIMIT_MESSAGES[limit]);
 
 suite('a file', () => {
@@ -32,24 +32,24 @@ suite('a file', () => {
     ['textLength', 'plain text', (length) => `a: ${'x'.repeat(length)}`],
   ];
   for (const [limit, what, textOf] of cases)
-    test(`${limit}: ${what}`, () => {
+    test(`is refused above the ${limit} limit: ${what}`, () => {
       assert.doesNotThrow(() => parseYaml(textOf(LIMITS[limit]), 'it'));
-      assert.throws(() => parseYaml(textOf(LIMITS[limit] + 1), 'it'), names(limit));
+      assert.throws(() => parseYaml(textOf(LIMITS[limit] + 1), 'it'), namesLimit(limit));
     });
 
-  test('aliases of a long text', () => {
+  test('is refused if aliases expand to too much text', () => {
     const text = `- &a ${'x'.repeat(100_000)}\n${lines(500, () => '- *a')}`;
-    assert.throws(() => parseYaml(text, 'it'), names('expandedCharacters'));
+    assert.throws(() => parseYaml(text, 'it'), namesLimit('expandedCharacters'));
   });
 
-  test('merges that multiply', () => {
+  test('is refused if merges expand exponentially', () => {
     const text = `a0: &a0 {x: 1}\n${lines(40, (at) => `a${at + 1}: &a${at + 1} {<<: [*a${at}, *a${at}]}`)}`;
-    assert.throws(() => parseYaml(text, 'it'), names('expandedValues'));
+    assert.throws(() => parseYaml(text, 'it'), namesLimit('expandedValues'));
   });
 
   test('is not read past the limit', async () => {
-    await assert.rejects(readYamlFile('/dev/zero', 'it'), names('fileBytes'));
-    assert.throws(() => parseYaml(readLimited('/dev/zero'), 'it'), names('fileBytes'));
+    await assert.rejects(readYamlFile('/dev/zero', 'it'), namesLimit('fileBytes'));
+    assert.throws(() => parseYaml(readLimited('/dev/zero'), 'it'), namesLimit('fileBytes'));
   });
 
   test('may use one anchor 2,000 times', () => {
@@ -94,9 +94,9 @@ suite('before a file is parsed', () => {
     ],
   ];
   for (const [limit, what, most, textOf] of cases)
-    test(`${limit}: ${what}`, () => {
+    test(`the ${limit} limit is enforced: ${what}`, () => {
       assert.doesNotThrow(() => check(textOf(most)));
-      assert.throws(() => check(textOf(most + 1)), names(limit));
+      assert.throws(() => check(textOf(most + 1)), namesLimit(limit));
     });
 
   test('an anchor without a value does not take the size of the next key', () => {
@@ -113,16 +113,16 @@ suite('the input of an operation', () => {
     ['nesting', (levels) => ({ spec: JSON.parse(nested(levels)) as unknown })],
   ];
   for (const [limit, inputOf] of cases)
-    test(limit, () => {
+    test(`is refused above the ${limit} limit`, () => {
       assert.equal(inputLimitIssue(inputOf(LIMITS[limit])), undefined);
       assert.equal(inputLimitIssue(inputOf(LIMITS[limit] + 1))?.expected, LIMIT_MESSAGES[limit]);
     });
 
-  test('a key that would be dropped', () => {
+  test('is refused if it has a __proto__ key', () => {
     assert.equal(inputLimitIssue(JSON.parse('{"labels": {"__proto__": "a"}}'))?.path, 'labels');
   });
 
-  test('--reason is refused before anything is planned', () => {
+  test('is refused before planning if --reason is too long', () => {
     const given = (name: string) => (name === 'reason' ? 'x'.repeat(10_001) : undefined);
     assert.throws(() => parseStartOptions(given), /--reason: 10,001 characters — expected .*limit of 10,000/);
   });

@@ -18,10 +18,10 @@ const cases: readonly (readonly [pattern: string, needed: readonly (readonly str
   ['(', []],
 ];
 for (const [pattern, needed] of cases)
-  test(`a line that matches "${pattern}" has ${JSON.stringify(needed)}`, () =>
+  test(`a line that matches "${pattern}" must contain ${JSON.stringify(needed)}`, () =>
     assert.deepEqual(neededText(pattern), needed));
 
-test('no line that matches is left out, whatever the pattern', () => {
+test('the required text never excludes a matching line, for random patterns', () => {
   const parts = [
     'a',
     'b',

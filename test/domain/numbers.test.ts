@@ -54,7 +54,7 @@ for (const [count, surge, max_unavailable, expected] of [
   });
 
 test('a surge and max_unavailable that are both written as zero are refused', () => {
-  assert.throws(() => range(4, { surge: '0%', max_unavailable: '0%' }), /at least 1, where max_unavailable/);
+  assert.throws(() => range(4, { surge: '0%', max_unavailable: '0%' }), /at least 1 if max_unavailable/);
 });
 
 test('a percentage in min_available is rounded up, as in a PodDisruptionBudget', () => {
@@ -88,18 +88,18 @@ test('every form of a quantity reaches the pod', () => {
     assert.deepEqual(requested({ cpu }), { cpu });
 });
 
-test('quoting a number of processors does not change the version', () => {
+test('quoting a cpu value does not change the version', () => {
   const version = (cpu: unknown) => planRoll(withResources({ cpu })).next.version;
   assert.equal(version('0.50'), version(0.5));
 });
 
-test('what Kubernetes would refuse, or no container could run with, is refused', () => {
+test('quantities that are invalid or too small for a container are refused', () => {
   for (const memory of ['1GB', '1gi', '1K', '1 Gi', '-1Gi', '1e', '1.5.5Gi', 'Gi', '', '9Ei', '1e3Mi', true])
     assert.throws(() => requested({ memory }), /resources\.memory: .* — expected memory, e\.g\. "256Mi"/);
   for (const memory of ['512m', 512, '0'])
     assert.throws(() => requested({ memory }), /without a suffix is bytes, and "m" is thousandths of a byte/);
   for (const cpu of ['500M', '1 core', '-1', 0, '0m', '0x10', '', 'Infinity'])
-    assert.throws(() => requested({ cpu }), /resources\.cpu: .* — expected processors/);
+    assert.throws(() => requested({ cpu }), /resources\.cpu: .* — expected CPU cores/);
 });
 
 test('a plan points out memory that was probably meant as mebibytes', () => {

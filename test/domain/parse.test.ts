@@ -30,8 +30,8 @@ const issuesOf = (value: unknown): readonly InputIssue[] => {
 };
 
 const cases: readonly [name: string, value: unknown, path: string, shown: unknown, expected: string][] = [
-  ['not an object', [], '(whole)', [], 'keys and values'],
-  ['nothing', undefined, '(whole)', undefined, 'keys and values'],
+  ['a list instead of an object', [], '(whole)', [], 'keys and values'],
+  ['an undefined document', undefined, '(whole)', undefined, 'keys and values'],
   ['a key in another case', { Range: 'x' }, 'Range', 'x', 'no such key; did you mean "range"?'],
   [
     'a misspelt key inside a default and a list',
@@ -48,14 +48,14 @@ const cases: readonly [name: string, value: unknown, path: string, shown: unknow
     'no such key; did you mean "encrypted"?',
   ],
   [
-    'a key that is like no other',
+    'an unknown key without a near match',
     { options: { encrypted: true, colour: 'red' } },
     'options.colour',
     'red',
     'no such key (is it misspelt?); known: encrypted',
   ],
   [
-    'half a number',
+    'a fraction',
     { machines: [{ instanceType: 'a', count: 1.5 }] },
     'machines[0].count',
     1.5,
@@ -63,37 +63,49 @@ const cases: readonly [name: string, value: unknown, path: string, shown: unknow
   ],
   ['a missing key', { machines: [{ count: 1 }] }, 'machines[0].instanceType', undefined, 'a string'],
   [
-    'too many',
+    'a list that is too long',
     { machines: [1, 2, 3].map((count) => ({ instanceType: 'a', count })) },
     'machines',
     undefined,
     'at most 2 entries',
   ],
-  ['too large', { machines: [{ instanceType: 'a', count: 6 }] }, 'machines[0].count', 6, 'at most 5'],
-  ['no range', { range: '10.0.0/8' }, 'range', '10.0.0/8', 'an IPv4 range, e.g. "10.0.0.0/16"'],
-  ['no choice', { mode: 'three' }, 'mode', 'three', '"one" or "two"'],
-  ['none of the types', { size: true }, 'size', true, 'a string or a number'],
-  ['text for a yes or no', { options: { encrypted: 'si' } }, 'options.encrypted', 'si', 'true or false'],
   [
-    'a yes of YAML 1.1',
+    'a number that is too large',
+    { machines: [{ instanceType: 'a', count: 6 }] },
+    'machines[0].count',
+    6,
+    'at most 5',
+  ],
+  ['an invalid CIDR', { range: '10.0.0/8' }, 'range', '10.0.0/8', 'an IPv4 range, e.g. "10.0.0.0/16"'],
+  ['an unknown enum value', { mode: 'three' }, 'mode', 'three', '"one" or "two"'],
+  ['a value that matches no type of a union', { size: true }, 'size', true, 'a string or a number'],
+  [
+    'a string instead of a boolean',
+    { options: { encrypted: 'si' } },
+    'options.encrypted',
+    'si',
+    'true or false',
+  ],
+  [
+    'a YAML 1.1 "Yes"',
     { options: { encrypted: 'Yes' } },
     'options.encrypted',
     'Yes',
     'true: "Yes" is text since YAML 1.2',
   ],
   [
-    'a no of YAML 1.1',
+    'a YAML 1.1 "off"',
     { options: { encrypted: 'off' } },
     'options.encrypted',
     'off',
     'false: "off" is text since YAML 1.2',
   ],
   ['a bad key of a map', { labels: { A: 'x' } }, 'labels.A', 'x', 'a key that is lower-case letters'],
-  ["the schema's own words", { name: 'abc' }, 'name', 'abc', 'a word that begins with z'],
+  ['a check with a custom message', { name: 'abc' }, 'name', 'abc', 'a word that begins with z'],
 ];
 
 for (const [name, value, path, shown, expected] of cases) {
-  test(`parse() names path, value and expectation of ${name}`, () => {
+  test(`parse() reports the path, value and expectation for ${name}`, () => {
     const issue = issuesOf(value).find((each) => each.path === path);
     assert.ok(issue, `${path} among ${JSON.stringify(issuesOf(value))}`);
     assert.equal(issue.expected, expected);
@@ -101,18 +113,18 @@ for (const [name, value, path, shown, expected] of cases) {
   });
 }
 
-test('parse() explains the alternative of a union that was meant', () => {
+test('parse() reports the error of the closest union alternative', () => {
   const issues = issuesOf({ place: { folder: 7 } });
   assert.deepEqual(issues, [{ path: 'place.folder', value: 7, expected: 'a string' }]);
 });
 
-test('parse() survives null on the way to a wrong value', () => {
+test('parse() reports null where an object is expected', () => {
   assert.deepEqual(issuesOf({ options: null }), [
     { path: 'options', value: null, expected: 'keys and values' },
   ]);
 });
 
-test('nearestWord() finds a slip and invents nothing', () => {
+test('nearestWord() corrects typos and suggests nothing for an unrelated word', () => {
   const words = ['podCidr', 'serviceCidr', 'nat', 'count'];
   assert.equal(nearestWord('podcidr', words), 'podCidr');
   assert.equal(nearestWord('servicesCidr', words), 'serviceCidr');

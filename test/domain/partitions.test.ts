@@ -14,7 +14,7 @@ const REGIONS = [
   'us-isof-south-1',
 ];
 
-test("endpoints end as those of AWS's SDK do, in every partition", () => {
+test('endpoint suffixes match those of the AWS SDK in every partition', () => {
   for (const Region of REGIONS) {
     const { url } = new EC2Client({ region: Region }).config.endpointProvider({
       Region,

@@ -1,4 +1,4 @@
-/** Every certificate that a zone has, held up to the RFCs by zlint. */
+/** Checks every certificate of a zone against the RFCs with zlint. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
@@ -23,7 +23,7 @@ const facts = {
   privateIp: '172.16.0.70',
   serviceCidr: '10.96.0.0/16',
 };
-const person = {
+const userProfile = {
   id: 'alice',
   commonName: 'alice@example.com',
   organization: accessGroup('view'),
@@ -35,7 +35,7 @@ const person = {
 
 const skip = await skipWithout('zlint');
 
-test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, async (t) => {
+test('no certificate violates an RFC rule', { skip, timeout: 900_000 }, async (t) => {
   const zlint = await obtain('zlint');
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -49,7 +49,7 @@ test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, asy
   );
   const [authority] = authorities;
   assert.ok(authority);
-  const profiles = [...ROLES.flatMap((role) => certificateProfiles({ ...facts, role })), person];
+  const profiles = [...ROLES.flatMap((role) => certificateProfiles({ ...facts, role })), userProfile];
   const signed = profiles.map((profile) =>
     signPublicKey(requireStrongKey(publicKey, profile.id), {
       profile,
@@ -58,7 +58,7 @@ test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, asy
       serial: newSerial(),
     }),
   );
-  // By name, because -includeSources of this version does not know RFC8813.
+  // Select lints by name, because -includeSources in this zlint version does not accept RFC8813.
   const lints = execFileSync(zlint, ['-list-lints-json'], { encoding: 'utf8' })
     .trim()
     .split('\n')
@@ -73,7 +73,7 @@ test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, asy
         encoding: 'utf8',
       });
       const results = Object.entries(JSON.parse(answer) as Record<string, { readonly result: string }>);
-      assert.ok(results.length > 50, 'it looked');
+      assert.ok(results.length > 50, 'zlint ran the lints');
       const name = profiles[at - authorities.length]?.id ?? 'authority';
       return results
         .filter(([, { result }]) => /error|fatal/.test(result))

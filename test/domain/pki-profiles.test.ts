@@ -19,7 +19,7 @@ const facts: MachineFacts = {
   serviceCidr: '10.96.0.0/16',
 };
 
-test('each certificate of a role has a path and a name of its own', () => {
+test("each of a role's certificates has a unique path, a valid name, and addresses only if it is for a server", () => {
   for (const role of ROLES) {
     const profiles = certificateProfiles({ ...facts, role });
     assert.equal(new Set(profiles.map(({ path }) => path)).size, profiles.length, role);
@@ -36,7 +36,7 @@ test('each certificate of a role has a path and a name of its own', () => {
   }
 });
 
-test('only the bootstrap certificate, which lives a day, is of system:masters', () => {
+test('only the bootstrap certificate, which is valid for a day, is in system:masters', () => {
   const all = ROLES.flatMap((role) => certificateProfiles({ ...facts, role }));
   assert.deepEqual(
     all
@@ -46,21 +46,21 @@ test('only the bootstrap certificate, which lives a day, is of system:masters', 
   );
 });
 
-test('a kubelet is held to its own node by its name', () => {
+test("a kubelet's certificate names its own node", () => {
   const [client] = certificateProfiles(facts);
   assert.equal(client?.commonName, 'system:node:i-0123456789abcdef0.worker.zone.local');
   assert.equal(client?.organization, 'system:nodes');
   assert.equal(nodeName(facts), 'i-0123456789abcdef0.worker.zone.local');
 });
 
-test('addressInRange() counts from the network address, over bytes', () => {
+test('addressInRange() adds an offset to the network address, carrying across octets', () => {
   assert.equal(addressInRange('10.96.0.0/16', 1), '10.96.0.1');
   assert.equal(addressInRange('10.96.3.7/16', 10), '10.96.3.17');
   assert.equal(addressInRange('10.95.255.255/32', 1), '10.96.0.0');
   assert.equal(addressInRange('192.168.0.0/24', 0), '192.168.0.0');
 });
 
-test('authorities are told apart by the zone they belong to', () => {
+test("CA subjects include the zone's domain, and each CA has its own path", () => {
   const [kubernetes] = authorityProfiles('zone03.prod.example.com');
   assert.equal(kubernetes?.organization, 'zone03.prod.example.com');
   assert.equal(new Set(authorityProfiles('x').map(({ path }) => path)).size, AUTHORITY_IDS.length);

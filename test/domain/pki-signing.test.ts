@@ -44,7 +44,7 @@ let machineKey: string;
 let machinePublicKey: string;
 let csrPem: string;
 
-/** A request that asks for more than it will get. */
+/** A CSR that asks for a subject and a SAN that it must not get. */
 function request(bits: number, commonName: string): { key: string; publicKey: string; csr: string } {
   const keys = generateKeyPairSync('rsa', {
     modulusLength: bits,
@@ -66,15 +66,15 @@ function request(bits: number, commonName: string): { key: string; publicKey: st
 
 before(async () => {
   authority = await createSelfSignedCa({ commonName: 'kubernetes-ca', organization: facts.domain }, 3650);
-  const made = request(2048, 'system:masters');
-  [machineKey, machinePublicKey, csrPem] = [made.key, made.publicKey, made.csr];
+  const generated = request(2048, 'system:masters');
+  [machineKey, machinePublicKey, csrPem] = [generated.key, generated.publicKey, generated.csr];
 });
 after(() => rmSync(folder, { recursive: true }));
 
 const signed = (id: string, notBefore = new Date()): string =>
   signCsr({ csrPem, profile: profile(id), authority, notBefore, serial: newSerial() });
 
-test('createAuthority() makes an authority that openssl takes as one', () => {
+test('createSelfSignedCa() creates a certificate that openssl accepts as a CA', () => {
   const path = put('ca.crt', authority.certificatePem);
   const text = openssl('x509', '-in', path, '-noout', '-text');
   assert.match(text, /Subject: O = zone03\.prod\.example\.com, CN = kubernetes-ca/);
@@ -83,7 +83,7 @@ test('createAuthority() makes an authority that openssl takes as one', () => {
   assert.match(openssl('verify', '-CAfile', path, path), /: OK/);
 });
 
-test('signCsr() takes only the public key of a request; subject and names are the profile’s', () => {
+test('signCsr() takes only the public key from a CSR; the subject and SANs come from the profile', () => {
   const pem = signed('apiserver');
   const text = openssl('x509', '-in', put('apiserver.crt', pem), '-noout', '-text');
   assert.match(text, /Subject: CN = kube-apiserver\n/);
@@ -94,7 +94,7 @@ test('signCsr() takes only the public key of a request; subject and names are th
   assert.ok(isIssuedFor(pem, machinePublicKey, authority.certificatePem));
 });
 
-test('a client signs and does nothing else with its key', () => {
+test("a client certificate's only key usage is digital signature", () => {
   const usage = (id: string) =>
     /Key Usage: critical\n\s+(.*)\n/.exec(
       openssl('x509', '-in', put('usage.crt', signed(id)), '-noout', '-text'),
@@ -125,11 +125,11 @@ test('signCsr() gives the same bytes for the same request, serial and time', () 
   assert.notEqual(serial, deriveSerial('i-0123456789abcdef1', 'scheduler', csrPem));
 });
 
-test('signCsr() refuses a request signed with another key, a weak key, and what is no request', () => {
+test('signCsr() refuses a CSR signed with another key, a weak key, and malformed input', () => {
   const other = request(2048, 'x');
   const stolen = forge.pki.certificationRequestFromPem(other.csr);
   stolen.publicKey = forge.pki.publicKeyFromPem(machinePublicKey);
-  // Makes forge encode the request anew, with the key put in above and the old signature.
+  // Forces forge to re-encode the CSR with the substituted key and the old signature.
   stolen.certificationRequestInfo = null;
   const cases = [
     [forge.pki.certificationRequestToPem(stolen), /signed with its own RSA key/],
@@ -161,7 +161,7 @@ test('serials that X.509 does not allow are refused', () => {
   }
 });
 
-test('existingPair() adopts a whole pair and refuses half of one, or two of different pairs', () => {
+test('validateKeyPair() accepts a complete pair and refuses a partial or mismatched one', () => {
   const pem = signed('scheduler');
   assert.equal(validateKeyPair('x', undefined, undefined), undefined);
   assert.deepEqual(validateKeyPair('x', pem, machineKey), { certificatePem: pem, keyPem: machineKey });
@@ -173,10 +173,10 @@ test('existingPair() adopts a whole pair and refuses half of one, or two of diff
     () => validateKeyPair('authority "etcd"', undefined, machineKey),
     /its key exists, its certificate does not/,
   );
-  assert.throws(() => validateKeyPair('x', pem, authority.keyPem), /not that of its certificate/);
+  assert.throws(() => validateKeyPair('x', pem, authority.keyPem), /its key does not match its certificate/);
 });
 
-test('parseCertificate() says what a certificate says', () => {
+test('parseCertificate() returns the fields of a certificate', () => {
   const notBefore = new Date('2030-01-02T03:04:05Z');
   const parsed = parseCertificate(signed('bootstrap-admin', notBefore));
   assert.deepEqual(

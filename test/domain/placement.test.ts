@@ -21,7 +21,7 @@ const worker = (slot: number, availabilityZone = `az-${slot % 3}`): WorkerNode =
   availabilityZone,
   groups: [],
 });
-/** Any workers, in any availability zones, and one of them apart. */
+/** Random sets of worker nodes in random availability zones. */
 const zones = fc
   .uniqueArray(fc.tuple(fc.nat(128), fc.nat(2)), {
     minLength: 1,
@@ -37,20 +37,20 @@ const machines = ({ nodes }: Placement) => Object.keys(nodes);
 const lost = (before: Placement, after: Placement) =>
   machines(before).filter((machine) => !(machine in after.nodes));
 
-test('one worker more or less changes one place at most, and only where it must', () => {
+test('adding or removing a worker node moves at most one instance, and only if necessary', () => {
   const property = fc.property(zones, services, counts, ([one, ...others], service, count) => {
     const without = placeOn(service, others, count);
     const withIt = placeOn(service, [...others, one!], count);
     const isTaken = one!.machine in withIt.nodes;
     assert.ok(lost(without, withIt).length <= (isTaken && others.length >= count ? 1 : 0));
-    assert.deepEqual(lost(withIt, without), isTaken ? [one!.machine] : [], 'whoever stays keeps what it has');
-    // Who steps in for a worker that goes is who would have been chosen without it.
+    assert.deepEqual(lost(withIt, without), isTaken ? [one!.machine] : [], 'the remaining nodes are kept');
+    // A removed node is replaced by the node that would have been chosen without it.
     assert.deepEqual(placeOnRemainingWorkers(service, withIt, others), without);
   });
   fc.assert(property, settings);
 });
 
-test('another number of instances adds or ends places, and moves none', () => {
+test('scaling adds or removes nodes and keeps the others', () => {
   const property = fc.property(zones, services, counts, (workers, service, count) => {
     const [fewer, more] = [placeOn(service, workers, count), placeOn(service, workers, count + 1)];
     assert.deepEqual(lost(fewer, more), []);
@@ -59,7 +59,7 @@ test('another number of instances adds or ends places, and moves none', () => {
   fc.assert(property, settings);
 });
 
-test('availability zones have as many as one another, as far as they have workers', () => {
+test('instances are spread evenly over the availability zones that have free worker nodes', () => {
   const property = fc.property(zones, services, counts, (workers, service, count) => {
     const placed = placeOn(service, workers, count);
     const byZone = Map.groupBy(workers, ({ availabilityZone }) => availabilityZone);
@@ -84,7 +84,7 @@ test('services are spread over all workers', () => {
   }
 });
 
-test('a group is who is in it; "all", or none, is everybody', () => {
+test('a group selects its members; "all" or no group selects every worker node', () => {
   const workers = [worker(0), { ...worker(1), groups: ['front', 'gpu'] }, { ...worker(2), groups: ['gpu'] }];
   const names = (group?: string) => eligibleWorkers(workers, group).map(({ instanceId }) => instanceId);
   assert.deepEqual(names('gpu'), ['i-1', 'i-2']);
@@ -92,10 +92,10 @@ test('a group is who is in it; "all", or none, is everybody', () => {
   assert.deepEqual([names('all'), names(), names('none')], [['i-0', 'i-1', 'i-2'], names('all'), []]);
 });
 
-test('a machine that is made anew in its slot is another place: nothing runs there yet', () => {
+test("a node that is recreated in its slot takes the old node's place under its new instance id", () => {
   const [first, second] = [worker(0), worker(1)];
-  const anew = { ...first, instanceId: 'i-new' };
+  const recreated = { ...first, instanceId: 'i-new' };
   const before = { group: 'all', nodes: { 'worker-0': 'i-0', 'worker-1': 'i-1' } };
-  const { nodes } = placeOnRemainingWorkers('web', before, [anew, second]);
+  const { nodes } = placeOnRemainingWorkers('web', before, [recreated, second]);
   assert.deepEqual(nodes, { 'worker-0': 'i-new', 'worker-1': 'i-1' });
 });

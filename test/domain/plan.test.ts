@@ -29,19 +29,19 @@ const subnet = (step: string, of: string): PlannedStep => ({
 });
 const names = (layers: PlannedStep[][]): string[][] => layers.map((layer) => layer.map((step) => step.step));
 
-test('layersOf() puts each step after what it names and what it uses', () => {
+test('layersOf() puts each step after its explicit dependencies and the steps whose outputs it uses', () => {
   const steps = [subnet('b', 'a'), vpc('a'), vpc('c', ['b']), subnet('d', 'a')];
   assert.deepEqual(names(layersOf(steps)), [['a'], ['b', 'd'], ['c']]);
 });
 
-test('layersOf() takes outputs of an earlier plan as done', () => {
+test('layersOf() treats the steps of an earlier plan as done', () => {
   assert.deepEqual(names(layersOf([subnet('b', 'a')], new Set(['a']))), [['b']]);
 });
 
 for (const [what, steps, message] of [
   ['a step named twice', [vpc('a'), vpc('a')], /step "a" is named twice/],
   ['an unknown step', [subnet('b', 'nowhere')], /step "b" needs unknown step "nowhere"/],
-  ['a circle', [vpc('a', ['b']), vpc('b', ['a'])], /"a", "b" need each other/],
+  ['a cycle', [vpc('a', ['b']), vpc('b', ['a'])], /"a", "b" need each other/],
 ] as const) {
   test(`layersOf() refuses ${what}`, () => {
     assert.throws(() => layersOf(steps), message);
@@ -69,29 +69,32 @@ test('resolveOutputs() replaces outputs and leaves the rest', () => {
   assert.deepEqual(resolveOutputs(plan, refs), { a: 'AROA1', b: ['arn:1', 'text'], c: null });
 });
 
-test('a plan that names what a kind does not give does not compile', () => {
+test('a plan that uses an output which the resource kind lacks does not compile', () => {
   // @ts-expect-error A VPC has no role name.
   assert.ok(output(VPC, 'roleName'));
-  // @ts-expect-error Of a step of unknown kind there is the id only.
+  // @ts-expect-error A step of unknown kind has only an id.
   assert.ok(output('somewhere', 'roleName'));
-  // @ts-expect-error A step makes what its name says.
+  // @ts-expect-error The step's kind must match the type of its name.
   const mislabelled: PlannedStep = { ...vpc('a'), kind: 'elastic-ip', step: VPC, plan: {} };
   assert.ok(mislabelled);
   const names: StepName<'hosted-zone'> = 'dns/hosted-zone';
-  // @ts-expect-error A list is no text.
+  // @ts-expect-error A list cannot be used as a string.
   const misplaced: PlannedStep = { ...vpc('a'), kind: 'vpc', plan: { cidr: output(names, 'nameServers') } };
   assert.ok(misplaced);
 });
 
-test('mustRef() gives what a step made, and names what is missing', () => {
+test("requireOutput() returns a step's output, or names the missing one", () => {
   const refs = new Map([['role', { id: 'AROA1', roleName: 'a' }]]);
   assert.equal(requireOutput(refs, ROLE), 'AROA1');
   assert.equal(requireOutput(refs, ROLE, 'roleName'), 'a');
-  assert.throws(() => requireOutput(refs, ROLE, 'arn'), /Cannot use "arn" of step "role": it has none/);
+  assert.throws(
+    () => requireOutput(refs, ROLE, 'arn'),
+    /Cannot use "arn" of step "role": the step has no such output/,
+  );
   assert.throws(() => requireOutput(refs, 'nowhere'), /"id" of step "nowhere"/);
 });
 
-const astray = (field: string): PlannedStep => ({
+const subnetUsing = (field: string): PlannedStep => ({
   step: 'b',
   kind: 'subnet',
   name: 'b',
@@ -99,16 +102,16 @@ const astray = (field: string): PlannedStep => ({
   plan: { vpcId: { $from: 'a', field }, cidr: '10.0.0.0/26', availabilityZone: 'us-east-1a' },
 });
 
-test('mustFit() refuses a plan whose steps use what no other gives, before anything is made', () => {
-  validateSteps([vpc('a'), astray('id')]);
+test('validateSteps() refuses a plan that uses an output which no step or existing resource provides', () => {
+  validateSteps([vpc('a'), subnetUsing('id')]);
   assert.throws(
-    () => validateSteps([vpc('a'), astray('arn')]),
+    () => validateSteps([vpc('a'), subnetUsing('arn')]),
     /step "b": it uses "arn" of step "a", which its kind "vpc"/,
   );
-  assert.throws(() => validateSteps([astray('id')]), /needs unknown step "a"/);
-  validateSteps([astray('arn')], new Map([['a', { id: 'vpc-1', arn: 'arn:1' }]]));
+  assert.throws(() => validateSteps([subnetUsing('id')]), /needs unknown step "a"/);
+  validateSteps([subnetUsing('arn')], new Map([['a', { id: 'vpc-1', arn: 'arn:1' }]]));
   assert.throws(
-    () => validateSteps([astray('arn')], new Map([['a', { id: 'vpc-1' }]])),
-    /"arn" of step "a", which what is there does not have/,
+    () => validateSteps([subnetUsing('arn')], new Map([['a', { id: 'vpc-1' }]])),
+    /"arn" of step "a", which the existing resource does not have/,
   );
 });

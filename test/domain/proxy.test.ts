@@ -14,7 +14,7 @@ test('the scheme chooses the variable, lower case wins, and an empty variable is
   assert.equal(proxyFor('https://a.test', { http_proxy: PROXY }), undefined);
 });
 
-test('no_proxy takes domains, addresses, blocks, ports and "*"', () => {
+test('no_proxy accepts domains, addresses, CIDR blocks, ports and "*"', () => {
   const rows: readonly (readonly [list: string, direct: string, proxied?: string])[] = [
     ['*', 'a.test'],
     ['a.test', 'A.test.', 'aa.test'],
@@ -42,7 +42,7 @@ test("loopback, link-local addresses and a zone's internal names never use the p
     assert.equal(proxyFor(`http://${host}`, BOTH), undefined, host);
 });
 
-test('a value that is no HTTP proxy is refused by name, without its password', () => {
+test("an invalid proxy URL is refused with the variable's name and without its password", () => {
   for (const value of ['socks5://user:hunter2@proxy.test', 'user:hunter2@proxy.test:port'])
     assert.throws(
       () => proxyFor('https://a.test', { HTTPS_PROXY: value }),

@@ -8,8 +8,8 @@ import {
 } from '../../domain/etcd/quorum.ts';
 
 /**
- * A cluster as a word: `V` a healthy voter, `v` one that does not answer, `u` a voter that never started, `L` a
- * healthy learner, `l` one that does not answer, `n` a learner that never started. Ids are places in the word.
+ * Builds a cluster from one letter per member: `V` healthy voter, `v` unhealthy voter, `u` unstarted voter, `L` healthy
+ * learner, `l` unhealthy learner, `n` unstarted learner. A member's id is its position.
  */
 const cluster = (word: string): EtcdMember[] =>
   word.split('').map((letter, at) => {
@@ -35,10 +35,10 @@ const add: MembershipChange = {
 interface Case {
   readonly members: string;
   readonly change: MembershipChange;
-  /** Absent: allowed. */
+  /** The expected reasons for refusal; absent if the change is allowed. */
   readonly because?: readonly RegExp[];
   readonly first?: readonly number[];
-  /** Healthy, needed, of so many voters afterwards. */
+  /** The numbers of healthy, needed and total voters after the change. */
   readonly after?: readonly [number, number, number];
   readonly keptDuring?: boolean;
 }
@@ -48,18 +48,18 @@ const LOST = /^quorum is lost: /;
 const WOULD = /quorum would be lost/;
 
 const CASES: readonly Case[] = [
-  // One voter never goes, whatever stands beside it.
+  // The only voter cannot be removed, even if there are learners.
   { members: 'V', change: remove(0), because: [LAST] },
   { members: 'VL', change: remove(0), because: [LAST] },
   { members: 'Vn', change: remove(0), because: [LAST], first: [1] },
   { members: 'v', change: remove(0), because: [LOST, LAST] },
-  // Two voters: the one that stays must be healthy, and so must the one that goes, or nobody can decide it.
+  // Two voters: both must be healthy, because the removal itself needs quorum.
   { members: 'VV', change: remove(1), after: [1, 1, 1], keptDuring: false },
   { members: 'VV', change: remove(0), after: [1, 1, 1], keptDuring: false },
   { members: 'Vv', change: remove(1), because: [LOST] },
   { members: 'Vv', change: remove(0), because: [LOST, WOULD] },
   { members: 'Vu', change: remove(1), because: [LOST] },
-  // Three.
+  // Three voters.
   { members: 'VVV', change: remove(0), after: [2, 2, 2], keptDuring: true },
   { members: 'VVv', change: remove(0), because: [WOULD], first: [2] },
   { members: 'VVv', change: remove(2), after: [2, 2, 2], keptDuring: true },
@@ -72,31 +72,31 @@ const CASES: readonly Case[] = [
   },
   { members: 'Vvv', change: remove(1), because: [LOST, WOULD] },
   { members: 'vvv', change: remove(0), because: [LOST, WOULD] },
-  // Four tolerate as much as three do.
+  // Four voters tolerate one failure, as three do.
   { members: 'VVVV', change: remove(3), after: [3, 2, 3] },
   { members: 'VVVv', change: remove(0), after: [2, 2, 3] },
   { members: 'VVVv', change: remove(3), after: [3, 2, 3] },
   { members: 'VVvv', change: remove(3), because: [LOST] },
-  // Five.
+  // Five voters.
   { members: 'VVVVv', change: remove(0), after: [3, 3, 4] },
   { members: 'VVVvv', change: remove(0), because: [WOULD], first: [3, 4] },
   { members: 'VVVvv', change: remove(4), after: [3, 3, 4] },
   { members: 'VVVvu', change: remove(0), because: [WOULD], first: [4, 3] },
   { members: 'VVvvv', change: remove(4), because: [LOST, WOULD] },
-  // Six and seven.
+  // Six and seven voters.
   { members: 'VVVVvv', change: remove(5), after: [4, 3, 5] },
   { members: 'VVVVvv', change: remove(0), after: [3, 3, 5] },
   { members: 'VVVVvvv', change: remove(0), because: [WOULD], first: [4, 5, 6] },
   { members: 'VVVVvvv', change: remove(6), after: [4, 4, 6] },
   { members: 'VVVVVVV', change: remove(6), after: [6, 4, 6] },
-  // Who is not there, and who does not vote.
+  // Unknown members and learners.
   { members: 'VVV', change: remove(7), because: [/^there is no member 7$/] },
   { members: 'VL', change: remove(1), after: [1, 1, 1] },
   { members: 'Vl', change: remove(1), after: [1, 1, 1] },
   { members: 'Vn', change: remove(1), after: [1, 1, 1] },
   { members: 'Vvn', change: remove(2), because: [LOST] },
   { members: 'VVLL', change: remove(0), after: [1, 1, 1] },
-  // A learner changes nothing by itself; it comes alone, to a cluster that misses nobody.
+  // A learner does not affect quorum. Learners are added one at a time, and only to a fully healthy cluster.
   { members: 'V', change: add, after: [1, 1, 1], keptDuring: true },
   { members: 'VVV', change: add, after: [3, 2, 3] },
   { members: 'VVv', change: add, because: [/"director-2" is not healthy/], first: [2] },
@@ -122,7 +122,7 @@ const CASES: readonly Case[] = [
     change: { ...add, name: 'director-2' },
     because: [/a member "director-2" already, at https:\/\/172\.16\.0\.2:2380/],
   },
-  // Who is promoted must be there, or the next quorum counts on nobody.
+  // A learner must be healthy to be promoted, because it then counts towards quorum.
   { members: 'VL', change: promote(1), after: [2, 2, 2], keptDuring: false },
   { members: 'VVL', change: promote(2), after: [3, 2, 3], keptDuring: true },
   { members: 'Vl', change: promote(1), because: [/is not healthy/, WOULD] },
@@ -135,12 +135,12 @@ const CASES: readonly Case[] = [
   { members: 'VVVVVVVL', change: promote(7), because: [/7 voters already/] },
 ];
 
-const said = (change: MembershipChange): string =>
+const describeChange = (change: MembershipChange): string =>
   change.change === 'add-learner' ? 'add a learner' : `${change.change} ${change.id}`;
 
-suite('quorum, projected', () => {
+suite('the effect of a membership change on quorum', () => {
   for (const { members, change, because = [], first = [], after, keptDuring } of CASES) {
-    test(`${members}: ${said(change)} is ${because.length === 0 ? 'allowed' : 'refused'}`, () => {
+    test(`${members}: ${describeChange(change)} is ${because.length === 0 ? 'allowed' : 'refused'}`, () => {
       const projection = projectMembershipChange(cluster(members), change);
       assert.equal(projection.allowed, because.length === 0, projection.reasons.join('; '));
       assert.equal(projection.reasons.length, because.length, projection.reasons.join('; '));
@@ -154,32 +154,33 @@ suite('quorum, projected', () => {
     });
   }
 
-  test('whatever is allowed keeps quorum, for every cluster of up to seven', () => {
+  test('every allowed change keeps quorum, for all clusters of up to seven members', () => {
     const words = (length: number): string[] =>
       length === 0
         ? ['']
         : words(length - 1).flatMap((word) => ['V', 'v', 'L'].map((letter) => word + letter));
-    let looked = 0;
+    let checked = 0;
     for (const word of [1, 2, 3, 4, 5, 6, 7].flatMap(words)) {
       for (const at of Array(word.length).keys()) {
         for (const change of [remove(at), promote(at)]) {
           const { allowed, before, after, first } = projectMembershipChange(cluster(word), change);
-          if (allowed) assert.ok(before.kept && after.kept && after.voters > 0, `${word} ${said(change)}`);
+          if (allowed)
+            assert.ok(before.kept && after.kept && after.voters > 0, `${word} ${describeChange(change)}`);
           for (const id of first) {
             assert.ok(
               projectMembershipChange(cluster(word), remove(Number(id))).allowed,
-              `${word}: ${id} can go`,
+              `${word}: ${id} can be removed`,
             );
           }
-          looked += 1;
+          checked += 1;
         }
       }
     }
-    assert.ok(looked > 10_000);
+    assert.ok(checked > 10_000);
   });
 });
 
-test('whose machine is replaced under it is missed where no majority is left meanwhile', () => {
+test('quorumLossWhileDown() reports if taking a member down for replacement loses quorum', () => {
   const table = [
     ['V', 0, undefined],
     ['VL', 1, undefined],
@@ -188,6 +189,6 @@ test('whose machine is replaced under it is missed where no majority is left mea
     ['VV', 1, '1 of 2 voters would be healthy, 2 needed'],
     ['VVv', 0, '1 of 3 voters would be healthy (director-2 not), 2 needed'],
   ] as const;
-  for (const [members, id, missed] of table)
-    assert.equal(quorumLossWhileDown(cluster(members), String(id)), missed, members);
+  for (const [members, id, expected] of table)
+    assert.equal(quorumLossWhileDown(cluster(members), String(id)), expected, members);
 });

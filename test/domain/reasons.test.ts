@@ -1,4 +1,4 @@
-/** What a person reads of a failure: each row is one that happens, and its sentence. */
+/** The messages that users see for real failures. Each table row is a failure and its expected message. */
 import {
   defaultFailureConverter,
   defaultPayloadConverter,
@@ -31,7 +31,7 @@ const grpc = (code: number, status: string, details: string) =>
   thrown('Error', `${code} ${status}: ${details}`, { code, details, metadata: {} });
 const wrapped = (name: string, cause: Error, more: object = {}) =>
   thrown(name, 'Activity task failed', { cause, ...more });
-/** As the SDK makes it of what the server sends; `last` is what an earlier attempt has said. */
+/** A timeout as the Temporal SDK decodes it. `last` is the failure message of the previous attempt. */
 const timeout = (type: TimeoutType, last?: string) =>
   defaultFailureConverter.failureToError(
     {
@@ -45,7 +45,7 @@ const timeout = (type: TimeoutType, last?: string) =>
 const FAILURES: readonly (readonly [unknown, string])[] = [
   [
     aws(400, 'VpcLimitExceeded', 'The maximum number of VPCs has been reached.'),
-    'VpcLimitExceeded: The maximum number of VPCs has been reached. Ask for more in Service Quotas, or remove what is no longer needed, then try again.',
+    'VpcLimitExceeded: The maximum number of VPCs has been reached. Request an increase in Service Quotas, or remove what is no longer needed, then try again.',
   ],
   [
     aws(
@@ -53,39 +53,42 @@ const FAILURES: readonly (readonly [unknown, string])[] = [
       'UnauthorizedOperation',
       'You are not authorized. User: a is not authorized to perform: ec2:RunInstances. Encoded authorization failure message: 4Hn9xZ-abc_DEF',
     ),
-    'UnauthorizedOperation: You are not authorized. User: a is not authorized to perform: ec2:RunInstances. Use credentials that are valid and may do this, then try again.',
+    'UnauthorizedOperation: You are not authorized. User: a is not authorized to perform: ec2:RunInstances. Use valid credentials that have this permission, then try again.',
   ],
   [
     aws(500, 'InsufficientInstanceCapacity', 'We have no t4g.small in eu-central-1a.'),
-    'InsufficientInstanceCapacity: We have no t4g.small in eu-central-1a. AWS has none left there at this moment: wait some minutes, or take another type or availability zone, then try again.',
+    'InsufficientInstanceCapacity: We have no t4g.small in eu-central-1a. AWS has no capacity there right now: wait a few minutes, or use another instance type or availability zone, then try again.',
   ],
-  [aws(403, '403', 'UnknownError'), 'AWS answers 403 and does not say why'],
-  [aws(403, 'Forbidden', 'UnknownError'), 'Forbidden: AWS answers 403 and does not say why'],
-  [aws(503, 'SlowDown'), 'SlowDown: AWS answers 503 and does not say why'],
+  [aws(403, '403', 'UnknownError'), 'AWS returned status 403 without a message'],
+  [aws(403, 'Forbidden', 'UnknownError'), 'Forbidden: AWS returned status 403 without a message'],
+  [aws(503, 'SlowDown'), 'SlowDown: AWS returned status 503 without a message'],
   [
     thrown('CredentialsProviderError', 'Could not load credentials from any providers'),
     'Could not load credentials from any providers',
   ],
   [
     network('ECONNREFUSED', { address: '10.0.0.1', port: 6443 }),
-    'nobody listens at 10.0.0.1:6443 (ECONNREFUSED)',
+    'connection refused at 10.0.0.1:6443 (ECONNREFUSED)',
   ],
-  [network('ECONNRESET'), 'the connection was cut (ECONNRESET)'],
-  [network('ETIMEDOUT', { address: '10.0.0.1', port: 2379 }), 'nobody answers at 10.0.0.1:2379 (ETIMEDOUT)'],
+  [network('ECONNRESET'), 'the connection was reset (ECONNRESET)'],
+  [
+    network('ETIMEDOUT', { address: '10.0.0.1', port: 2379 }),
+    'connection timed out at 10.0.0.1:2379 (ETIMEDOUT)',
+  ],
   [
     network('ENOTFOUND', { hostname: 'ec2.eu-south-9.amazonaws.com' }),
-    'there is no such name at ec2.eu-south-9.amazonaws.com (ENOTFOUND)',
+    'host name not found at ec2.eu-south-9.amazonaws.com (ENOTFOUND)',
   ],
   [network('CERT_HAS_EXPIRED'), 'the certificate of the server has expired (CERT_HAS_EXPIRED)'],
   [
     thrown('TypeError', 'fetch failed', { cause: network('EHOSTUNREACH', { address: '10.0.0.7' }) }),
-    'no way leads there at 10.0.0.7 (EHOSTUNREACH)',
+    'no route to host at 10.0.0.7 (EHOSTUNREACH)',
   ],
   [
     thrown('AggregateError', '', {
       errors: ['::1', '127.0.0.1'].map((address) => network('ECONNREFUSED', { address, port: 1 })),
     }),
-    'nobody listens at ::1:1 (ECONNREFUSED); nobody listens at 127.0.0.1:1 (ECONNREFUSED)',
+    'connection refused at ::1:1 (ECONNREFUSED); connection refused at 127.0.0.1:1 (ECONNREFUSED)',
   ],
   [thrown('TimeoutError', 'The operation was aborted due to timeout'), 'no answer in time'],
   [
@@ -114,12 +117,12 @@ const FAILURES: readonly (readonly [unknown, string])[] = [
     'no room',
   ],
   [wrapped('ActivityFailure', timeout('SCHEDULE_TO_CLOSE', 'waiting for web@3')), 'waiting for web@3'],
-  [wrapped('ActivityFailure', timeout('SCHEDULE_TO_START')), 'no worker has taken it up in time'],
+  [wrapped('ActivityFailure', timeout('SCHEDULE_TO_START')), 'no Temporal worker picked it up in time'],
   [
     wrapped('ActivityFailure', timeout('HEARTBEAT', 'waiting for web@3')),
-    'the worker that was at it fell silent',
+    'the Temporal worker that ran it stopped sending heartbeats',
   ],
-  [wrapped('ActivityFailure', timeout('START_TO_CLOSE')), 'it took longer than one attempt may'],
+  [wrapped('ActivityFailure', timeout('START_TO_CLOSE')), 'the attempt timed out'],
   [thrown('TerminatedFailure', 'the zone is gone'), 'the zone is gone'],
   ['no error at all', 'no error at all'],
   [new RangeError(''), 'RangeError'],
@@ -155,16 +158,16 @@ const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] =
     [],
     'container "web" ended with 1: config / Error: no DB_URL / at main\nreading\nconfig\nError: no DB_URL\n  at main',
   ],
-  [container(crashed(1)), [], 'container "web" ended with 1: it said nothing'],
+  [container(crashed(1)), [], 'container "web" ended with 1: it wrote no output'],
   [
     container(crashed(0, '', 'Completed'), { restartCount: 1 }),
     [],
-    'container "web" ended with 0: it ended by itself, and shall go on running',
+    'container "web" ended with 0: it exited, but a service must keep running',
   ],
   [
     container(BACK_OFF, { restartCount: 4, lastState: crashed(137, '', 'OOMKilled') }),
     [],
-    'container "web" ended with 137 (it needed more memory than it may have), 4 times: it said nothing',
+    'container "web" ended with 137 (it exceeded its memory limit), 4 times: it wrote no output',
   ],
   [
     container(crashed(143)),
@@ -183,12 +186,12 @@ const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] =
       warning('Failed', `Failed to pull image "shop/web:2": ${NOT_FOUND}`),
       warning('Failed', 'Error: ImagePullBackOff'),
     ],
-    `image "shop/web:2" cannot be had: ${NOT_FOUND}`,
+    `image "shop/web:2" cannot be pulled: ${NOT_FOUND}`,
   ],
   [
     container({ waiting: { reason: 'ErrImagePull', message: NOT_FOUND } }),
     [],
-    `image "shop/web:2" cannot be had: ErrImagePull: ${NOT_FOUND}`,
+    `image "shop/web:2" cannot be pulled: ErrImagePull: ${NOT_FOUND}`,
   ],
   [
     container({ waiting: { reason: 'CreateContainerConfigError', message: 'secret "db" not found' } }),
@@ -228,7 +231,7 @@ const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] =
       ],
     },
     [],
-    'no node takes it: 0/3 nodes are available: 3 Insufficient cpu.',
+    'it cannot be scheduled: 0/3 nodes are available: 3 Insufficient cpu.',
   ],
   [
     { phase: 'Failed', reason: 'Evicted', message: 'The node was low on resource: ephemeral-storage.' },
@@ -251,17 +254,17 @@ const PODS: readonly (readonly [PodStatusView, readonly PodEvent[], string])[] =
   [{ phase: 'Pending' }, [], 'it is being prepared'],
 ];
 
-test('each failure has its sentence', () => {
+test('reasonOf() gives a readable message for each kind of failure', () => {
   assert.ok(FAILURES.length + PODS.length >= 40);
   for (const [error, sentence] of FAILURES) assert.equal(reasonOf(error), sentence);
 });
 
-test('each pod that does not run says why', () => {
+test('whyPodIsNotReady() explains each pod state', () => {
   for (const [pod, events, sentence] of PODS) assert.equal(whyPodIsNotReady(pod, events), sentence);
 });
 
-test('a program that failed is named with its last words, not with what it said before', () => {
-  const said = [
+test('a failed program is reported with only the last lines of its output', () => {
+  const output = [
     'Reading package lists...',
     '',
     'Building dependency tree...',
@@ -271,19 +274,19 @@ test('a program that failed is named with its last words, not with what it said 
   const ended = (code: number, lines: readonly string[]) =>
     programExitText({ command: 'apt-get install x', code, said: lines });
   assert.equal(
-    ended(100, ['Hit:1 http://deb', ...said]),
+    ended(100, ['Hit:1 http://deb', ...output]),
     '"apt-get install x" ended with 100: Reading package lists... / Building dependency tree... / E: Unable to locate package x',
   );
-  assert.equal(ended(126, []), '"apt-get install x" ended with 126 (it cannot be executed) and said nothing');
+  assert.equal(ended(126, []), '"apt-get install x" ended with 126 (it cannot be executed) and no output');
 });
 
-test('what is too long loses its middle: the cause comes last', () => {
+test('a long message is truncated in the middle, which keeps the cause at its end', () => {
   const text = truncateMiddle(`Cannot start web: ${'x'.repeat(900)}: not found`, 60);
   assert.ok(text.length <= 60);
   assert.match(text, /^Cannot start web: x+ … x+: not found$/);
 });
 
-test('what became of an operation is said before the evidence', () => {
+test('withRemark() appends to the first line, before any log output', () => {
   assert.equal(withRemark('it failed', 'nothing was made'), 'it failed (nothing was made)');
   assert.equal(withRemark('it failed\na log', 'nothing was made'), 'it failed (nothing was made)\na log');
 });

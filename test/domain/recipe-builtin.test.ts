@@ -18,7 +18,7 @@ function folderWith(files: Record<string, string>): string {
   return folder;
 }
 
-/** Each tool is a file that says what it was asked for. */
+/** Stands in for each tool with a file that holds the requested name, architecture and version. */
 async function resolveTool(name: string, image?: ImageTarget): Promise<string> {
   return join(folderWith({ tool: `${name} ${image?.architecture} ${image?.kubernetes}` }), 'tool');
 }
@@ -73,7 +73,7 @@ test: { commands: [{ run: jq --version }] }
   );
 });
 
-test('its install script runs after the built-in one, and not if that fails', async () => {
+test("an extension's install script runs after the built-in one, and not if that fails", async () => {
   const files = {
     'recipe.yaml': 'extends: builtin:zone\ninstall: own.sh',
     'own.sh': '#!/bin/sh\necho own\n',
@@ -88,7 +88,7 @@ test('its install script runs after the built-in one, and not if that fails', as
   assert.throws(() => installWith('exit 3'), { status: 3, stdout: '' });
 });
 
-test("tools are taken for the recipe's architecture, not the computer's", async () => {
+test("tools are resolved for the recipe's architecture, not the local one", async () => {
   for (const architecture of ['x86_64', 'arm64']) {
     const { read } = await unpacked(
       folderWith({ 'recipe.yaml': `extends: builtin:zone\narchitecture: ${architecture}` }),
@@ -98,7 +98,7 @@ test("tools are taken for the recipe's architecture, not the computer's", async 
   }
 });
 
-test("Kubernetes is the version that is asked for, or else the recipe's, and the boot test expects it", async () => {
+test("the requested Kubernetes version overrides the recipe's, and the boot test expects it", async () => {
   const folder = folderWith({ 'recipe.yaml': 'extends: builtin:zone\nkubernetes: 1.35.2' });
   for (const [asked, version] of [
     [undefined, '1.35.2'],

@@ -39,13 +39,13 @@ let count = 0;
 let folder = '';
 let options = { resolveTool: async (name: string) => join(folder, name), cache: '' };
 
-/** The same recipe folder, somewhere else and checked out by somebody else. */
+/** Creates a copy of the recipe folder at a new path, as if checked out with this umask. */
 function makeFolder(yaml = RECIPE, umask = 0): string {
-  const made = join(home, `folder${(count += 1)}`);
-  for (const sub of ['files/deep', 'units']) mkdirSync(join(made, sub), { recursive: true });
+  const recipeFolder = join(home, `folder${(count += 1)}`);
+  for (const sub of ['files/deep', 'units']) mkdirSync(join(recipeFolder, sub), { recursive: true });
   const put = (path: string, text: string, mode: number): void => {
-    writeFileSync(join(made, path), text);
-    chmodSync(join(made, path), mode & ~umask);
+    writeFileSync(join(recipeFolder, path), text);
+    chmodSync(join(recipeFolder, path), mode & ~umask);
   };
   put('recipe.yaml', yaml, 0o644);
   put('files/a.conf', 'a=1\n', 0o664);
@@ -53,7 +53,7 @@ function makeFolder(yaml = RECIPE, umask = 0): string {
   put('units/web.service', '[Service]\nExecStart=/bin/true\n', 0o644);
   put('install.sh', '#!/bin/sh\n', 0o644);
   put('tool', 'binary', 0o755);
-  return made;
+  return recipeFolder;
 }
 
 beforeEach(() => {
@@ -61,7 +61,7 @@ beforeEach(() => {
   options = { ...options, cache: join(home, `cache${count}`) };
 });
 
-test('packRecipe() gives the same bytes for the same folder, elsewhere and on another day', async () => {
+test("packRecipe() gives the same bytes regardless of the folder's path, umask and file times", async () => {
   const first = await packRecipe(folder, options);
   const bytes = readFileSync(first.archivePath);
   const again = makeFolder(RECIPE, 0o22);
@@ -73,7 +73,7 @@ test('packRecipe() gives the same bytes for the same folder, elsewhere and on an
   assert.equal(createHash('sha256').update(bytes).digest('hex'), first.archiveSha256);
 });
 
-test('the archive holds what the machine needs, owned by nobody in particular', async () => {
+test("the archive contains the recipe's files with fixed owner and timestamps", async () => {
   const { archivePath } = await packRecipe(folder, options);
   const listing = execFileSync('tar', ['--full-time', '--numeric-owner', '--utc', '-tvzf', archivePath], {
     encoding: 'utf8',
@@ -108,7 +108,7 @@ test('every change of contents, mode or recipe changes the digest', async () => 
   assert.equal(digests.size, 4);
 });
 
-test('packing again does not pack again, unless the archive was damaged', async () => {
+test('a cached archive is reused unless it is damaged', async () => {
   const { archivePath } = await packRecipe(folder, options);
   const whole = readFileSync(archivePath);
   utimesSync(archivePath, 1, 1);
@@ -119,7 +119,7 @@ test('packing again does not pack again, unless the archive was damaged', async 
   assert.ok(readFileSync(archivePath).equals(whole));
 });
 
-test('other contents are another recipe, whatever size and time of modification say', async () => {
+test("changed contents change the digest even if the file's size and modification time are the same", async () => {
   const tool = join(folder, 'tool');
   const put = async (text: string) => {
     writeFileSync(tool, text);
@@ -135,13 +135,13 @@ test('other contents are another recipe, whatever size and time of modification 
   assert.notEqual(one.digest, two.digest);
 });
 
-test('what no builder could put in its place or run is refused, all of it at once', async () => {
+test('files that a builder could not install or run are all reported in one error', async () => {
   const files = ['/tmp/x', '/etc/machine-id', '/etc/ssh/ssh_host_rsa_key', '/opt/a', '/opt/a/b'].map(
     (to) => `{to: ${to}, path: tool}`,
   );
-  const made = makeFolder(`${HEAD}files: [${files.join(', ')}]\ninstall: install.sh\n`);
-  writeFileSync(join(made, 'install.sh'), '#!/bin/sh\r\necho\r\n');
-  await assert.rejects(packRecipe(made, options), (error) => {
+  const recipeFolder = makeFolder(`${HEAD}files: [${files.join(', ')}]\ninstall: install.sh\n`);
+  writeFileSync(join(recipeFolder, 'install.sh'), '#!/bin/sh\r\necho\r\n');
+  await assert.rejects(packRecipe(recipeFolder, options), (error) => {
     assert.ok(error instanceof InvalidInput, String(error));
     assert.deepEqual(
       error.issues.map(({ value }) => value),
@@ -150,7 +150,7 @@ test('what no builder could put in its place or run is refused, all of it at onc
     return true;
   });
   await refused(`${HEAD}install: files`, 'install', /a plain file/);
-  await refused(`${HEAD}units: [{path: tool}]`, 'units[0].path', /a file called as a unit/);
+  await refused(`${HEAD}units: [{path: tool}]`, 'units[0].path', /a file named like a systemd unit/);
 });
 
 async function refused(yaml: string, path: string, expected: RegExp): Promise<void> {
@@ -171,7 +171,7 @@ test('missing files are refused by their path', async () => {
   await assert.rejects(packRecipe(home, options), /recipe\.yaml" — expected a file that exists/);
 });
 
-test('everything that is wrong is said at once, in the file and in what it names, and nothing is obtained', async () => {
+test('all errors in the recipe and its files are reported together, before any tool is downloaded', async () => {
   const resolveTool = Object.assign(() => assert.fail('a tool was obtained'), {
     names: async () => ['tool'],
   });
@@ -198,24 +198,24 @@ install: files
   });
 });
 
-test('a link that leads out of the folder is refused', async () => {
-  const made = makeFolder(`${HEAD}files: [{to: /x, path: link}]`);
-  symlinkSync('/etc/passwd', join(made, 'link'));
-  await assert.rejects(packRecipe(made, options), /link.*stays inside the recipe folder/);
+test('a symlink that points outside the folder is refused', async () => {
+  const recipeFolder = makeFolder(`${HEAD}files: [{to: /x, path: link}]`);
+  symlinkSync('/etc/passwd', join(recipeFolder, 'link'));
+  await assert.rejects(packRecipe(recipeFolder, options), /link.*stays inside the recipe folder/);
 });
 
 /** The issues of a recipe that packs `files`, after `prepare` has changed that folder. Paths are relative to it. */
 async function issuesOf(prepare: (files: string) => void): Promise<readonly string[]> {
-  const made = realpathSync(makeFolder(`${HEAD}files: [{to: /x, path: files}]`));
-  prepare(join(made, 'files'));
+  const recipeFolder = realpathSync(makeFolder(`${HEAD}files: [{to: /x, path: files}]`));
+  prepare(join(recipeFolder, 'files'));
   try {
-    await packRecipe(made, options);
+    await packRecipe(recipeFolder, options);
     return [];
   } catch (error) {
     assert.ok(error instanceof InvalidInput, String(error));
     assert.match(error.message, /recipe\.yaml/);
     return error.issues.map(
-      ({ value, expected }) => `${relative(join(made, 'files'), String(value))}: ${expected}`,
+      ({ value, expected }) => `${relative(join(recipeFolder, 'files'), String(value))}: ${expected}`,
     );
   }
 }
@@ -235,7 +235,7 @@ test('scripts in a Windows format are refused by name; other files may have CRLF
   );
 });
 
-test('what cannot be packed from a folder is refused by name, all at once', async () => {
+test('entries of a folder that cannot be packed are all reported by name', async () => {
   const issues = await issuesOf((files) => {
     symlinkSync('nowhere', join(files, 'dangling'));
     symlinkSync('.', join(files, 'loop'));
@@ -250,15 +250,15 @@ test('what cannot be packed from a folder is refused by name, all at once', asyn
   );
 });
 
-test('a destination that Linux cannot have is refused', async () => {
+test('a destination that is invalid on Linux or does not persist in the image is refused', async () => {
   const to = (path: string): string => `${HEAD}files: [{to: "${path}", path: tool}]`;
   await refused(to(`/${'é'.repeat(128)}`), 'files', /at most 255 bytes/);
   await refused(to('/folder'.repeat(600)), 'files', /at most 4000 bytes/);
   await refused(to('/a\\0b'), 'files', /NUL/);
-  await refused(to('/var/lock/x'), 'files', /a place that is kept/);
+  await refused(to('/var/lock/x'), 'files', /a destination that persists in the image/);
 });
 
-test('what file managers leave in a folder does not change the digest', async () => {
+test('file manager metadata such as .DS_Store does not change the digest', async () => {
   mkdirSync(join(folder, 'files/empty'));
   const { digest } = await packRecipe(folder, options);
   for (const name of ['.DS_Store', 'empty/.DS_Store', 'deep/Thumbs.db', 'desktop.ini'])
@@ -268,11 +268,11 @@ test('what file managers leave in a folder does not change the digest', async ()
 });
 
 test('an empty folder is part of the digest, and may be named twice', async () => {
-  const made = makeFolder(`${HEAD}files: [{to: /x, path: files}, {to: /x/deep/empty, path: empty}]`);
-  mkdirSync(join(made, 'empty'));
-  const { digest } = await packRecipe(made, options);
-  for (const name of ['deep/empty', 'other']) mkdirSync(join(made, 'files', name));
-  assert.notEqual((await packRecipe(made, options)).digest, digest);
+  const recipeFolder = makeFolder(`${HEAD}files: [{to: /x, path: files}, {to: /x/deep/empty, path: empty}]`);
+  mkdirSync(join(recipeFolder, 'empty'));
+  const { digest } = await packRecipe(recipeFolder, options);
+  for (const name of ['deep/empty', 'other']) mkdirSync(join(recipeFolder, 'files', name));
+  assert.notEqual((await packRecipe(recipeFolder, options)).digest, digest);
 });
 
 test('a recipe of plain files has the digest that 0.2.0 gave it', async () => {
@@ -282,22 +282,23 @@ test('a recipe of plain files has the digest that 0.2.0 gave it', async () => {
   );
 });
 
-test('two files for one place are refused', async () => {
+test('two files with the same destination are refused', async () => {
   await refused(
     `${HEAD}files: [{to: /x, path: tool}, {to: /x, path: install.sh}]`,
     'files',
-    /one file there/,
+    /one file at this destination/,
   );
 });
 
-test('says what only some images of the folder have, where it is left out', async () => {
-  const made = makeFolder(`${HEAD}files: [{to: /x, tool: tool, for: monitoring}]`);
-  const lacks = async (extras: ImageFeature[]) => (await packRecipe(made, { ...options, extras })).lacks;
+test('packRecipe() reports the optional features that the image lacks', async () => {
+  const recipeFolder = makeFolder(`${HEAD}files: [{to: /x, tool: tool, for: monitoring}]`);
+  const lacks = async (extras: ImageFeature[]) =>
+    (await packRecipe(recipeFolder, { ...options, extras })).lacks;
   assert.deepEqual(await lacks([]), ['monitoring']);
   assert.deepEqual(await lacks(['monitoring']), []);
 });
 
-test('a file by URL is fetched once, and refused with another checksum', async () => {
+test('a file from a URL is downloaded once, and is refused if its checksum differs', async () => {
   let requests = 0;
   const server = createServer((_request, response) => {
     requests += 1;
@@ -307,9 +308,9 @@ test('a file by URL is fetched once, and refused with another checksum', async (
   try {
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/file`;
     const sha256 = createHash('sha256').update('fetched').digest('hex');
-    const made = makeFolder(`${HEAD}files: [{to: /x, url: "${url}", sha256: ${sha256}}]`);
-    const { digest } = await packRecipe(made, options);
-    assert.equal((await packRecipe(made, options)).digest, digest);
+    const recipeFolder = makeFolder(`${HEAD}files: [{to: /x, url: "${url}", sha256: ${sha256}}]`);
+    const { digest } = await packRecipe(recipeFolder, options);
+    assert.equal((await packRecipe(recipeFolder, options)).digest, digest);
     assert.equal(requests, 1);
     await refused(
       `${HEAD}files: [{to: /x, url: "${url}", sha256: "${'0'.repeat(64)}"}]`,

@@ -1,4 +1,4 @@
-/** A user's copy of the zone recipe of an earlier release either has what machines start today, or is refused. */
+/** A user's copy of an earlier release's zone recipe must have the units that machines need today, or be refused. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

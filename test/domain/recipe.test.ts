@@ -24,12 +24,12 @@ test('a minimal recipe gets its defaults', () => {
 
 const wrong: readonly [name: string, yaml: string, path: string, expected: RegExp][] = [
   ['a misspelt key', 'pakages: [curl]', 'pakages', /did you mean "packages"\?/],
-  ['a misspelt key inside', 'test: {comands: []}', 'test.comands', /did you mean "commands"\?/],
-  ['a strange key', 'colour: red', 'colour', /no such key/],
-  ['a wrong architecture', 'architecture: mips', 'architecture', /"x86_64" or "arm64"/],
-  ['a path out of the folder', 'install: ../install.sh', 'install', /inside the recipe folder/],
+  ['a misspelt nested key', 'test: {comands: []}', 'test.comands', /did you mean "commands"\?/],
+  ['an unknown key', 'colour: red', 'colour', /no such key/],
+  ['an unsupported architecture', 'architecture: mips', 'architecture', /"x86_64" or "arm64"/],
+  ['a path outside the folder', 'install: ../install.sh', 'install', /inside the recipe folder/],
   [
-    'a hidden path out of the folder',
+    'a path that leaves the folder through a subfolder',
     'units: [{path: a/../../b}]',
     'units[0].path',
     /inside the recipe folder/,
@@ -42,7 +42,7 @@ const wrong: readonly [name: string, yaml: string, path: string, expected: RegEx
     'a URL without checksum',
     'files: [{to: /x, url: "https://example.com/x"}]',
     'files[0].sha256',
-    /sha256 beside url/,
+    /"url" and "sha256" together/,
   ],
   ['a number as mode', 'files: [{to: /x, path: x, mode: 0755}]', 'files[0].mode', /octal/],
   ['a mode with set-uid', 'files: [{to: /x, path: x, mode: "4755"}]', 'files[0].mode', /octal mode/],

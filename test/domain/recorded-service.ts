@@ -4,7 +4,7 @@ import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts'
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
-/** A service as its first roll has it written down. */
+/** A service's record as it is stored after its first roll. */
 export function recordedService(service: string, more: object = {}): RecordedService {
   const described = { containers: [{ name: 'app', image: 'app:1', port: 80 }], ...more };
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;

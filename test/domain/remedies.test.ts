@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 
-for (const [code, said, remedy] of [
+for (const [code, message, remedy] of [
   ['InvalidParameterCombination', 'The specified instance type is not eligible for Free Tier.', /paid plan/],
   [
     'OperationNotPermittedException',
@@ -12,4 +12,5 @@ for (const [code, said, remedy] of [
   ['OperationNotPermitted', "The instance 'i-1' may not be terminated.", /protection/],
   ['InvalidParameterCombination', 'Two parameters do not go together', /together$/],
 ] as const)
-  test(`remedy for "${said}"`, () => assert.match(withRemedy(said, code), remedy));
+  test(`the AWS error "${message}" gets the matching remedy, if there is one`, () =>
+    assert.match(withRemedy(message, code), remedy));

@@ -1,4 +1,4 @@
-/** What is done to a service that runs: nothing more than what differs. */
+/** Plans for a running service change only what differs. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -40,7 +40,7 @@ const first = planRoll({
   spec: specOf(),
   running: [],
 });
-/** Five instances run, as they were specified. */
+/** A request for a service whose five running instances match its specification. */
 const running = (more: Partial<ChangeRequest> = {}): ChangeRequest => ({
   zone: 'zone03',
   service: 'web',
@@ -54,24 +54,24 @@ const running = (more: Partial<ChangeRequest> = {}): ChangeRequest => ({
   ...more,
 });
 
-suite('a service that runs', () => {
-  for (const [what, spec, come, go] of [
-    ['two more', specOf({ num_instances: 7 }), 'web@6…7', 'no instance of web'],
-    ['two fewer', specOf({ num_instances: 3 }), 'no instance of web', 'web@4…5'],
-    ['as many as there are workers', specOf({ num_instances: 'all' }), 'no instance of web', 'web@4…5'],
-    ['another drain', specOf({ drain_seconds: 7 }), 'no instance of web', 'no instance of web'],
+suite('a running service', () => {
+  for (const [what, spec, started, stopped] of [
+    ['scaling up by two', specOf({ num_instances: 7 }), 'web@6…7', 'no instance of web'],
+    ['scaling down by two', specOf({ num_instances: 3 }), 'no instance of web', 'web@4…5'],
+    ['scaling to "all"', specOf({ num_instances: 'all' }), 'no instance of web', 'web@4…5'],
+    ['changing drain_seconds', specOf({ drain_seconds: 7 }), 'no instance of web', 'no instance of web'],
   ] as const)
-    test(`${what}: no other instance is touched`, () => {
+    test(`keeps its other instances when ${what}`, () => {
       const plan = planRequiredChange(running({ spec }));
       assert.ok(!isRoll(plan));
       assert.deepEqual(
         [instancesText('web', addedInstances(plan)), instancesText('web', removedInstances(plan))],
-        [come, go],
+        [started, stopped],
       );
       assert.match(changeText(plan, first.spec), /^web: web@1…[35] stay \(/);
     });
 
-  test('another image, a restart and a roll that was left half-way are new instances', () => {
+  test('gets new instances for a new image, a restart or an interrupted roll', () => {
     for (const more of [
       { spec: specOf({}, 'web:2') },
       { restart: true },
@@ -83,7 +83,7 @@ suite('a service that runs', () => {
     }
   });
 
-  test('nothing is to be done where nothing differs; none is no number of instances', () => {
+  test('needs no change if nothing differs, and can only scale down if the zone has no worker nodes', () => {
     assert.equal(planChange(running()), undefined);
     const nowhere = running({ spec: specOf({ num_instances: 'all' }), workers: [] });
     assert.throws(() => planChange(nowhere), InvalidInput);
@@ -95,7 +95,7 @@ suite('a service that runs', () => {
   });
 });
 
-suite('a service that runs on some of the workers', () => {
+suite('a service that runs on some of the worker nodes', () => {
   const placed = (count: number, more: Partial<ChangeRequest> = {}) => {
     const spec = specOf({ num_instances: count });
     const { next, placement } = planRoll({ ...running({ spec }), running: [] });
@@ -103,7 +103,7 @@ suite('a service that runs on some of the workers', () => {
     return { placement, plan: planChange({ ...at, ...more }) };
   };
 
-  test('it stays where it is until another worker takes a place of it', () => {
+  test('moves only if a new worker node outranks one of its nodes', () => {
     const isMoved = Array.from({ length: 40 }, (_, at) => at + 4).map((count) => {
       const workers = someWorkers(count);
       const wanted = placeService('web', workers, { count: 2 });
@@ -116,7 +116,7 @@ suite('a service that runs on some of the workers', () => {
     assert.deepEqual(new Set(isMoved), new Set([true, false]));
   });
 
-  test('more instances take more workers, fewer keep theirs, and none that stays moves', () => {
+  test('gains nodes when scaled up, keeps its nodes when scaled down, and moves no instance', () => {
     const spec = (count: number | 'all') => specOf({ num_instances: count });
     const more = placed(3, { spec: spec('all'), workers: someWorkers(4) }).plan;
     assert.ok(more && !isRoll(more));
@@ -129,7 +129,7 @@ suite('a service that runs on some of the workers', () => {
     assert.equal(placed(3, later).plan, undefined);
   });
 
-  test('another group is another place', () => {
+  test('is rolled onto other nodes if its scheduling group changes', () => {
     const workers = [...someWorkers(2), ...someWorkers(3, ['front']).slice(2)];
     const plan = placed(3, { spec: specOf({ scheduling_group: 'front', num_instances: 3 }), workers }).plan;
     assert.ok(plan && isRoll(plan));
@@ -137,7 +137,7 @@ suite('a service that runs on some of the workers', () => {
   });
 });
 
-test('only the services that are meant are planned, and none takes what the others have', () => {
+test('only the selected services are planned, and they cannot take names from other services', () => {
   const recorded = Object.fromEntries(
     ['web', 'shop'].map((name) => [
       name,
@@ -151,7 +151,7 @@ test('only the services that are meant are planned, and none takes what the othe
       },
     ]),
   );
-  const ground: ZoneState = {
+  const zoneState: ZoneState = {
     zone: 'zone03',
     environment: 'example.com',
     domain: 'example.com',
@@ -161,7 +161,7 @@ test('only the services that are meant are planned, and none takes what the othe
     recorded,
   };
   const { web } = recorded;
-  const request = { ground, running: { web: web! }, options, prune: true, only: ['web'] };
+  const request = { ground: zoneState, running: { web: web! }, options, prune: true, only: ['web'] };
   const gone = planApply({ ...request, services: {} });
   assert.deepEqual(
     gone.gone.map(({ service }) => service),
@@ -169,10 +169,10 @@ test('only the services that are meant are planned, and none takes what the othe
   );
   const endpoint = { name: 'shop', port: 80, scheme: 'http' };
   const services = { web: specOf({ public_endpoints: [endpoint] }) };
-  assert.throws(() => planApply({ ...request, services }), /another name than that of service "shop"/);
+  assert.throws(() => planApply({ ...request, services }), /a name other than that of service "shop"/);
 });
 
-test('two specifications are compared value by value, containers by their names', () => {
+test('specifications are compared value by value, and containers are matched by name', () => {
   const after = specOf({ num_instances: 3, drain_seconds: 5, min_available: 2 }, 'web:2');
   assert.deepEqual(changesText(specOf(), after).toSorted(), [
     'containers.main.image: "web:1" → "web:2"',
@@ -184,7 +184,7 @@ test('two specifications are compared value by value, containers by their names'
   assert.deepEqual(changesText(undefined, after), []);
 });
 
-test('a revision is kept once, numbered on, and the oldest of many go', () => {
+test('revisions are numbered in order, a repeated one is not added, and only the last 30 are kept', () => {
   const revision = (image: string) => ({
     spec: specOf({}, image),
     version: image,

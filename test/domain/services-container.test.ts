@@ -1,4 +1,4 @@
-/** What containers are given beside their image. */
+/** The environment variables and resources of containers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -7,17 +7,17 @@ import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 
-const shaped = (more: object = {}) => {
+const shapeWith = (more: object = {}) => {
   const containers = [{ name: 'app', image: 'app:1', port: 80, ...more }];
   return serviceShapeOf(parse(servicesSchema, { web: { containers } }, 'services.yml')['web']!);
 };
-const made = (more: object = {}) => {
-  const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape: shaped(more) });
+const containerWith = (more: object = {}) => {
+  const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape: shapeWith(more) });
   return set.spec.template.spec.containers[0]!;
 };
 
-test('variables stand behind those that say which instance it is, in an order of their own', () => {
-  const { env } = made({ environment: { Z: 'last', PORT: 8080, A: '' } });
+test("the service's variables follow the ZONEWRIGHT_ variables, sorted by name", () => {
+  const { env } = containerWith({ environment: { Z: 'last', PORT: 8080, A: '' } });
   assert.deepEqual(
     env.map(({ name }) => name),
     ['ZONEWRIGHT_SERVICE', 'ZONEWRIGHT_INSTANCE', 'ZONEWRIGHT_NODE', 'ZONEWRIGHT_ADDRESS', 'A', 'PORT', 'Z'],
@@ -30,34 +30,34 @@ test('variables stand behind those that say which instance it is, in an order of
   assert.deepEqual(env[1], { name: 'ZONEWRIGHT_INSTANCE', valueFrom: number });
 });
 
-test('processors are kept free, memory is kept free and limited', () => {
-  assert.deepEqual(made({ resources: { cpu: 0.5, memory: '256Mi' } }).resources, {
+test('cpu sets a request, and memory sets both a request and a limit', () => {
+  assert.deepEqual(containerWith({ resources: { cpu: 0.5, memory: '256Mi' } }).resources, {
     requests: { cpu: '0.5', memory: '256Mi' },
     limits: { memory: '256Mi' },
   });
-  assert.deepEqual(made({ resources: { cpu: '500m' } }).resources, { requests: { cpu: '500m' } });
-  assert.equal(made().resources, undefined);
+  assert.deepEqual(containerWith({ resources: { cpu: '500m' } }).resources, { requests: { cpu: '500m' } });
+  assert.equal(containerWith().resources, undefined);
 });
 
-test('another environment or share is another version; without either it is as it always was', () => {
-  const first = serviceVersionOf(shaped());
+test('environment and resources change the version only if they are set', () => {
+  const first = serviceVersionOf(shapeWith());
   for (const more of [{ environment: { A: '1' } }, { resources: { cpu: 1 } }])
-    assert.notEqual(serviceVersionOf(shaped(more)), first);
-  assert.equal(serviceVersionOf(shaped({ environment: undefined })), first);
+    assert.notEqual(serviceVersionOf(shapeWith(more)), first);
+  assert.equal(serviceVersionOf(shapeWith({ environment: undefined })), first);
 });
 
 for (const [more, message] of [
   [{ environment: { 'A-B': '1' } }, /environment.*expected a key that is the name of a variable/],
-  [{ environment: { ZONEWRIGHT_INSTANCE: '1' } }, /ZONEWRIGHT_… say which instance it is/],
+  [{ environment: { ZONEWRIGHT_INSTANCE: '1' } }, /the prefix ZONEWRIGHT_ is reserved/],
   [{ environment: { A: 1.5 } }, /environment\.A: 1\.5 — expected text, in quotes/],
   [{ environment: { A: true } }, /environment\.A: true — expected text, in quotes/],
-  [{ resources: { cpu: 'much' } }, /resources\.cpu: "much" — expected processors, e\.g\. 0\.5/],
+  [{ resources: { cpu: 'much' } }, /resources\.cpu: "much" — expected CPU cores, e\.g\. 0\.5/],
   [{ resources: { memory: 512 } }, /resources\.memory: 512 — expected memory, e\.g\. "256Mi"/],
   [{ resources: { gpu: 1 } }, /resources\.gpu: 1 — expected no such key/],
 ] as const)
   test(`${JSON.stringify(more)} is refused`, () => {
     assert.throws(
-      () => shaped(more),
+      () => shapeWith(more),
       (error) => error instanceof InvalidInput && (message.test(error.message) || assert.fail(error.message)),
     );
   });

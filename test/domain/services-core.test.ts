@@ -17,7 +17,7 @@ function servicesOf(changes: Partial<ZoneSpecInput>) {
   return new Map(read);
 }
 
-test("the zone's own services are read by the schema of everybody's, and are those that its file asks for", () => {
+test("the zone's core services match the schema of user services, and depend on the zone file", () => {
   const plain = servicesOf({});
   const groups = ['zonewright-haproxy', 'zonewright-presence', 'etcd-discovery'].map(
     (name) => plain.get(name)?.scheduling_group,
@@ -27,16 +27,16 @@ test("the zone's own services are read by the schema of everybody's, and are tho
   assert.deepEqual(more, ['zonewright-node-router']);
 });
 
-test('their monitoring endpoints are exactly what Prometheus asks', () => {
+test("the core services' monitoring endpoints are exactly the targets that Prometheus scrapes", () => {
   const file = join(import.meta.dirname, '../../examples/images/zone/files/monitoring/prometheus.yml');
   const { scrape_configs } = parseYaml(readFileSync(file, 'utf8')) as {
     scrape_configs: { job_name: string }[];
   };
-  const asked = scrape_configs.flatMap((job) =>
+  const scraped = scrape_configs.flatMap((job) =>
     [...JSON.stringify(job).matchAll(/:(\d{4})"/g)].map(([, port]) => `${job.job_name} ${port}`),
   );
   const declared = [...servicesOf({ monitoring: true }).values()]
     .flatMap(({ monitoring_endpoints }) => monitoring_endpoints)
     .map(({ job_name, port }) => `${job_name} ${port}`);
-  assert.deepEqual(declared.toSorted(), asked.toSorted());
+  assert.deepEqual(declared.toSorted(), scraped.toSorted());
 });

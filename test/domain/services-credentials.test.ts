@@ -1,4 +1,4 @@
-/** `service_credentials`: what is asked for, what certificates say, and who sees them. */
+/** `service_credentials`: validation, the contents of the certificates, and which containers and nodes get them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -35,7 +35,7 @@ const spec = (credentials: readonly object[], more: object = {}) => {
 const certificates = (credential: object) =>
   serviceProfiles(host, 'web', spec([{ name: 'web', ...credential }]).service_credentials);
 
-test('a client and a server, the names and addresses that the host is reached by', () => {
+test("a credential gives a client certificate, and a server certificate with the host's names and addresses", () => {
   const [client, server, ...more] = certificates({ extra_san: ['api', '*.api'] });
   assert.deepEqual(more, []);
   for (const one of [client, server]) assert.equal(one?.commonName, 'web@i-0123456789abcdef0');
@@ -73,7 +73,7 @@ for (const [credential, expected] of [
       assert.equal(dnsNames.includes('web.zone.local'), (usages as readonly string[]).includes('server'));
   });
 
-test('what earlier versions took for a name, and did nothing with, is still read where they wrote it down', () => {
+test('invalid extra_san names that earlier releases stored are still read, and are ignored', () => {
   const extra_san = ['my_api', 'API', 'api.example.com.', 'a b', 'ü'.repeat(300)];
   const recorded = serviceSchema.parse({ service_credentials: [{ name: 'web', extra_san }] });
   assert.deepEqual(recorded.service_credentials[0]?.extra_san, extra_san);
@@ -81,12 +81,12 @@ test('what earlier versions took for a name, and did nothing with, is still read
   assert.deepEqual(server?.dnsNames, certificates({})[1]?.dnsNames);
 });
 
-test('the longest name of a service has room in a certificate', () => {
+test("the longest service name fits in a certificate's common name", () => {
   const [client] = serviceProfiles(host, 'a'.repeat(40), spec([{ name: 'x' }]).service_credentials);
   assert.ok((client?.commonName.length ?? 65) <= 64);
 });
 
-test('each container sees them as its own user, and no container of a service without them', () => {
+test("credentials are mounted for the container's user, and only if the service has any", () => {
   const made = (credentials: readonly object[]) => {
     const shape = serviceShapeOf(spec(credentials, { user: 1000 }));
     return statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape }).spec.template;
@@ -104,7 +104,7 @@ test('each container sees them as its own user, and no container of a service wi
   assert.deepEqual([without.spec.volumes, Object.keys(without.metadata)], [[], ['labels']]);
 });
 
-test('other credentials are another version; without any it is as it always was', () => {
+test('credentials change the version only if the service has any', () => {
   const versions = [[], [{ name: 'web' }], [{ name: 'web', extra_san: ['api'] }]].map((credentials) =>
     serviceVersionOf(serviceShapeOf(spec(credentials))),
   );
@@ -112,19 +112,22 @@ test('other credentials are another version; without any it is as it always was'
   assert.equal('credentials' in serviceShapeOf(spec([])), false);
 });
 
-test('the plan says which there will be', () => {
+test('the plan lists the credentials', () => {
   const options = rollOptionsSchema.parse({});
   const service = { zone: 'zone03', service: 'web', domain: 'zone03.example.com' };
   const zone = { workers: someWorkers(3), hasServicesAuthority: true };
   const text = (credentials: readonly object[]) =>
     rollText(planRoll({ ...service, ...zone, spec: spec(credentials), running: [], options }));
-  assert.match(text([{ name: 'web', enable_client: false }]), /^ {2}keys {7}web \(server\), on each node/m);
+  assert.match(
+    text([{ name: 'web', enable_client: false }]),
+    /^ {2}keys {7}web \(server\), generated on each node/m,
+  );
   assert.doesNotMatch(text([]), /keys/);
 });
 
-test('a zone of an earlier version, which has no authority for them, refuses such a service and nothing else', () => {
+test('an older zone without the services CA refuses only services that have credentials', () => {
   const all = activeZone();
-  // Their plans are none here; workers are those below.
+  // The fixture's admission entries have empty plans, so the worker nodes are set below.
   const zone = { ...all, made: all.made.filter(({ kind }) => kind !== 'node-admission') };
   const made = zone.made.filter(({ step }) => step !== 'pki/services');
   const plan = (manifest: typeof zone, credentials: readonly object[]) =>
@@ -139,59 +142,59 @@ test('a zone of an earlier version, which has no authority for them, refuses suc
   assert.deepEqual(plan({ ...zone, made }, []), ['other', 'web']);
   assert.throws(
     () => plan({ ...zone, made }, [{ name: 'web' }]),
-    /web\.service_credentials: .*"web".* — expected none in zone "zone03": an earlier version made it/,
+    /web\.service_credentials: .*"web".* — expected none in zone "zone03": an earlier release created it/,
   );
   assert.equal(planJoin({ ...zone, made }, { role: 'worker' }, nodeUserData).machine.role, 'worker');
 });
 
-test('certificates are for the workers of a service, and for who steps in while any two others are cordoned', () => {
+test("certificates are issued to a service's nodes and to their substitutes, even if two others are cordoned", () => {
   const workers = someWorkers(15);
   const placement = placeService('web', workers, { count: 2 });
   const placed = Object.values(placement.nodes);
-  const steppedIn = new Set<string>();
+  const substitutes = new Set<string>();
   for (const leaving of placed) {
     const remaining = workers.filter(({ instanceId }) => instanceId !== leaving);
-    // The record follows once the machine is gone, and knows of no cordons.
+    // The record is updated after the node is removed, and ignores cordons.
     const recorded = placeOnRemainingWorkers('web', placement, remaining);
     for (const { instanceId: one } of workers)
       for (const { instanceId: other } of workers) {
         const isOpen = (id: string) => placed.includes(id) || ![one, other].includes(id);
         const open = remaining.filter(({ instanceId }) => isOpen(instanceId));
         for (const id of Object.values(placeOnRemainingWorkers('web', placement, open).nodes)) {
-          steppedIn.add(id);
+          substitutes.add(id);
           assert.ok(isPlacedOrStandby('web', placement, workers, id), `${id} for ${leaving}`);
           assert.ok(isPlacedOrStandby('web', recorded, remaining, id), `${id} once ${leaving} is gone`);
         }
       }
   }
-  assert.ok(steppedIn.size > 4);
+  assert.ok(substitutes.size > 4);
   assert.ok(workers.some(({ instanceId }) => !isPlacedOrStandby('web', placement, workers, instanceId)));
 });
 
-test('who waits for them is told so', () => {
+test('a pod that is waiting for its credentials is reported as such', () => {
   const message =
     'MountVolume.SetUp failed for volume "credentials-65534" : hostPath type check failed: /var/lib/zonewright/credentials/web/0123456789ab/user-65534 is not a directory';
   const state = { waiting: { reason: 'ContainerCreating' } };
   const pod = { containerStatuses: [{ name: 'app', ready: false, restartCount: 0, state }] };
-  const said = whyPodIsNotReady(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
-  assert.equal(said, "its node waits for the service's credentials to be signed");
+  const reason = whyPodIsNotReady(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
+  assert.equal(reason, "its node waits for the service's credentials to be signed");
 });
 
 for (const [credentials, more, message] of [
   [[{}], {}, /service_credentials\[0\]\.name: \(missing\) — expected a name for this pair/],
   [[{ name: 'web', mode: 'client' }], {}, /mode: "client" — expected no such key/],
   [[{ name: 'web', client_cert_mode: 'all' }], {}, /client_cert_mode: "all" — expected "client" or "server"/],
-  [[{ name: 'a' }, { name: 'a' }], {}, /\[1\]\.name: "a" — expected a name that no others of/],
+  [[{ name: 'a' }, { name: 'a' }], {}, /\[1\]\.name: "a" — expected a name that no other credential of/],
   [[{ name: 'a', extra_san: ['a_b'] }], {}, /extra_san\[0\]: "a_b" — expected a host name without "zone/],
   [
     [{ name: 'a', enable_client: false, enable_server: false }],
     {},
-    /enable_server: false — expected true where enable_client is not/,
+    /enable_server: false — expected true if enable_client is false/,
   ],
   [
     [{ name: 'a' }],
     { volumes: { '/srv/a': '/etc/credentials/x509' } },
-    /volumes\.\/srv\/a: .* — expected another path: the service's credentials are seen in \/etc\/credentials/,
+    /volumes\.\/srv\/a: .* — expected another path: the service's credentials are mounted at \/etc\/credentials/,
   ],
 ] as const)
   test(`${JSON.stringify([credentials, more])} is refused`, () => {

@@ -64,10 +64,10 @@ for (const [what, running, first, generation] of [
   ['1…5', [of(1, 1, 5)], 6, 2],
   ['8…12', [of(4, 8, 5)], 13, 5],
   ['two generations with a gap', [of(3, 20, 2), of(2, 4, 3)], 22, 4],
-  ['a generation that is stopped', [of(2, 4, 3), of(3, 7, 0)], 7, 4],
-  ['one', [of(1, 7, 1)], 8, 2],
+  ['an empty generation', [of(2, 4, 3), of(3, 7, 0)], 7, 4],
+  ['one instance', [of(1, 7, 1)], 8, 2],
 ] as const) {
-  test(`with ${what} running, five new ones begin at ${first}`, () => {
+  test(`with ${what} running, five new instances are numbered from ${first}`, () => {
     const plan = planRoll(request({ running }));
     assert.deepEqual(plan.next, { generation, version: plan.next.version, first, count: 5 });
     assert.deepEqual(
@@ -94,19 +94,19 @@ for (const [count, batch, batches] of [
   });
 }
 
-test('more batches than a history has room for are refused with the least that is not', () => {
+test('too many batches are refused, and the error gives the smallest allowed batch size', () => {
   const spec = services({ num_instances: 300 })['web']!;
   const planned = (batch: number) => planRoll(request({ spec, options: { ...options, batch } }));
   assert.equal(planned(6).batches.length, 50);
   assert.throws(() => planned(5), /batch: 5 .*at least 6: 300 instances/);
 });
 
-test('"all" is as many as there are workers', () => {
+test('num_instances "all" means one instance per worker node', () => {
   const plan = planRoll(request({ spec: services({ num_instances: 'all' })['web']! }));
   assert.equal(plan.next.count, 3);
 });
 
-test('a version that runs already, no worker and no port are refused', () => {
+test('a roll is refused if its version is already running, or if it has no worker node or no port', () => {
   const first = planRoll(request());
   const { definition: definedAs, spec: specified } = first;
   const same = { ...request({ running: [first.next] }), definedAs, specified };
@@ -130,14 +130,14 @@ test('a version that runs already, no worker and no port are refused', () => {
   assert.throws(() => planRoll(request({ spec: empty })), InvalidInput);
 });
 
-test('evictions must leave what announced ones there are, and no more than either generation has', () => {
+test("the disruption budget is min_available, limited during a roll to the old generation's size", () => {
   assert.deepEqual(planRoll(request()).budget, { during: 5, after: 5 });
   assert.deepEqual(planRoll(request({ running: [of(1, 1, 3)] })).budget, { during: 3, after: 5 });
   const spec = services({ min_available: 4 })['web']!;
   assert.deepEqual(planRoll(request({ spec, running: [of(1, 1, 9)] })).budget, { during: 4, after: 4 });
 });
 
-test('the plan is the same for the same, and says what it does', () => {
+test('the same request gives the same plan, and its text describes the roll', () => {
   const plan = planRoll(request({ running: [of(1, 1, 5)] }));
   assert.equal(planRoll(request({ running: [of(1, 1, 5)] })).hash, plan.hash);
   assert.notEqual(planRoll(request({ running: [of(1, 1, 4)] })).hash, plan.hash);
@@ -151,7 +151,7 @@ test('the plan is the same for the same, and says what it does', () => {
   assert.match(rollText(plan), /web: replace web@1…5 \(old\) by web@6…10 \([0-9a-f]{12}\)/);
 });
 
-test('a generation is a StatefulSet without pods that begins at its number and is never updated in place', () => {
+test('a generation is a StatefulSet with no replicas, a start ordinal and no in-place updates', () => {
   const { shape } = planRoll(request());
   const set = statefulSet({ service: 'web', generation: 2, version: 'v', first: 6, shape });
   assert.equal(set.metadata.name, 'web-g2');
@@ -177,7 +177,7 @@ test('a generation is a StatefulSet without pods that begins at its number and i
   );
 });
 
-const ground = (recorded: ZoneState['recorded'] = {}): ZoneState => ({
+const zoneState = (recorded: ZoneState['recorded'] = {}): ZoneState => ({
   zone: 'zone03',
   environment: 'example.com',
   domain: 'zone03.example.com',
@@ -187,9 +187,9 @@ const ground = (recorded: ZoneState['recorded'] = {}): ZoneState => ({
   recorded,
 });
 
-test('applying starts, rolls, adjusts and leaves alone; what the file does not name goes only when pruned', () => {
+test('apply starts, rolls, adjusts or skips each service, and removes unlisted ones only with prune', () => {
   const first = planApply({
-    ground: ground(),
+    ground: zoneState(),
     services: services(),
     running: {},
     options,
@@ -212,22 +212,22 @@ test('applying starts, rolls, adjusts and leaves alone; what the file does not n
   };
   const recorded = { web };
   const again = (file = services(), prune = false) =>
-    planApply({ ground: ground(recorded), services: file, running, options, prune });
+    planApply({ ground: zoneState(recorded), services: file, running, options, prune });
   assert.deepEqual([again().unchanged, again().rolls, again().adjustments], [['web'], [], []]);
   assert.deepEqual(
     again().gone.map(({ service }) => service),
     ['gone'],
   );
   assert.match(
-    applyPlanText(again(), ground()),
-    /gone: runs, and the file does not name it; --prune stops it/,
+    applyPlanText(again(), zoneState()),
+    /gone: is running but is not in the file; --prune stops it/,
   );
   assert.notEqual(again(services(), true).hash, again().hash);
   assert.equal(again(services({ min_available: 1 })).adjustments[0]?.minAvailable, 1);
   assert.equal(again(services({}, 'web:3')).rolls[0]?.next.first, 6);
 });
 
-test('a zone may run images of some registries only, and by their digests only', () => {
+test('a zone can restrict images to certain registries and require digests', () => {
   const digest = `@sha256:${'a'.repeat(64)}`;
   const roll = (image: string, images: object) =>
     planRoll(
@@ -239,14 +239,14 @@ test('a zone may run images of some registries only, and by their digests only',
   const from = ['registry.example.com/team/'];
   assert.throws(
     () => roll('web:2', { from }),
-    /containers\[0\]\.image: "web:2" — expected one from registry/,
+    /containers\[0\]\.image: "web:2" — expected an image from registry/,
   );
   assert.throws(() => roll('registry.example.com.evil.example/team/web:2', { from }), InvalidInput);
   assert.throws(() => roll('registry.example.com/team/web:2', { from, digests: true }), /its digest/);
   roll(`registry.example.com/team/web:2${digest}`, { from, digests: true });
 });
 
-test('pods are not root, may ask the kernel for little, and write to no more of their machine than the file says', () => {
+test('pods run as non-root without capabilities, and can write only to volumes marked ":rw"', () => {
   const volumes = { '/usr/lib': '/lib', '/srv/data': '/data:rw' };
   const spec = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes, user: 999 }] })[
     'web'
@@ -272,7 +272,7 @@ test('pods are not root, may ask the kernel for little, and write to no more of 
   assert.equal(template.spec.securityContext.runAsNonRoot, true);
 });
 
-test('instances that may not share a node are no more than there are nodes, and kept apart', () => {
+test('one_per_node limits the instances to the number of nodes and sets pod anti-affinity', () => {
   const spec = (num_instances: number | 'all') =>
     services({ num_instances, min_available: 0, one_per_node: true })['web']!;
   const { object } = planRoll(request({ spec: spec(3) }));
@@ -280,7 +280,7 @@ test('instances that may not share a node are no more than there are nodes, and 
     object.spec.template.spec.affinity.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
   assert.deepEqual(apart?.labelSelector.matchLabels, object.spec.selector.matchLabels);
   const expected =
-    /num_instances: 4 — expected at most 3, the workers that it may run on: it has one_per_node/;
+    /num_instances: 4 — expected at most 3, the number of eligible worker nodes, because one_per_node is set/;
   assert.throws(() => planRoll(request({ spec: spec(4) })), expected);
   const running = [of(1, 1, 3, serviceVersionOf(serviceShapeOf(spec(3))))];
   assert.throws(() => planRequiredChange(request({ spec: spec(4), running })), expected);
@@ -288,7 +288,7 @@ test('instances that may not share a node are no more than there are nodes, and 
   assert.equal(planRoll(request()).object.spec.template.spec.affinity.podAntiAffinity, undefined);
 });
 
-test('a folder that is made for a container is that of who writes there; what is there already stays as it is', (t) => {
+test("an empty writable volume is given to the container's user; one with data or an owner is unchanged", (t) => {
   const volumes = { '/usr/lib': '/lib', '/srv/data': '/data:rw' };
   const given = (user: number) => {
     const file = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes, user }] });
@@ -301,11 +301,11 @@ test('a folder that is made for a container is that of who writes there; what is
     }).spec.template.spec;
     return initContainers;
   };
-  const [giving = assert.fail()] = given(999);
-  assert.deepEqual(giving.volumeMounts, [{ name: 'path-0', mountPath: '/volumes/path-0' }]);
+  const [chownContainer = assert.fail()] = given(999);
+  assert.deepEqual(chownContainer.volumeMounts, [{ name: 'path-0', mountPath: '/volumes/path-0' }]);
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-volumes-'));
   t.after(() => rmSync(folder, { recursive: true }));
-  const [shell = '', ...args] = giving.args.map((arg) => arg.replaceAll('/volumes/path-0', folder));
+  const [shell = '', ...args] = chownContainer.args.map((arg) => arg.replaceAll('/volumes/path-0', folder));
   const owner = () => {
     const { status, stderr } = spawnSync(shell, args, { encoding: 'utf8' });
     assert.deepEqual([status, stderr], [0, '']);
@@ -320,24 +320,24 @@ test('a folder that is made for a container is that of who writes there; what is
   assert.equal(owner(), 7);
 });
 
-test('the plan of services is the same once they were kept in the zone store', () => {
+test('services give the same plan after a round trip through the zone store', () => {
   const volumes = { '/usr/bin/node': '/usr/bin/node', '/usr/lib': '/lib', '/srv': '/srv:rw' };
   const written = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes }] });
   const kept = parse(servicesSchema, JSON.parse(servicesText(written).text), 'kept');
   const hashOf = (file: typeof written) =>
-    planApply({ ground: ground(), services: file, running: {}, options, prune: false }).hash;
+    planApply({ ground: zoneState(), services: file, running: {}, options, prune: false }).hash;
   assert.equal(hashOf(kept), hashOf(written));
 });
 
-test('a plan holds all that its text says: notes, differences, and where those run that stay', () => {
+test('a plan contains everything that its text shows: notes, differences and placements', () => {
   const file = parse(
     servicesSchema,
     { ...services(), worse: { containers: [{ name: 'app', image: 'app', port: 80 }] } },
     'test',
   );
-  const first = planApply({ ground: ground(), services: file, running: {}, options, prune: false });
-  assert.match(applyPlanText(first, ground()), /nodes +worker-0, worker-1, worker-2\n/);
-  assert.match(applyPlanText(first, ground()), /note: worse: image "app" has neither tag nor digest/);
+  const first = planApply({ ground: zoneState(), services: file, running: {}, options, prune: false });
+  assert.match(applyPlanText(first, zoneState()), /nodes +worker-0, worker-1, worker-2\n/);
+  assert.match(applyPlanText(first, zoneState()), /note: worse: image "app" has neither tag nor digest/);
   assert.equal(first.notes['worse']?.length, 1);
   const [{ next, definition, placement, spec } = assert.fail()] = first.rolls;
   const web = {
@@ -351,21 +351,21 @@ test('a plan holds all that its text says: notes, differences, and where those r
   };
   const again = (more: object) =>
     planApply({
-      ground: ground({ web }),
+      ground: zoneState({ web }),
       services: services(more),
       running: { web },
       options,
       prune: false,
     });
   assert.match(
-    applyPlanText(again({}), ground({ web })),
-    /as they are: web \(on worker-0, worker-1, worker-2\)/,
+    applyPlanText(again({}), zoneState({ web })),
+    /unchanged: web \(on worker-0, worker-1, worker-2\)/,
   );
   assert.deepEqual(again({}).placements, { web: placement });
   assert.deepEqual(again({ drain_seconds: 7 }).changes, { web: ['drain_seconds: 60 → 7'] });
 });
 
-test('what another service of the zone has is refused, whichever file it came from', () => {
+test('a name or port of another running service is refused, even if that service is not in the file', () => {
   const running = (definition: RoutingClaims) => ({
     shop: {
       generations: [of(1, 1, 2)],
@@ -373,11 +373,11 @@ test('what another service of the zone has is refused, whichever file it came fr
     },
   });
   const apply = (definition: RoutingClaims, file = services()) =>
-    planApply({ ground: ground(), services: file, running: running(definition), options, prune: true });
+    planApply({ ground: zoneState(), services: file, running: running(definition), options, prune: true });
   assert.equal(apply({ publicNames: ['shop2.zone03.example.com'] }).rolls.length, 1);
   assert.throws(
     () => apply({ publicNames: ['web.zone03.example.com', 'www.zone03.example.com'] }),
-    /web: "web" — expected another name than that of service "shop", which zone03 has\n.*"www\.zone03\.example\.com"/,
+    /web: "web" — expected a name other than that of service "shop" in zone03\n.*"www\.zone03\.example\.com"/,
   );
   const tcp = services({
     public_endpoints: [{ name: 'web', port: 5432, scheme: 'tcp' }],
@@ -385,11 +385,11 @@ test('what another service of the zone has is refused, whichever file it came fr
   });
   assert.throws(
     () => apply({ publicNames: [], hostPort: 5432 }, tcp),
-    /web\.public_endpoints: 5432 — expected another port than that of service "shop"/,
+    /web\.public_endpoints: 5432 — expected a port other than that of service "shop"/,
   );
 });
 
-test('instances as people write them', () => {
+test('instancesText() formats a range of instances', () => {
   assert.deepEqual(
     [
       [3, 5],

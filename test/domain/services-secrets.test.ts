@@ -1,4 +1,4 @@
-/** `secrets` of a service: what may be written, which value a plan means, and where containers see it. */
+/** A service's `secrets`: validation, which version a plan uses, and where the secrets are mounted. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -29,15 +29,15 @@ const read = (secrets: unknown, more: object = {}): ServicesSpec => {
   const containers = [{ name: 'app', image: 'app:1', port: 80, ...more }];
   return parse(servicesSchema, { web: { secrets, containers } }, 'services.yml');
 };
-const given = (secrets: unknown, more: object = {}) =>
+const resolved = (secrets: unknown, more: object = {}) =>
   resolveSecretVersions(read(secrets, more), KNOWN, 'services.yml')['web']!;
 
-test('a plan means the latest value unless the file names another', () => {
-  const versions = (secrets: unknown) => given(secrets).secrets?.map(({ version }) => version);
+test("a plan uses a secret's latest version unless the file names another", () => {
+  const versions = (secrets: unknown) => resolved(secrets).secrets?.map(({ version }) => version);
   assert.deepEqual(versions(['database-password', 'token']), [NEW, OLD]);
   assert.deepEqual(versions([{ name: 'database-password', version: OLD }]), [OLD]);
-  const again = parse(servicesSchema, { web: given(['token']) }, 'again')['web'];
-  assert.deepEqual(again, given(['token']), 'what was sent is read as it was meant');
+  const again = parse(servicesSchema, { web: resolved(['token']) }, 'again')['web'];
+  assert.deepEqual(again, resolved(['token']), 'parsing a resolved specification does not change it');
 });
 
 for (const [secrets, message] of [
@@ -51,22 +51,22 @@ for (const [secrets, message] of [
   ],
   [
     [{ name: 'token', version: NEW }],
-    /web\.secrets\[0\]\.version: "ba98.*a version that is kept: 0123456789ab;/,
+    /web\.secrets\[0\]\.version: "ba98.*an existing version: 0123456789ab;/,
   ],
   [['constructor'], /web\.secrets\[0\]: "constructor" — expected a secret that exists/],
 ] as const)
-  test(`${JSON.stringify(secrets)} is refused where there is none`, () => {
-    assert.throws(() => given(secrets), refusal(message));
+  test(`${JSON.stringify(secrets)} is refused if the secret or version does not exist`, () => {
+    assert.throws(() => resolved(secrets), refusal(message));
   });
 
 for (const [secrets, more, message] of [
   [[{ nme: 'token' }], {}, /secrets\[0\]\.nme: "token" — expected no such key; did you mean "name"\?/],
   [['../token'], {}, /secrets\[0\]: "\.\.\/token" — expected the name of a secret/],
-  [[{ name: 'token', mode: 400 }], {}, /mode: 400 — expected permissions in quotes/],
+  [[{ name: 'token', mode: 400 }], {}, /mode: 400 — expected octal permissions in quotes/],
   [
     [{ name: 'token', mode: '0040' }],
     {},
-    /mode: "0040" — expected permissions in quotes that let its owner read/,
+    /mode: "0040" — expected octal permissions in quotes that let the owner read/,
   ],
   [['token', 'token'], {}, /secrets\[1\]: "token" — expected a name that no other/],
   [[{ name: 'token', path: 'etc/token' }], {}, /path: "etc\/token" — expected an absolute path/],
@@ -90,34 +90,36 @@ for (const [secrets, more, message] of [
     assert.throws(() => read(secrets, more), refusal(message));
   });
 
-test('units find theirs in one place', () => {
+test('a systemd unit service cannot set the path of a secret', () => {
   const unit = {
     public_endpoints: [{ name: 'web', port: 80 }],
     secrets: [{ name: 'token', path: '/srv/x' }],
   };
   assert.throws(
     () => parse(servicesSchema, { web: unit }, 'services.yml'),
-    refusal(/web\.secrets\[0\]\.path: .* — expected nothing: units find their secrets in \/run\/secrets/),
+    refusal(
+      /web\.secrets\[0\]\.path: .* — expected no value: systemd units read their secrets from \/run\/secrets/,
+    ),
   );
 });
 
 const refusal = (message: RegExp) => (error: unknown) =>
   error instanceof InvalidInput && (message.test(error.message) || assert.fail(error.message));
 
-test('another value, or another place for it, is another version; without any it is as it always was', () => {
+test("a secret's version or path changes the service's version; an empty list does not", () => {
   const versions = [
     undefined,
     ['database-password'],
     [{ name: 'database-password', version: OLD }],
     [{ name: 'database-password', path: '/etc/app/password' }],
-  ].map((secrets) => serviceVersionOf(serviceShapeOf(given(secrets))));
+  ].map((secrets) => serviceVersionOf(serviceShapeOf(resolved(secrets))));
   assert.equal(new Set(versions).size, 4);
-  for (const none of [undefined, []]) assert.equal('secrets' in serviceShapeOf(given(none)), false);
+  for (const none of [undefined, []]) assert.equal('secrets' in serviceShapeOf(resolved(none)), false);
 });
 
-test('each container sees them as its own user, also where it wants to', () => {
+test("secrets are mounted for the container's user, at the default path and at a custom one", () => {
   const shape = serviceShapeOf(
-    given([{ name: 'token', path: '/etc/app/token', mode: '0440' }], { user: 1000 }),
+    resolved([{ name: 'token', path: '/etc/app/token', mode: '0440' }], { user: 1000 }),
   );
   const { metadata, spec } = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape })
     .spec.template;
@@ -139,23 +141,23 @@ test('each container sees them as its own user, also where it wants to', () => {
 
 const options = rollOptionsSchema.parse({});
 
-test('a plan names each with its version, and is refused where nobody said which that is', () => {
+test('a plan lists each secret with its version, and is refused if a version is unresolved', () => {
   const request = { zone: 'zone03', service: 'web', domain: 'zone03.example.com', workers: someWorkers(3) };
   const plan = (spec: ServicesSpec[string]) => planRoll({ ...request, spec, running: [], options });
-  const text = rollText(plan(given(['token'])));
+  const text = rollText(plan(resolved(['token'])));
   assert.match(text, /^ {2}secret {5}token, version 0123456789ab, in \/run\/secrets\/token$/m);
-  const unsaid = read(['token'])['web']!;
+  const unresolved = read(['token'])['web']!;
   assert.throws(
-    () => plan(unsaid),
-    refusal(/web\.secrets\[0\]\.version: \(missing\) — expected the version/),
+    () => plan(unresolved),
+    refusal(/web\.secrets\[0\]\.version: \(missing\) — expected an explicit version/),
   );
 });
 
-test('a secret that was set again is a change of the plan, and replaces the instances', () => {
+test('a new version of a secret changes the plan and replaces the instances', () => {
   const zone = activeZone();
   const made = zone.made.filter(({ kind }) => kind !== 'node-admission');
-  const ground = { ...zoneStateOf({ ...zone, made }, undefined), workers: someWorkers(1) };
-  const before = given([{ name: 'database-password', version: OLD }]);
+  const zoneState = { ...zoneStateOf({ ...zone, made }, undefined), workers: someWorkers(1) };
+  const before = resolved([{ name: 'database-password', version: OLD }]);
   const plan = (spec: ServicesSpec[string]) => {
     const runs = { generation: 1, version: serviceVersionOf(serviceShapeOf(before)), first: 1, count: 1 };
     const definition = {
@@ -173,7 +175,7 @@ test('a secret that was set again is a change of the plan, and replaces the inst
       operation: '',
       at: '',
     };
-    const known = { ...ground, recorded: { web: recorded } };
+    const known = { ...zoneState, recorded: { web: recorded } };
     return planApply({
       ground: known,
       services: { web: spec },
@@ -182,13 +184,13 @@ test('a secret that was set again is a change of the plan, and replaces the inst
       prune: false,
     });
   };
-  const [same, changed] = [plan(before), plan(given(['database-password']))];
+  const [same, changed] = [plan(before), plan(resolved(['database-password']))];
   assert.deepEqual([same.rolls.length, changed.rolls.length], [0, 1]);
   assert.notEqual(same.hash, changed.hash);
   assert.deepEqual(changed.changes['web'], [`secrets.database-password.version: "${OLD}" → "${NEW}"`]);
 });
 
-test('ten values are kept, the latest last, and older ones that are in use', () => {
+test('a secret keeps its last ten versions in order, and older ones that are in use', () => {
   const value = (n: number) => ({ version: String(n).padStart(12, '0'), setAt: '', setBy: '', sealed: '' });
   const inUse = new Set([value(2).version]);
   let stored = withSecretVersion(undefined, value(0), inUse);
@@ -198,16 +200,16 @@ test('ten values are kept, the latest last, and older ones that are in use', () 
   assert.deepEqual(secretNamesInKeys(['secrets/a.json', 'secrets/b.c.json', 'secrets/.json']), ['a', 'b.c']);
 });
 
-test('who waits for them is told so', () => {
+test('a pod that is waiting for its secrets is reported as such', () => {
   const message =
     'hostPath type check failed: /run/zonewright/secrets/web/0123456789ab/user-1 is not a directory';
   const state = { waiting: { reason: 'ContainerCreating' } };
   const pod = { containerStatuses: [{ name: 'app', ready: false, restartCount: 0, state }] };
-  const said = whyPodIsNotReady(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
-  assert.equal(said, "its node waits for the service's secrets");
+  const reason = whyPodIsNotReady(pod, [{ type: 'Warning', reason: 'FailedMount', message }]);
+  assert.equal(reason, "its node waits for the service's secrets");
 });
 
-test('a client of the provider comes as two secrets, with a version that another one does not have', () => {
+test('an OAuth 2 client is mounted as two secrets, whose version is unique to its registration', () => {
   const read = (clients: readonly object[], more = {}) => {
     const containers = [{ name: 'app', image: 'app:1', port: 80 }];
     return parse(servicesSchema, { web: { oauth2_clients: clients, containers, ...more } }, 'services.yml');

@@ -18,7 +18,7 @@ import { parseYaml as readYaml } from '../../domain/input/yaml.ts';
 const root = join(import.meta.dirname, '../..');
 const read = (yaml: string) => parse(servicesSchema, parseYaml(yaml), 'services.yml');
 
-/** The two examples of the documentation that the format comes from. */
+/** The two examples from the documentation that the format is based on. */
 const STATIC = `
 myservice:
   num_instances: 2
@@ -46,7 +46,7 @@ myservice:
       scheme: http
 `;
 
-test('the documented defaults, all of them', () => {
+test('omitted attributes get their documented defaults', () => {
   const { myservice } = read(STATIC);
   assert.deepEqual(myservice?.service_credentials, [
     {
@@ -67,7 +67,7 @@ test('the documented defaults, all of them', () => {
   assert.deepEqual(web?.containers[0]?.volumes, {});
 });
 
-test('every attribute at once is taken, and taken again unchanged', () => {
+test('a service with every attribute is accepted, and parsing it again changes nothing', () => {
   const all = read(`
 web:
   scheduling_group: frontends
@@ -83,13 +83,13 @@ web:
   assert.deepEqual([shape.args['app'], shape.port], [['--name', 'a b'], 80]);
 });
 
-test('what is parsed and does nothing yet is said in one sentence each', () => {
+test('each attribute that has no effect or a surprising one gets a note', () => {
   const { myservice } = read(STATIC);
-  const said = specificationNotes('myservice', myservice!);
-  assert.equal(said.length, 2);
-  assert.match(said.join('\n'), /type of public_endpoints/);
+  const notes = specificationNotes('myservice', myservice!);
+  assert.equal(notes.length, 2);
+  assert.match(notes.join('\n'), /type of public_endpoints/);
   assert.match(
-    said.join('\n'),
+    notes.join('\n'),
     /"myservice" is https.* and is not published: the zone's file has no "https"/,
   );
   const other = specificationNotes('myservice', read(CONTAINERS)['myservice']!).join('\n');
@@ -106,7 +106,7 @@ for (const [name, yaml, message] of [
     /web\.num_instance: 2 — expected no such key; did you mean "num_instances"\?/,
   ],
   [
-    'a misspelt part',
+    'a misspelt container attribute',
     `web: {${app(', imge: x')}}`,
     /containers\[0\]\.imge: "x" — expected no such key; did you mean "image"\?/,
   ],
@@ -115,7 +115,7 @@ for (const [name, yaml, message] of [
     `web: {num_instances: 0, ${app()}}`,
     /web\.num_instances: 0 — expected "all" or a whole number from 1 to 500/,
   ],
-  ['half an instance', `web: {num_instances: 1.5, ${app()}}`, /num_instances: 1\.5/],
+  ['a fractional instance count', `web: {num_instances: 1.5, ${app()}}`, /num_instances: 1\.5/],
   [
     'a malformed image',
     'web: {containers: [{name: a, image: "App:1", port: 1}]}',
@@ -125,110 +125,110 @@ for (const [name, yaml, message] of [
   [
     'https without a certificate',
     `web: {public_endpoints: [{name: web, port: 80, scheme: https}], ${app()}}`,
-    /scheme: "https" — expected "http", or "service_credentials" with a certificate of the server/,
+    /scheme: "https" — expected "http", or "service_credentials" with a server certificate/,
   ],
-  ['a name that is no host name', `Web: {${app()}}`, /a key that is lower-case letters/],
+  ['a name that is not a valid host name', `Web: {${app()}}`, /a key that is lower-case letters/],
   [
     'no port at all',
     'web: {containers: [{name: app, image: app}]}',
     /containers\[0\]\.port: \(missing\) — expected the port that it listens on/,
   ],
   [
-    'an endpoint on no port of it',
+    'an endpoint on a port that no container has',
     `web: {public_endpoints: [{name: web, port: 81, scheme: http}], ${app()}}`,
     /public_endpoints\[0\]\.port: 81 — expected a port of its containers: 80/,
   ],
   [
     'neither containers nor a port',
     'web: {service_credentials: [{name: web}]}',
-    /web\.public_endpoints: \(missing\) — expected one with the port of its unit, or containers/,
+    /web\.public_endpoints: \(missing\) — expected an endpoint with the port of the systemd unit, or "containers"/,
   ],
   [
-    'a health check on another port than that of its unit',
+    "a health check on a port other than the unit's",
     'web: {public_endpoints: [{name: web, port: 80, scheme: http}], health: {port: 81}}',
     /health\.port: 81 — expected the port of its unit: 80/,
   ],
   [
-    'a health check on no port of it',
+    'a health check on a port that no container has',
     `web: {health: {port: 81}, ${app()}}`,
     /health\.port: 81 — expected a port of its containers: 80/,
   ],
   [
-    'two containers of one port',
+    'two containers with the same port',
     'web: {containers: [{name: a, image: a, port: 1}, {name: b, image: b, port: 1}]}',
     /containers\[1\]\.port: 1 — expected a port that no other container has/,
   ],
   [
     'the same public name twice',
     `{a: {public_endpoints: [{name: x, port: 80, scheme: http}], ${app()}}, b: {public_endpoints: [{name: x, port: 80, scheme: http}], ${app()}}}`,
-    /b\.public_endpoints\[0\]\.name: "x" — expected another than that of service "a"/,
+    /b\.public_endpoints\[0\]\.name: "x" — expected a name other than that of service "a"/,
   ],
   [
     'the same TCP port twice',
     `{a: {public_endpoints: [{name: a, port: 99, scheme: tcp}], containers: [{name: c, image: c, port: 99}]}, b: {public_endpoints: [{name: b, port: 99, scheme: tcp}], containers: [{name: c, image: c, port: 99}]}}`,
-    /b\.public_endpoints\[0\]\.port: 99 — expected another than that of service "a"/,
+    /b\.public_endpoints\[0\]\.port: 99 — expected a port other than that of service "a"/,
   ],
   [
     'the name of another service as its public name',
     `{web: {public_endpoints: [{name: api, port: 80, scheme: http}], ${app()}}, api: {public_endpoints: [{name: backend, port: 80, scheme: http}], ${app()}}}`,
-    /^.*\n {2}web\.public_endpoints\[0\]\.name: "api" — expected another than that of service "api"$/,
+    /^.*\n {2}web\.public_endpoints\[0\]\.name: "api" — expected a name other than that of service "api"$/,
   ],
   [
-    'a name of the borders',
+    "a border's name as its public name",
     `web: {public_endpoints: [{name: border-0, port: 80, scheme: http}], ${app()}}`,
-    /name: "border-0" — expected another than that of the zone’s borders/,
+    /name: "border-0" — expected a name other than that of the zone’s borders/,
   ],
-  ['a service that is called as they are', `border: {${app()}}`, /border: .* — expected another name than/],
+  ['a service named "border"', `border: {${app()}}`, /border: .* — expected a name other than/],
   [
-    'a port that borders need themselves',
+    'a port that is reserved on borders',
     `web: {public_endpoints: [{name: web, port: 6443, scheme: tcp}], containers: [{name: c, image: c, port: 6443}]}`,
-    /port: 6443 — expected another than that of the way to the API servers/,
+    /port: 6443 — expected a port other than that of the API server proxy/,
   ],
   [
     "the router's own port",
     `web: {public_endpoints: [{name: web, port: 80, scheme: tcp}], ${app()}}`,
-    /port: 80 — expected another than the router’s own/,
+    /port: 80 — expected a port other than the router’s HTTP port/,
   ],
   [
-    'the same port of workers twice',
+    'the same host_port twice',
     `{a: {${app(', host_port: 8125')}}, b: {${app(', host_port: 8125')}}}`,
-    /b\.containers\[0\]\.host_port: 8125 — expected another than that of service "a"/,
+    /b\.containers\[0\]\.host_port: 8125 — expected a port other than that of service "a"/,
   ],
   [
-    'a port of workers that routers have for another',
+    "a host_port that is another service's TCP port",
     `{a: {public_endpoints: [{name: a, port: 5432, scheme: tcp}], containers: [{name: a, image: a, port: 5432}]}, b: {${app(', host_port: 5432')}}}`,
-    /b\.containers\[0\]\.host_port: 5432 — expected another than that of service "a"/,
+    /b\.containers\[0\]\.host_port: 5432 — expected a port other than that of service "a"/,
   ],
   [
-    'a port that workers need themselves',
+    'a port that is reserved on worker nodes',
     `web: {${app(', host_port: 10250')}}`,
-    /host_port: 10250 — expected another than that of the kubelet/,
+    /host_port: 10250 — expected a port other than that of the kubelet/,
   ],
   [
-    'a port of workers that leads where nobody is routed',
+    'a host_port on a container that gets no traffic',
     'web: {containers: [{name: a, image: a, port: 1}, {name: b, image: b, port: 2, host_port: 2}]}',
-    /containers\[1\]\.host_port: 2 — expected nothing: only port 1 is routed/,
+    /containers\[1\]\.host_port: 2 — expected no value: only the container with the routed port 1 can have/,
   ],
   [
     'a volume claim template',
     `web: {volume_claim_templates: [], ${app()}}`,
-    /volume_claim_templates: \[\] — expected nothing: instances of a service are replaced/,
+    /volume_claim_templates: \[\] — expected no value: a roll replaces instances/,
   ],
   [
     'an autoscaler',
     `web: {autoscaler: {max: 9}, ${app()}}`,
-    /autoscaler: .* — expected nothing: a roll counts on/,
+    /autoscaler: .* — expected no value: a roll needs a fixed number of instances/,
   ],
   [
-    'keys of the machine',
+    "a volume that exposes the node's keys",
     `web: {${app(', volumes: {/etc/kubernetes: /k}')}}`,
-    /volumes.*expected a key that is a path of the machine that is neither in nor above \/dev, \/etc/,
+    /volumes.*expected a key that is a host path that is neither in nor above \/dev, \/etc/,
   ],
-  ['a way out of what is open', `web: {${app(', volumes: {/srv/../etc: /k}')}}`, /volumes/],
-  ['root', `web: {${app(', user: 0')}}`, /user: 0/],
-  ['the whole machine', `web: {${app(', volumes: {/var: /k}')}}`, /volumes/],
+  ['a volume path that escapes with ".."', `web: {${app(', volumes: {/srv/../etc: /k}')}}`, /volumes/],
+  ['the root user', `web: {${app(', user: 0')}}`, /user: 0/],
+  ['a volume above a protected path', `web: {${app(', volumes: {/var: /k}')}}`, /volumes/],
   [
-    'more to leave than there are',
+    'min_available above num_instances',
     `web: {num_instances: 2, min_available: 3, ${app()}}`,
     /min_available: 3 — expected at most num_instances, 2/,
   ],
@@ -241,7 +241,7 @@ for (const [name, yaml, message] of [
   });
 }
 
-test('the version changes with what instances are made of, and with nothing else', () => {
+test('the version changes only with attributes that affect the instances themselves', () => {
   const version = (yaml: string) => serviceVersionOf(serviceShapeOf(read(yaml)['web']!));
   const first = version(`web: {${app()}}`);
   assert.match(first, /^[0-9a-f]{12}$/);
@@ -254,11 +254,11 @@ test('the group "all" is every worker', () => {
   assert.equal(read(`web: {scheduling_group: all, ${app()}}`)['web']?.scheduling_group, undefined);
 });
 
-test('words are parted as a shell parts them', () => {
+test('arguments are split as a shell splits them', () => {
   assert.deepEqual(splitStoredWords(`a  'b c' "d \\" e"f \\g ''`), ['a', 'b c', 'd " ef', 'g', '']);
 });
 
-test('the examples are right', async () => {
+test('the example files are valid', async () => {
   const example = async (name: string) => {
     const text = await readFile(join(root, 'examples', name), 'utf8');
     return parse(servicesSchema, readYaml(text, name), name);

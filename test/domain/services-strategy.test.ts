@@ -28,7 +28,7 @@ const request = (strategy?: object, options: object = {}, running = [eight]): Ro
   isMonitored: true,
 });
 
-test('what nobody asked for is no part of a plan', () => {
+test('a plan without a strategy has no canary, gate, moves or failure policy', () => {
   const { batches, soakSeconds, ...plan } = planRoll(request());
   assert.deepEqual([batches, soakSeconds], [[8], 10]);
   assert.deepEqual(
@@ -45,7 +45,7 @@ const careful = {
   gate: { query: 'errors', below: 0.5 },
 };
 
-test('a strategy is followed, and shown before it is approved', () => {
+test("a plan follows the service's strategy and shows it", () => {
   const plan = planRoll(request(careful));
   assert.deepEqual(plan.batches, [1, 3, 5, 7, 8]);
   assert.deepEqual(plan.canary, { count: 1, pauseSeconds: 60 });
@@ -55,19 +55,19 @@ test('a strategy is followed, and shown before it is approved', () => {
     '  batches    1 + 2 + 2 + 2 + 1 of 8',
     '  canary     1 beside the old ones, for 60 s',
     '  gate       errors below 0.5',
-    '  failure    is taken back without asking',
+    '  failure    rolls back without asking',
   ])
     assert.ok(text.includes(`${line}\n`), text);
 });
 
-test('a gate that nobody could answer is refused', () => {
+test('a metric gate without a Prometheus server is refused', () => {
   const unmonitored = (gate: object) => planRoll({ ...request({ gate }), isMonitored: false });
   const own = { query: 'errors', below: 0.5 };
   assert.throws(() => unmonitored(own), /web\.strategy\.gate\.prometheus.*that sees all requests/);
   assert.ok(unmonitored({ ...own, prometheus: 'http://10.0.0.9:9090' }).gate);
 });
 
-test('a recorded gate with a password opens without it, and is not rolled', () => {
+test('a stored metric gate with a password in its URL is read without it, and cannot be rolled', () => {
   const gate = { query: 'errors', below: 1, prometheus: 'http://reader:hunter2@10.0.0.9:9090' };
   const spec = parseStored(serviceSchema, { ...specOf(), strategy: { gate } }, 'a record');
   assert.doesNotMatch(JSON.stringify(spec), /hunter2/);
@@ -77,7 +77,7 @@ test('a recorded gate with a password opens without it, and is not rolled', () =
   );
 });
 
-test('a gate with a secret needs a server, and a border that knows secrets of gates', () => {
+test('a metric gate with a secret needs an explicit server and a border that supports gate secrets', () => {
   const gate = { query: 'errors', below: 1, auth: { secret: 'token' } };
   assert.throws(() => specOf({ gate }), /gate\.prometheus: \(missing\)/);
   const wanted = request({ gate: { ...gate, prometheus: 'https://metrics.example.com' } });
@@ -86,18 +86,18 @@ test('a gate with a secret needs a server, and a border that knows secrets of ga
   assert.throws(() => planChange({ ...wanted, known }), /gate\.auth\.secret: .*zonewright migrate zone03/);
 });
 
-test('what is said when a roll is started counts before it', () => {
+test('roll options override the strategy', () => {
   const plan = planRoll(request(careful, { batch: 8, soakSeconds: 0 }));
   assert.deepEqual([plan.batches, plan.soakSeconds], [[1, 8], 0]);
 });
 
-test('nobody serves beside the first instances, and a canary may be all of them', () => {
+test('a first deployment has no canary, and a canary can cover all instances', () => {
   assert.equal(planRoll(request(careful, {}, [])).canary, undefined);
   const all = planRoll(request({ canary: { instances: '100%' } }));
   assert.deepEqual([all.batches, all.canary], [[8], { count: 8 }]);
 });
 
-test('another strategy is no other version: the instances stay', () => {
+test('changing the strategy keeps the version and the instances', () => {
   const plain = planRoll(request());
   const running = [{ ...eight, version: plain.next.version }];
   const change = planChange({ ...request(careful, {}, running), specified: plain.spec });
@@ -111,51 +111,53 @@ const of = (generation: number, first: number, count: number): Generation => ({
   count,
 });
 
-test('however little room there is, no more run and no more are missing than may, and all are replaced', () => {
+test('a roll stays within surge and max_unavailable, and replaces every instance', () => {
   const generations = fc
     .array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 3 })
     .map((counts) => counts.map((count, at) => of(at + 1, at * 100 + 1, count)));
-  const rooms = fc.record({
+  const limitsArbitrary = fc.record({
     surge: fc.integer({ min: 0, max: 30 }),
     missing: fc.integer({ min: 0, max: 10 }),
   });
   fc.assert(
-    fc.property(fc.integer({ min: 1, max: 40 }), generations, rooms, (count, old, { surge, missing }) => {
-      fc.pre(surge + missing >= 6 && missing <= count);
-      const had = old.reduce((sum, one) => sum + one.count, 0);
-      const left = new Set(old.flatMap(instanceNumbers));
-      let started = 0;
-      for (const move of planRollMoves('web', count, old, { surge, missing })) {
-        if ('start' in move) started = move.start;
-        else
-          for (const number of move.stop.flatMap(instanceNumbers))
-            assert.ok(left.delete(number), `${number} twice`);
-        assert.ok(left.size + started <= Math.max(count + surge, had));
-        assert.ok(left.size + started >= Math.min(count - missing, had));
-      }
-      assert.deepEqual([started, left.size], [count, 0]);
-    }),
+    fc.property(
+      fc.integer({ min: 1, max: 40 }),
+      generations,
+      limitsArbitrary,
+      (count, old, { surge, missing }) => {
+        fc.pre(surge + missing >= 6 && missing <= count);
+        const had = old.reduce((sum, one) => sum + one.count, 0);
+        const left = new Set(old.flatMap(instanceNumbers));
+        let started = 0;
+        for (const move of planRollMoves('web', count, old, { surge, missing })) {
+          if ('start' in move) started = move.start;
+          else
+            for (const number of move.stop.flatMap(instanceNumbers))
+              assert.ok(left.delete(number), `${number} twice`);
+          assert.ok(left.size + started <= Math.max(count + surge, had));
+          assert.ok(left.size + started >= Math.min(count - missing, had));
+        }
+        assert.deepEqual([started, left.size], [count, 0]);
+      },
+    ),
   );
 });
 
-for (const [room, expected] of [
+for (const [limits, expected] of [
   [{ surge: 2 }, ['2', '−web@7…8', '4', '−web@5…6', '6', '−web@3…4', '8', '−web@1…2']],
   [{ surge: 0, max_unavailable: '50%' }, ['−web@5…8', '4', '−web@1…4', '8']],
   [{ max_unavailable: 1 }, ['8', '−web@1…8']],
 ] as const)
-  test(`with ${JSON.stringify(room)} the highest numbers go first`, () => {
-    const { moves = [] } = planRoll(request(room));
+  test(`with ${JSON.stringify(limits)} the highest-numbered old instances are stopped first`, () => {
+    const { moves = [] } = planRoll(request(limits));
     const text = moves.map((move) =>
       'start' in move ? `${move.start}` : `−${move.stop.map((one) => instancesText('web', one)).join()}`,
     );
     assert.deepEqual(text, expected);
   });
 
-test('no room, or so little that a roll had no end, is refused', () => {
-  assert.throws(
-    () => planRoll(request({ surge: 0 })),
-    /surge: 0 — expected at least 1, where max_unavailable/,
-  );
+test('a surge that allows no progress or needs too many steps is refused', () => {
+  assert.throws(() => planRoll(request({ surge: 0 })), /surge: 0 — expected at least 1 if max_unavailable/);
   const many = (surge: number) => planRollMoves('web', 300, [of(1, 1, 300)], { surge, missing: 1 });
   assert.throws(() => many(3), /surge: 3 — expected at least 15/);
   assert.ok(many(15).length <= 40);
@@ -163,12 +165,12 @@ test('no room, or so little that a roll had no end, is refused', () => {
 
 for (const [what, strategy, message] of [
   [
-    'half an instance',
+    'a fractional batch',
     { batch: 0.5 },
     /strategy\.batch: 0\.5 — expected a number of instances or a percentage/,
   ],
   [
-    'more than all',
+    'a batch above 100%',
     { batch: '120%' },
     /strategy\.batch: "120%" — expected a number of instances or a percentage/,
   ],
@@ -178,7 +180,7 @@ for (const [what, strategy, message] of [
     /strategy\.gate: .* — expected either "below" or "above"/,
   ],
   [
-    'a gate at no address',
+    'a gate with an invalid Prometheus URL',
     { gate: { prometheus: 'prometheus:9090', query: 'up', above: 0 } },
     /strategy\.gate\.prometheus: "prometheus:9090" — expected the address of a Prometheus server/,
   ],

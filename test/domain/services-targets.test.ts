@@ -1,4 +1,4 @@
-/** Whom Prometheus is told to ask, by `monitoring_endpoints`. */
+/** The Prometheus scrape targets that `monitoring_endpoints` produce. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hasDynamicTargets, scrapeTargets } from '../../domain/services/state/metrics-targets.ts';
@@ -10,7 +10,7 @@ const zone = (...monitoring_endpoints: object[]) => ({
 });
 const SERVING = { web: { hosts: { 2: '10.64.0.5:80' } } };
 
-test('without a type all that there are to be are asked, over TLS, whoever serves', () => {
+test('by default all planned instances are scraped over TLS, whether or not they are serving', () => {
   const one = zone({ port: 9100 });
   assert.deepEqual(scrapeTargets(one, SERVING), [
     {
@@ -21,7 +21,7 @@ test('without a type all that there are to be are asked, over TLS, whoever serve
   assert.equal(hasDynamicTargets(one), false);
 });
 
-test('"dynamic" means those that serve, each endpoint for itself', () => {
+test('a "dynamic" endpoint is scraped only on serving instances, independently of other endpoints', () => {
   const two = zone(
     { port: 9100, type: 'static' },
     { port: 81, type: 'dynamic', scheme: 'http', job_name: 'w' },

@@ -1,4 +1,4 @@
-/** Services that are units of their machines, the first example of the documentation among them. */
+/** Services that run as systemd units on their nodes. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,41 +31,41 @@ const planOf = (more: object = {}) => {
   });
 };
 
-test('a pod keeps the place of a unit: its port, its health, its credentials', () => {
+test("a placeholder pod has the unit's port, health check and credentials", () => {
   const plan = planOf({ health: { path: '/healthz' } });
   assert.match(rollText(plan), /unit +myservice@\.service of the machines' image/);
   assert.deepEqual([plan.next.count, plan.definition.port, plan.definition.containers], [2, 1234, undefined]);
   const { metadata, spec } = plan.object.spec.template;
   assert.equal((metadata.labels as Record<string, string>)['zonewright.dev/unit'], 'true');
-  const [place = assert.fail(), ...others] = spec.containers;
+  const [placeholder = assert.fail(), ...others] = spec.containers;
   assert.equal(others.length, 0);
-  assert.deepEqual(place.ports, [{ name: 'serve', containerPort: 1234 }]);
-  const { readinessProbe: probe } = place;
+  assert.deepEqual(placeholder.ports, [{ name: 'serve', containerPort: 1234 }]);
+  const { readinessProbe: probe } = placeholder;
   assert.deepEqual(probe && 'httpGet' in probe && probe.httpGet, { path: '/healthz', port: 1234 });
   assert.match(spec.volumes[0]?.hostPath.path ?? '', /credentials\/myservice\/[0-9a-f]{12}\/user-0$/);
-  assert.deepEqual(place.volumeMounts, [
+  assert.deepEqual(placeholder.volumeMounts, [
     { name: spec.volumes[0]?.name, mountPath: '/etc/credentials', readOnly: true },
   ]);
 });
 
-test('a port that is only watched, or only asked for health, is its port, too', () => {
+test("a unit's port can also come from a monitoring endpoint or a health check", () => {
   assert.equal(planOf({ public_endpoints: [], monitoring_endpoints: [{ port: 9 }] }).definition.port, 9);
   assert.equal(planOf({ public_endpoints: [], health: { port: 8 } }).definition.port, 8);
 });
 
-test('the place is kept until nobody listens any more', async (context) => {
+test('after SIGTERM, the placeholder keeps running until the unit closes its port', async (context) => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const [program = '', ...args] = placeholderContainer((server.address() as AddressInfo).port)
     .args as readonly string[];
-  const place = spawn(program, args, { detached: true, stdio: 'ignore' });
+  const placeholder = spawn(program, args, { detached: true, stdio: 'ignore' });
   context.after(() => {
     server.close();
-    process.kill(-(place.pid ?? assert.fail()), 'SIGKILL');
+    process.kill(-(placeholder.pid ?? assert.fail()), 'SIGKILL');
   });
-  const ended = once(place, 'exit');
+  const ended = once(placeholder, 'exit');
   await sleep(300);
-  place.kill('SIGTERM');
+  placeholder.kill('SIGTERM');
   assert.equal(await Promise.race([ended, sleep(700)]), undefined);
   server.close();
   assert.deepEqual(await Promise.race([ended, sleep(5_000)]), [0, null]);

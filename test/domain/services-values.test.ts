@@ -1,4 +1,4 @@
-/** Arguments, variables and mount paths go from the text of `services.yml` to the container unchanged, or are refused. */
+/** Arguments, variables and mount paths in `services.yml` reach the container unchanged, or are refused. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -221,7 +221,7 @@ test('a container called "constructor" gets no arguments or port that it did not
   assert.deepEqual([args, ports], [undefined, undefined]);
 });
 
-suite('refused', () => {
+suite('services.yml is refused with', () => {
   for (const [what, more, message] of [
     [
       'an open quote',
@@ -233,7 +233,11 @@ suite('refused', () => {
     ['NUL in a variable', { environment: { A: '\0' } }, /environment\.A: .* without a NUL/],
     ['half a surrogate pair', { environment: { A: '\ud83d' } }, /environment\.A: .* valid Unicode/],
     ['an argument of 128 KiB', { args: ['é'.repeat(65_536)] }, /at most 131071 bytes.* it has 131072/],
-    ['one path with and without ":ro"', { volumes: { '/srv/a': '/a', '/srv/b': '/a:ro' } }, /two sources/],
+    [
+      'one path with and without ":ro"',
+      { volumes: { '/srv/a': '/a', '/srv/b': '/a:ro' } },
+      /two volumes cannot have the same mount point/,
+    ],
   ] as const)
     test(what, () => assert.rejects(read(more), message));
 

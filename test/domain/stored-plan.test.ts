@@ -5,11 +5,11 @@ import { pageOf } from '../../domain/store/operation-text.ts';
 import { splitPlan } from '../../domain/store/plan.ts';
 import { planOf } from './zone-fixtures.ts';
 
-/** What one payload of a history may carry. */
+/** The size limit for one payload in a workflow history. */
 const MAX_BYTES = 32 * 1024;
 const place = { bucket: 'store', operation: 'create-zone03.1a2b3c4d' };
 
-test('a plan of any size travels in pages that a history can carry, and is the same at the end', () => {
+test('a plan of any size is split into pages that fit in a payload and join to the original', () => {
   for (const count of [1, 129]) {
     const plan = planOf({ workers: [{ instanceType: 'm6i.large', count }] });
     const { text } = splitPlan(plan, place);
@@ -21,7 +21,7 @@ test('a plan of any size travels in pages that a history can carry, and is the s
   }
 });
 
-test('what machines are told lies beside the plan, under its own hash', () => {
+test('user data is stored separately from the plan, with its own hash', () => {
   const plan = planOf();
   const { text, texts } = splitPlan(plan, place);
   assert.doesNotMatch(text, /#cloud-config/);

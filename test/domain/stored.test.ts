@@ -13,7 +13,7 @@ import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 const manifest = newManifest(planOf(), zoneSpec(), '2026-01-01T00:00:00.000Z', zoneFacts());
 const written = JSON.parse(JSON.stringify(manifest)) as typeof manifest;
 
-test('what a newer release has written is read, and written back as it was', () => {
+test('unknown fields from a newer release are read and written back unchanged', () => {
   const [pool] = written.spec.workers;
   const newer = {
     ...written,
@@ -24,7 +24,7 @@ test('what a newer release has written is read, and written back as it was', () 
   assert.deepEqual(parseStored(zoneManifestSchema, written, 'the manifest'), manifest);
 });
 
-test('a value of the wrong type is refused all the same', () => {
+test('a value of the wrong type is still refused', () => {
   const wrong = { ...written, spec: { ...written.spec, moons: 3, zone: 'three' } };
   assert.throws(
     () => parseStored(zoneManifestSchema, wrong, 'the manifest'),

@@ -55,7 +55,7 @@ test('a URL is stored without its user, and without a query that has a token', (
   assert.equal(withoutCredentials('https://example.com/c.tgz?v=1&sig=a'), 'https://example.com/c.tgz');
 });
 
-test('a megabyte of beginnings of URLs is searched quickly', () => {
+test('a megabyte of incomplete URLs is redacted quickly', () => {
   const began = process.cpuUsage();
   for (const piece of ['http://a:b', 'http://a:b/?', '?a']) redactUrls(`://${piece.repeat(100_000)}`);
   assert.ok(process.cpuUsage(began).user < 2_000_000);

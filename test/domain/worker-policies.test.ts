@@ -15,22 +15,28 @@ import { planOf, zoneFacts } from './zone-fixtures.ts';
 
 const place = { region: 'us-east-1', accountId: '123456789012', bucket: zoneFacts().bucket };
 
-/** https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html: managed policies, white space aside. */
-const LONGEST = 6_144;
+/**
+ * The size limit of a managed policy, excluding white space:
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html
+ */
+const MAX_POLICY_LENGTH = 6_144;
 
-/** What the service authorization reference says of an action. */
+/** An action's entry in the AWS Service Authorization Reference. */
 interface KnownAction {
-  /** ARNs of what it must be allowed on; it knows none where it is allowed on everything. */
+  /** The ARN patterns of the resources that it needs; empty if it supports only `*`. */
   readonly resources: readonly string[];
-  /** Condition keys that it fills in, as far as policies of ours use them. */
+  /** The condition keys that it supports, limited to those that our policies use. */
   readonly conditions: readonly string[];
 }
 
-/** https://docs.aws.amazon.com/service-authorization/latest/reference/: an entry for each action that workers call. */
+/**
+ * An entry for each action that the Temporal workers call, from
+ * https://docs.aws.amazon.com/service-authorization/latest/reference/
+ */
 const KNOWN = new Map<string, KnownAction>(Object.entries(reference));
 
-/** Whether a pattern takes any of the ARNs that another stands for: where both begin the same. */
-const meets = (pattern: string, arn: string): boolean => {
+/** True if two ARN patterns can match the same ARN, comparing each field up to its first `*`. */
+const overlaps = (pattern: string, arn: string): boolean => {
   const parts = pattern.split(':');
   return arn.split(':').every((part, at) => {
     const [one = '', other = ''] = [parts[at] ?? '', part].map((text) => text.split('*')[0]);
@@ -45,7 +51,7 @@ function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement): string
     if (known === undefined) return [`${action}: no such action in iam-actions.json`];
     const { resources, conditions } = known;
     if ((resources.length === 0) !== Resource.includes('*')) return [`${action}: on ${Resource.join()}`];
-    const unmet = resources.filter((arn) => !Resource.some((pattern) => meets(pattern, arn)));
+    const unmet = resources.filter((arn) => !Resource.some((pattern) => overlaps(pattern, arn)));
     const unknown = keys.filter(
       (key) => !conditions.includes(key.replace(/(Tag\/|EncryptionContext:).*/, '$1*')),
     );
@@ -53,14 +59,17 @@ function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement): string
   });
 }
 
-suite('the policy of each host', () => {
-  for (const host of POLICY_HOSTS)
-    test(host, () => {
-      const policy = workerPolicy(host, place);
-      assert.ok(JSON.stringify(policy).length <= LONGEST);
-      assert.deepEqual(policy.Statement.flatMap(faultsOf), []);
-    });
-});
+suite(
+  "each host's policy fits the size limit and uses only documented actions, resources and conditions",
+  () => {
+    for (const host of POLICY_HOSTS)
+      test(host, () => {
+        const policy = workerPolicy(host, place);
+        assert.ok(JSON.stringify(policy).length <= MAX_POLICY_LENGTH);
+        assert.deepEqual(policy.Statement.flatMap(faultsOf), []);
+      });
+  },
+);
 
 suite('with the longest names, each managed policy fits and a role gets all of its statements', () => {
   const regions = [
@@ -80,7 +89,7 @@ suite('with the longest names, each managed policy fits and a role gets all of i
       const documentOf = (name: string) => Resources[name]?.Properties['PolicyDocument'] as Policy;
       for (const [name, { Type }] of Object.entries(Resources))
         if (Type === 'AWS::IAM::ManagedPolicy')
-          assert.ok(JSON.stringify(documentOf(name)).length <= LONGEST, name);
+          assert.ok(JSON.stringify(documentOf(name)).length <= MAX_POLICY_LENGTH, name);
       const attached = Resources['AwsRole']?.Properties['ManagedPolicyArns'] as { Ref: string }[];
       assert.deepEqual(
         attached.flatMap(({ Ref }) => documentOf(Ref).Statement),
@@ -100,7 +109,7 @@ test('statements that do not fit go into a second policy of the same role', () =
     parts.map((Ref) => ({ Ref })),
   );
   const documents = parts.map((name) => Resources[name]?.Properties['PolicyDocument'] as Policy);
-  assert.ok(documents.every((document) => JSON.stringify(document).length <= LONGEST));
+  assert.ok(documents.every((document) => JSON.stringify(document).length <= MAX_POLICY_LENGTH));
   assert.deepEqual(
     documents.flatMap(({ Statement }) => Statement),
     workerPolicy('aws', tooLong).Statement,
@@ -125,7 +134,7 @@ test('doctor simulates each action on a concrete resource of its type that its s
         }
 });
 
-/** Calls whose action has another name. */
+/** API calls whose IAM action has a different name. */
 const ACTIONS: Readonly<Record<string, string>> = {
   HeadObject: 'GetObject',
   ListObjectsV2: 'ListBucket',
@@ -139,7 +148,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   DeleteObjects: 'DeleteObject',
 };
 
-test('whatever activities call is allowed to some host', () => {
+test("every AWS call of the activities is allowed by some host's policy", () => {
   const allowed = new Set(
     POLICY_HOSTS.flatMap((host) => workerPolicy(host, place).Statement.flatMap(({ Action }) => Action)),
   );
@@ -161,7 +170,7 @@ test('whatever activities call is allowed to some host', () => {
   );
 });
 
-test('what roles of machines may is within their boundary', () => {
+test("the machines' IAM roles stay within their permissions boundary", () => {
   const boundary = [workerPolicy('zone', place)];
   const https = { contact: 'ops@example.com', challenge: 'dns' } as const;
   const roles = planOf({ https }).steps.filter(({ kind }) => kind === 'role');
@@ -179,26 +188,33 @@ test('what roles of machines may is within their boundary', () => {
       }
 });
 
-suite('workers may not', () => {
+suite('Temporal workers', () => {
   const account = `${place.region}:${place.accountId}`;
   const role = (name: string) => `arn:aws:iam::${place.accountId}:role/${name}`;
   const bounded = { 'iam:PermissionsBoundary': boundaryArn(place) };
   const ours = { 'aws:ResourceTag/zonewright:operation': 'x' };
   for (const [what, host, action, resource, context, expected] of [
     [
-      'end a machine of others',
+      'cannot terminate an instance that zonewright did not create',
       'aws',
       'ec2:TerminateInstances',
       `arn:aws:ec2:${account}:instance/i-1`,
       {},
       false,
     ],
-    ['(but their own)', 'aws', 'ec2:TerminateInstances', `arn:aws:ec2:${account}:instance/i-1`, ours, true],
-    ['make a role without bounds', 'aws', 'iam:CreateRole', role('zonewright/x'), {}, false],
-    ['(but one within them)', 'aws', 'iam:CreateRole', role('zonewright/x'), bounded, true],
-    ['change a role of others', 'aws', 'iam:PutRolePolicy', role('admin'), bounded, false],
     [
-      'give a role of others to a machine',
+      'can terminate their own instances',
+      'aws',
+      'ec2:TerminateInstances',
+      `arn:aws:ec2:${account}:instance/i-1`,
+      ours,
+      true,
+    ],
+    ['cannot create a role without the boundary', 'aws', 'iam:CreateRole', role('zonewright/x'), {}, false],
+    ['can create a role with the boundary', 'aws', 'iam:CreateRole', role('zonewright/x'), bounded, true],
+    ['cannot change an unrelated role', 'aws', 'iam:PutRolePolicy', role('admin'), bounded, false],
+    [
+      'cannot pass an unrelated role to an instance',
       'aws',
       'iam:PassRole',
       role('admin'),
@@ -206,23 +222,37 @@ suite('workers may not', () => {
       false,
     ],
     [
-      'lead names elsewhere from a machine',
+      'cannot change A records from a border',
       'zone',
       'route53:ChangeResourceRecordSets',
       'arn:aws:route53:::hostedzone/Z1',
       { 'route53:ChangeResourceRecordSetsRecordTypes': 'A' },
       false,
     ],
-    ['open what authorities sealed', 'aws', 'kms:Decrypt', `arn:aws:kms:${account}:key/1`, {}, false],
     [
-      'use a key for volumes except through EC2',
+      'cannot decrypt CA keys on the aws host',
+      'aws',
+      'kms:Decrypt',
+      `arn:aws:kms:${account}:key/1`,
+      {},
+      false,
+    ],
+    [
+      'cannot use a volume key except through EC2',
       'aws',
       'kms:CreateGrant',
       `arn:aws:kms:${account}:key/1`,
       {},
       false,
     ],
-    ['launch a machine', 'pki', 'ec2:RunInstances', `arn:aws:ec2:${account}:instance/*`, {}, false],
+    [
+      'cannot launch an instance from the pki host',
+      'pki',
+      'ec2:RunInstances',
+      `arn:aws:ec2:${account}:instance/*`,
+      {},
+      false,
+    ],
   ] as const satisfies readonly (readonly [
     string,
     PolicyHost,

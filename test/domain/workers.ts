@@ -1,6 +1,6 @@
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 
-/** Workers of a zone, in three availability zones by turns. */
+/** Worker nodes that are spread round-robin over three availability zones. */
 export const someWorkers = (count: number, groups: readonly string[] = []): WorkerNode[] =>
   Array.from({ length: count }, (_, slot) => ({
     machine: `worker-${slot}`,

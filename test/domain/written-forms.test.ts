@@ -1,4 +1,4 @@
-/** The ordinary ways to write a file, read by the readers that the commands use. */
+/** Common ways to write values in input files, parsed by the same readers that the commands use. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -150,7 +150,7 @@ suite('where text is expected, a plain scalar keeps its source text', () => {
     );
   });
 
-  test('a number in a JSON input is still taken', () => {
+  test('a number in JSON input is still accepted', () => {
     const read = servicesSchema.parse({
       web: { containers: [{ name: 'a', image: 'a:1', port: 80, environment: { A: 22 } }] },
     });
@@ -175,15 +175,15 @@ const ZONE_FORMS: readonly (readonly [written: Lines, strict: Lines])[] = [
   ],
 ];
 
-suite('an ordinary form means the same as the strict one', () => {
+suite('a lenient form means the same as the strict form', () => {
   const editor = z.fromJSONSchema(jsonSchemas()['zone'] as z.core.JSONSchema.JSONSchema);
   for (const [written, strict] of ZONE_FORMS)
-    test(`${JSON.stringify(written)}, for editors too`, async () => {
+    test(`${JSON.stringify(written)}, which the editor schema also accepts`, async () => {
       assert.deepEqual(await zone(written), await zone(strict));
       assert.equal(editor.safeParse(parseYaml(zoneText(written), 'zone')).error, undefined);
     });
 
-  test('editors still refuse what is wrong', () => {
+  test('the editor schema still refuses invalid values', () => {
     for (const lines of [
       { dns: 'false' },
       { https: 'true' },
@@ -271,7 +271,7 @@ suite('a value that can never match is refused', () => {
     test(`zone ${name} of a receiver`, () =>
       refused(() => receivers(`[${name}]`), /did you mean "zone03"\?/));
 
-  test('a zone past the last', () => refused(() => receivers('[zone16]'), /from "zone00" to "zone15"$/));
+  test('a zone number above 15', () => refused(() => receivers('[zone16]'), /from "zone00" to "zone15"$/));
 
   for (const verb of ['list', 'export'])
     test(`op ${verb} --zone Zone03`, async () => {
@@ -296,7 +296,7 @@ suite('a value that can never match is refused', () => {
     test(`in a context: ${message.source}`, () => refused(() => context(lines), message));
 });
 
-test('a tag or label called like a method of Object is kept, and can be removed', async () => {
+test('a tag named like a method of Object is kept, and can be removed', async () => {
   const { tags } = await zone({ tags: '{ constructor: a, toString: b }' });
   assert.deepEqual(diffTags({}, tags), { constructor: 'a', toString: 'b' });
   assert.deepEqual(diffTags(tags, {}), { constructor: null, toString: null });

@@ -10,7 +10,7 @@ const listedOf = ({ made }: ZoneManifest): ListedResource[] =>
   made.flatMap(({ kind, ref, owner }) =>
     ref === undefined ? [] : [{ kind, id: ref.id, step: owner.step, operation: owner.operation }],
   );
-const found = (changes: Partial<AdoptionInput> = {}): AdoptionInput => ({
+const adoptionInput = (changes: Partial<AdoptionInput> = {}): AdoptionInput => ({
   manifest,
   holding: { holders: [] },
   listed: listedOf(manifest),
@@ -28,44 +28,47 @@ const watch = {
   createdAt: manifest.createdAt,
 };
 
-test('a zone of which all is there has nothing odd', () => {
-  const plan = planAdoption(found({ watch }), false);
+test('the adoption of an intact zone reports no problems', () => {
+  const plan = planAdoption(adoptionInput({ watch }), false);
   assert.deepEqual([plan.lost, plan.halfMade, plan.missing, plan.strays], [[], [], [], []]);
   assert.deepEqual(plan.watch, watch);
 });
 
-test('the watch of an earlier zone of its name does not begin again', () => {
+test('the watch of an earlier zone of the same name is not restarted', () => {
   const earlier = { ...watch, createdAt: AT };
-  assert.equal(planAdoption(found({ watch: earlier }), false).watch, null);
+  assert.equal(planAdoption(adoptionInput({ watch: earlier }), false).watch, null);
 });
 
-test('machines that only one of manifest and tags knows are named, each with what to do', () => {
+test('an instance that is only in the manifest is missing, and one that is only in AWS is a stray', () => {
   const instance = manifest.made.find(({ step }) => step === 'machines/worker-0/instance');
   const id = instance?.ref?.id ?? assert.fail('no worker');
-  const gone = planAdoption(found({ listed: listedOf(manifest).filter((one) => one.id !== id) }), false);
+  const gone = planAdoption(
+    adoptionInput({ listed: listedOf(manifest).filter((one) => one.id !== id) }),
+    false,
+  );
   assert.deepEqual(gone.missing, [
     { what: `worker-0 (${id})`, remedy: 'zonewright node replace zone03 worker-0' },
   ]);
   const unknown = withoutEntries(manifest, ['machines/worker-0/instance'], AT);
-  const plan = planAdoption(found({ manifest: unknown }), false);
+  const plan = planAdoption(adoptionInput({ manifest: unknown }), false);
   assert.deepEqual(
     plan.strays.map((one) => [one.id, one.operation]),
     [[id, 'creation']],
   );
-  const removing = planAdoption(found({ manifest: unknown }), true);
-  assert.notEqual(removing.hash, plan.hash, 'whoever approves one has not approved the other');
+  const removing = planAdoption(adoptionInput({ manifest: unknown }), true);
+  assert.notEqual(removing.hash, plan.hash, 'removing strays needs its own approval');
 });
 
-test('a host, of which EC2 knows nothing, is not taken for gone', () => {
+test('a host outside EC2 is not reported as missing', () => {
   const instance = manifest.made.find(({ step }) => step === 'machines/worker-0/instance');
   assert.ok(instance?.ref);
   const ref = { ...instance.ref, id: 'i-ffff0123456789ab' };
   const listed = listedOf(manifest).filter(({ step }) => step !== instance.step);
   const withHost = withEntry(manifest, { ...instance, kind: 'host', ref }, AT);
-  assert.deepEqual(planAdoption(found({ manifest: withHost, listed }), false).missing, []);
+  assert.deepEqual(planAdoption(adoptionInput({ manifest: withHost, listed }), false).missing, []);
 });
 
-test('what an operation has only begun is its machine, which is removed, and no stray', () => {
+test('a partly created machine is reported for removal, and its resources are not strays', () => {
   const instance = manifest.made.find(({ step }) => step === 'machines/worker-0/instance');
   assert.ok(instance);
   const { ref: _, ...begun } = instance;
@@ -73,24 +76,24 @@ test('what an operation has only begun is its machine, which is removed, and no 
   const owner = { ...begun.owner, step, operation: 'join-zone03-worker-5.1' };
   const half = withEntry(manifest, { ...begun, step, owner }, AT);
   const late = { kind: 'instance' as const, id: 'i-0123', step, operation: owner.operation };
-  const plan = planAdoption(found({ manifest: half, listed: [...listedOf(manifest), late] }), true);
+  const plan = planAdoption(adoptionInput({ manifest: half, listed: [...listedOf(manifest), late] }), true);
   assert.deepEqual(plan.halfMade, [{ what: 'worker-5', remedy: 'zonewright node remove zone03 worker-5' }]);
   assert.deepEqual(plan.strays, []);
 });
 
-test('who was at work is named with how its work is finished', () => {
+test('an interrupted operation is reported with the way to finish its work', () => {
   const holder = { operation: 'roll-zone03-web.1', workflowId: 'roll-zone03-web', firstRunId: 'run' };
   const roll = { ...holder, type: 'RollingServiceUpdate', services: ['web'] };
-  const { lost } = planAdoption(found({ holding: { holders: [roll] } }), false);
+  const { lost } = planAdoption(adoptionInput({ holding: { holders: [roll] } }), false);
   assert.deepEqual(lost, [
     {
       what: 'RollingServiceUpdate "roll-zone03-web"',
-      remedy: 'the next roll goes on from what runs: zonewright service show zone03 web',
+      remedy: 'the next rollout continues from the current state: zonewright service show zone03 web',
     },
   ]);
   const half = { ...manifest, state: 'creating' as const };
   const create = { ...holder, type: 'CreateZone' };
-  const plan = planAdoption(found({ manifest: half, holding: { holders: [create] }, watch }), false);
+  const plan = planAdoption(adoptionInput({ manifest: half, holding: { holders: [create] }, watch }), false);
   assert.match(plan.lost[0]?.remedy ?? '', /zone destroy zone03/);
   assert.equal(plan.watch, null);
 });

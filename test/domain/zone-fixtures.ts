@@ -7,7 +7,7 @@ import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts'
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 
-const LEAST: ZoneSpecInput = {
+const MINIMAL_SPEC: ZoneSpecInput = {
   environment: { name: 'prod', domain: 'prod.example.com', index: 0 },
   zone: 3,
   region: 'us-east-1',
@@ -20,7 +20,7 @@ const LEAST: ZoneSpecInput = {
 };
 
 export const zoneSpec = (changes: Partial<ZoneSpecInput> = {}): ZoneSpec =>
-  parse(zoneSpecSchema, { ...LEAST, ...changes }, 'the test');
+  parse(zoneSpecSchema, { ...MINIMAL_SPEC, ...changes }, 'the test');
 
 export const zoneFacts = (changes: Partial<ZoneFacts> = {}): ZoneFacts =>
   parse(
@@ -39,7 +39,7 @@ export const zoneFacts = (changes: Partial<ZoneFacts> = {}): ZoneFacts =>
 export const planOf = (spec: Partial<ZoneSpecInput> = {}, facts: Partial<ZoneFacts> = {}): ZonePlan =>
   planZone(zoneSpec(spec), zoneFacts(facts), nodeUserData);
 
-/** What making a step would return: exactly the fields that its kind has. */
+/** The result of creating a step's resource, with exactly the fields of its kind. */
 export const refOf = ({ kind, name }: Pick<PlannedStep, 'kind' | 'name'>, id: string) =>
   resources[kind].ref.parse({
     id,
@@ -55,7 +55,7 @@ export const refOf = ({ kind, name }: Pick<PlannedStep, 'kind' | 'name'>, id: st
     serials: ['01'],
   });
 
-/** An active zone: everything of its plan was made, under ids that follow from the steps. */
+/** An active zone in which every planned resource exists, with an id derived from its step. */
 export function activeZone(
   changes: Partial<ZoneSpecInput> = {},
   at = '2030-01-31T12:00:00.000Z',
@@ -63,16 +63,20 @@ export function activeZone(
   const [spec, facts] = [zoneSpec(changes), zoneFacts()];
   const plan = planZone(spec, facts, nodeUserData);
   const made = plan.steps.reduce(
-    (so, { step, kind, name }) => {
+    (manifest, { step, kind, name }) => {
       const owner = { environment: plan.environment, operation: 'create', step, incarnation: 1, name };
-      return withEntry(so, { step, kind, owner, plan: {}, ref: refOf({ kind, name }, `id-of-${step}`) }, at);
+      return withEntry(
+        manifest,
+        { step, kind, owner, plan: {}, ref: refOf({ kind, name }, `id-of-${step}`) },
+        at,
+      );
     },
     newManifest(plan, spec, at, facts),
   );
   return withState(made, 'active', at);
 }
 
-/** Numbers that look random and are the same for the same seed. */
+/** A seeded random number generator. */
 export function randomNumbers(seed: number): (below: number) => number {
   let state = seed >>> 0;
   return (below) => {
@@ -81,7 +85,7 @@ export function randomNumbers(seed: number): (below: number) => number {
   };
 }
 
-/** Some valid specification. */
+/** A random valid zone specification. */
 export function someSpec(seed: number): Partial<ZoneSpecInput> {
   const next = randomNumbers(seed);
   const region = ['us-east-1', 'eu-central-1', 'us-gov-west-1', 'cn-north-1'][next(4)]!;

@@ -34,7 +34,7 @@ const without = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
   made: manifest.made.filter(({ step }) => !step.startsWith(`machines/${machine}/`)),
 });
 
-test('a worker joins in the lowest free slot, with the address, pods and steps that the zone file would have given it', () => {
+test('a worker joins in the lowest free slot, with the same addresses and steps as at zone creation', () => {
   const joined = plan(zone());
   assert.equal(joined.machine.name, 'worker-2');
   const spec = zoneSpec({ workers: [{ instanceType: 't3.medium', count: 3 }] });
@@ -52,7 +52,7 @@ test('a worker joins in the lowest free slot, with the address, pods and steps t
   assert.equal(plan(without(zone(), 'worker-0')).machine.name, 'worker-0');
 });
 
-test('the node is waited for before it is admitted, admitted last, and undone last', () => {
+test('a join waits for the node before admitting it, admits it last, and deletes the node last on undo', () => {
   const { steps, uses } = plan(zone());
   const layers = layersOf(steps, new Set(Object.keys(uses)));
   assert.deepEqual(
@@ -63,12 +63,12 @@ test('the node is waited for before it is admitted, admitted last, and undone la
     steps.filter((step) => step.undoneLast).map(({ kind }) => kind),
     ['node'],
   );
-  // Registered together with the certificates, without which nothing could register.
+  // The node step runs in parallel with the certificates, which the kubelet needs in order to register.
   const depthOf = (kind: string) => layers.findIndex((layer) => layer.some((step) => step.kind === kind));
   assert.equal(depthOf('node'), depthOf('machine-certificates'));
 });
 
-test('the same zone and request have the same hash; another part, slot or pool has another', () => {
+test("the plan's hash depends on the pool, the slot and the resources that the join uses", () => {
   const pools = zone({ workers: POOLS });
   const hashes = [
     plan(pools, { pool: 0 }),
@@ -80,12 +80,12 @@ test('the same zone and request have the same hash; another part, slot or pool h
   const subnet = pools.made.find(({ step }) => step === 'network/subnet-private-a')!;
   const moved = withEntry(pools, { ...subnet, ref: { id: 'subnet-other' } }, AT);
   assert.notEqual(plan(moved, { pool: 0 }).hash, hashes[0]);
-  // A worker that joined meanwhile changes nothing for another slot.
+  // Another worker joining in the meantime does not change the plan for this slot.
   const grown = withEntry(pools, { ...subnet, step: 'machines/worker-3/instance', kind: 'instance' }, AT);
   assert.equal(plan(grown, { pool: 0, machine: 'worker-7' }).hash, hashes[2]);
 });
 
-test("a pool's type and labels are the machine's; several pools must be told apart", () => {
+test("a machine gets its pool's instance type and labels; with several pools, one must be chosen", () => {
   const pools = zone({ workers: POOLS });
   const { machine } = plan(pools, { pool: 1 });
   assert.equal(machine.instanceType, 'm6i.large');
@@ -95,7 +95,7 @@ test("a pool's type and labels are the machine's; several pools must be told apa
   assert.throws(() => plan(pools, { pool: 2 }), { type: 'InvalidInput', message: expected });
 });
 
-test('what cannot join is refused with the reason', () => {
+test('an invalid join is refused with the reason', () => {
   const active = zone();
   const refused = (
     manifest: ZoneManifest,
@@ -113,7 +113,7 @@ test('what cannot join is refused with the reason', () => {
       'InvalidInput',
     );
   const { facts: _, ...early } = active;
-  refused(early, {}, /keeps no facts of its plan/);
+  refused(early, {}, /its manifest has no "facts"/);
   const lacking = { ...active, made: active.made.filter(({ step }) => step !== 'pki/kubernetes') };
   refused(lacking, {}, /its manifest lacks "pki\/kubernetes"/);
 });
@@ -124,9 +124,9 @@ test('a zone is full when its addresses, its pod range or its three directors ar
   });
   assert.deepEqual(machineNames(small), ['border-0', 'director-0', 'worker-0', 'worker-1']);
   assert.throws(() => plan(small), { type: 'Conflict', message: /its 2 slots are taken/ });
-  const part = small.made.find(({ kind }) => kind === 'instance')!;
+  const entry = small.made.find(({ kind }) => kind === 'instance')!;
   const directors = [1, 2].reduce(
-    (so, slot) => withEntry(so, { ...part, step: `machines/director-${slot}/instance` }, AT),
+    (manifest, slot) => withEntry(manifest, { ...entry, step: `machines/director-${slot}/instance` }, AT),
     small,
   );
   assert.throws(() => plan(directors, { role: 'director' }), {
@@ -135,13 +135,13 @@ test('a zone is full when its addresses, its pod range or its three directors ar
   });
 });
 
-test('machineNamed() reads names of machines and nothing else', () => {
+test('parseMachineName() accepts only valid machine names', () => {
   assert.deepEqual(parseMachineName('worker-10'), { role: 'worker', slot: 10 });
   for (const name of ['worker', 'worker-', 'worker-01', 'Worker-1', 'king-1', 'worker-1-2'])
     assert.equal(parseMachineName(name), undefined, name);
 });
 
-test('a removal pins the instance, and lists exactly the parts of its machine', () => {
+test("a removal pins the instance id and lists exactly the machine's resources", () => {
   const manifest = zone();
   const instanceId = 'id-of-machines/worker-1/instance';
   const request = { machine: 'worker-1', instanceId, force: false, last: false };
@@ -169,12 +169,12 @@ test('a removal pins the instance, and lists exactly the parts of its machine', 
   );
 });
 
-test('a machine that was only begun keeps its slot, and can be removed without an instance', () => {
+test('a partly created machine keeps its slot, and can be removed without an instance', () => {
   const whole = zone();
-  const made = whole.made.flatMap((part) => {
-    if (!part.step.startsWith('machines/worker-1/')) return [part];
-    const { ref: _, ...begun } = part;
-    return part.step === 'machines/worker-1/instance' ? [begun] : [];
+  const made = whole.made.flatMap((entry) => {
+    if (!entry.step.startsWith('machines/worker-1/')) return [entry];
+    const { ref: _, ...begun } = entry;
+    return entry.step === 'machines/worker-1/instance' ? [begun] : [];
   });
   const manifest = { ...whole, made };
   assert.throws(() => plan(manifest, { machine: 'worker-1' }), {
@@ -192,12 +192,12 @@ test('a machine that was only begun keeps its slot, and can be removed without a
   });
 });
 
-test('a join that needs a part which was only begun is refused', () => {
+test('a join that needs a partly created resource is refused', () => {
   const whole = zone();
   const [step = ''] = Object.keys(plan(whole).uses);
-  const made: ZoneManifest['made'] = whole.made.map((part) => {
-    const { ref: _, ...begun } = part;
-    return part.step === step ? begun : part;
+  const made: ZoneManifest['made'] = whole.made.map((entry) => {
+    const { ref: _, ...begun } = entry;
+    return entry.step === step ? begun : entry;
   });
   assert.throws(() => plan({ ...whole, made }), {
     type: 'Conflict',

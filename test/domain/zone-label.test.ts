@@ -12,23 +12,24 @@ const FRONTENDS = Object.keys(groupLabels(['frontends']))[0] ?? '';
 const { manifest } = activeZone();
 assert.ok(manifest);
 const machine = 'worker-0';
-const ground = (
+const zoneState = (
   recorded: Record<string, { placement: { group: string; nodes: Record<string, string> } }>,
 ) => ({
   recorded: recorded as unknown as Record<string, RecordedService>,
 });
-const web = (nodes: Record<string, string>) => ground({ web: { placement: { group: 'frontends', nodes } } });
+const web = (nodes: Record<string, string>) =>
+  zoneState({ web: { placement: { group: 'frontends', nodes } } });
 
-test('what Kubernetes refuses, and what is not for people to set, is refused with its place', () => {
+test('invalid and reserved labels are refused', () => {
   const refused = (labels: Record<string, string | null>, why: RegExp) =>
     assert.throws(() => parse(labelChangesSchema, labels, 'the labels'), {
       type: 'InvalidInput',
       message: why,
     });
-  refused({ '-a': 'b' }, /-a.*one of a Kubernetes label/);
-  refused({ [`${'a'.repeat(64)}`]: 'b' }, /one of a Kubernetes label/);
+  refused({ '-a': 'b' }, /-a.*a Kubernetes label key/);
+  refused({ [`${'a'.repeat(64)}`]: 'b' }, /a Kubernetes label key/);
   refused({ a: 'b c' }, /the value of a Kubernetes label/);
-  refused({ 'node-role.kubernetes.io/master': '' }, /but for groups: "group\.node-restriction/);
+  refused({ 'node-role.kubernetes.io/master': '' }, /except for groups: "group\.node-restriction/);
   refused({ 'zonewright.dev/slot': '7' }, /which are set by zonewright/);
   refused({}, /at least one label/);
   assert.deepEqual(parse(labelChangesSchema, { [FRONTENDS]: 'true', a: null }, 'the labels'), {
@@ -37,7 +38,7 @@ test('what Kubernetes refuses, and what is not for people to set, is refused wit
   });
 });
 
-test('the manifest places services by the groups that a node is given', () => {
+test("a group label changes the node's groups in the manifest, and the plan lists the affected services", () => {
   const plan = planLabels(manifest, web({}), { machine, labels: { [FRONTENDS]: 'true' } });
   assert.deepEqual(plan.before, { [FRONTENDS]: null });
   assert.match(plan.services['web'] ?? '', /may run here from its next change on/);

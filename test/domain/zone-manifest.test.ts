@@ -35,7 +35,7 @@ const entry = (step: string, kind: ManifestEntry['kind'] = 'vpc', id = `id-of-${
   ref: { id },
 });
 
-/** A manifest of a zone of which `count` steps were made, in the order of their layers. */
+/** The manifest of a zone whose first `count` steps, in dependency order, are done. */
 function manifestOf(seed: number, count = Infinity): ZoneManifest {
   const plan = planOf(someSpec(seed));
   const made = layersOf(plan.steps).flat().slice(0, count);
@@ -45,7 +45,7 @@ function manifestOf(seed: number, count = Infinity): ZoneManifest {
   );
 }
 
-test('a manifest is what its schema says, and survives JSON', () => {
+test('a manifest matches its schema and survives a JSON round trip', () => {
   const manifest = manifestOf(1);
   const read = parse(zoneManifestSchema, JSON.parse(JSON.stringify(manifest)), 'the manifest');
   assert.deepEqual(read, manifest);
@@ -60,7 +60,7 @@ test('a manifest that names an unknown kind is refused', () => {
   );
 });
 
-test('withMade() adds once, replaces in place, and withoutMade() succeeds on nothing', () => {
+test('withEntry() adds or replaces an entry in place, and withoutEntries() ignores missing ones', () => {
   const { ref: _, ...begun } = entry('a');
   let manifest = withEntry(manifestOf(1, 0), begun, LATER);
   assert.deepEqual([...refsOf(manifest.made)], []);
@@ -81,7 +81,7 @@ test('withMade() adds once, replaces in place, and withoutMade() succeeds on not
   );
 });
 
-test('withState() goes forward only', () => {
+test('withState() allows only valid state transitions', () => {
   const reached = (from: (typeof ZONE_STATES)[number]) =>
     ZONE_STATES.filter((state) => {
       try {
@@ -98,15 +98,15 @@ test('withState() goes forward only', () => {
 });
 
 for (let seed = 1; seed <= 15; seed++) {
-  test(`planDestroy() of zone ${seed}, wherever its making ended, unmakes users before what they use`, () => {
+  test(`planDestroy() deletes dependents first, for partly created random zone ${seed}`, () => {
     const plan = planOf(someSpec(seed));
     const needs = new Map(plan.steps.map((step) => [step.step, dependenciesOf(step)]));
     const manifest = manifestOf(seed, randomNumbers(seed)(plan.steps.length + 1));
     const left = new Set(manifest.made.map(({ step }) => step));
     for (const layer of planDestroy(manifest)) {
       for (const { step } of layer.filter(({ kind }) => !SLOW_TO_DELETE.includes(kind))) {
-        const user = [...left].find((other) => needs.get(other)?.includes(step));
-        assert.equal(user, undefined, `${step} goes before ${user}`);
+        const dependent = [...left].find((other) => needs.get(other)?.includes(step));
+        assert.equal(dependent, undefined, `${step} is deleted before ${dependent}`);
       }
       for (const { step } of layer) left.delete(step);
     }
@@ -117,8 +117,11 @@ for (let seed = 1; seed <= 15; seed++) {
   });
 }
 
-test('planDestroy() takes steps that no plan knows in the reverse order of their making', () => {
-  const manifest = ['a', 'b', 'c'].reduce((so, step) => withEntry(so, entry(step), AT), manifestOf(1, 0));
+test('planDestroy() deletes resources without recorded dependencies in reverse order of creation', () => {
+  const manifest = ['a', 'b', 'c'].reduce(
+    (current, step) => withEntry(current, entry(step), AT),
+    manifestOf(1, 0),
+  );
   assert.deepEqual(
     planDestroy(manifest).map((layer) => layer.map(({ step }) => step)),
     [['c'], ['b'], ['a']],
@@ -127,16 +130,19 @@ test('planDestroy() takes steps that no plan knows in the reverse order of their
   assert.deepEqual(planDestroy(manifestOf(1, 0)), []);
 });
 
-test('planDestroy() ends on needs that go round', () => {
-  const manifest = ['a', 'b'].reduce((so, step) => withEntry(so, entry(step), AT), manifestOf(1, 0));
-  const round = { ...manifest, needs: { a: ['b'], b: ['a'] } };
+test('planDestroy() terminates on cyclic dependencies', () => {
+  const manifest = ['a', 'b'].reduce(
+    (current, step) => withEntry(current, entry(step), AT),
+    manifestOf(1, 0),
+  );
+  const cyclic = { ...manifest, needs: { a: ['b'], b: ['a'] } };
   assert.deepEqual(
-    planDestroy(round).map((layer) => layer.map(({ step }) => step)),
+    planDestroy(cyclic).map((layer) => layer.map(({ step }) => step)),
     [['b'], ['a']],
   );
 });
 
-test('a manifest keeps what its plan was made from; one that an early version wrote has no facts', () => {
+test('a manifest stores the facts that its plan was based on; an early manifest has none', () => {
   const facts = zoneFacts();
   const manifest = newManifest(planOf(), zoneSpec(), AT, facts);
   const read = parse(zoneManifestSchema, JSON.parse(JSON.stringify(manifest)), 'the manifest');
@@ -144,14 +150,14 @@ test('a manifest keeps what its plan was made from; one that an early version wr
   assert.equal(zoneOverview(manifestOf(1)).facts, undefined);
 });
 
-test('parts are found by step and by prefix, machines by their names, in the order of their numbers', () => {
+test('entries are selected by step or prefix, and machine names are sorted numerically', () => {
   const steps = [
     'network/vpc',
     'machines/worker-10/instance',
     'machines/worker-2/instance',
     'machines/border-0/x',
   ];
-  const manifest = steps.reduce((so, step) => withEntry(so, entry(step), AT), manifestOf(1, 0));
+  const manifest = steps.reduce((current, step) => withEntry(current, entry(step), AT), manifestOf(1, 0));
   assert.deepEqual(machineNames(manifest), ['border-0', 'worker-2', 'worker-10']);
   const found = selectEntries(manifest, { steps: ['network/vpc'], prefixes: ['machines/worker-1'] });
   assert.deepEqual(
@@ -162,7 +168,7 @@ test('parts are found by step and by prefix, machines by their names, in the ord
   assert.deepEqual(zoneOverview(manifest).machines, ['border-0', 'worker-2', 'worker-10']);
 });
 
-test('what joined later is unmade before what it needs, and its needs are forgotten with it', () => {
+test('a machine that joined later is deleted before its dependencies, which are removed from the manifest with it', () => {
   const joined = 'machines/worker-7/instance';
   const plain = manifestOf(1);
   const grown = withEntry(withNeeds(plain, { [joined]: ['network/vpc'] }), entry(joined, 'instance'), AT);
@@ -182,14 +188,14 @@ test('operations change active zones only', () => {
   });
 });
 
-test('planDestroy() ends all machines and NAT gateways first, at the same time', () => {
+test('planDestroy() deletes all instances and NAT gateways first, in parallel', () => {
   const { manifest = assert.fail() } = activeZone();
   const [first = [], ...later] = planDestroy(manifest).map((layer) => layer.map(({ kind }) => kind));
   assert.deepEqual(new Set(first), new Set(['instance', 'nat-gateway']));
   assert.equal(later.flat().filter((kind) => first.includes(kind)).length, 0);
 });
 
-test('routes and what is inside a zone go along, and are forgotten once it is destroyed', () => {
+test('routes and in-cluster resources need no deletion, and leave the manifest when the zone is destroyed', () => {
   let manifest = withState(activeZone().manifest ?? assert.fail(), 'destroying', AT);
   for (let next = nextToDelete(manifest); next.length > 0; next = nextToDelete(manifest))
     manifest = withoutEntries(

@@ -1,4 +1,4 @@
-/** What a zone has more that is monitored, and that any other has nothing of it. */
+/** What `monitoring: true` adds to a zone. Other zones must be unaffected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsOf } from '../../agents/join/units.ts';
@@ -21,19 +21,19 @@ const monitors = new Set(
 );
 const monitorsIn = (units: readonly string[]) => units.filter((unit) => monitors.has(unit)).length;
 
-test('what a zone is monitored with is there where its file asks for it', () => {
+test('monitoring units run only if the zone file enables monitoring', () => {
   for (const [role, count] of [
     ['border', 6],
     ['director', 3],
     ['worker', 3],
   ] as const) {
     assert.equal(monitorsIn(unitsOf({ role })), 0);
-    const told = { role, monitoring: true, alerts: [] };
-    assert.equal(monitorsIn(unitsOf(told)), count);
+    const config = { role, monitoring: true, alerts: [] };
+    assert.equal(monitorsIn(unitsOf(config)), count);
   }
 });
 
-test('no border asks for a certificate for which its zone has no use', () => {
+test('a border requests the monitor certificate only in a monitored zone', () => {
   const idsOf = (facts: Parameters<typeof certificateProfiles>[0]) =>
     certificateProfiles(facts).map(({ id }) => id);
   const without = idsOf(machine('border'));
@@ -44,7 +44,7 @@ test('no border asks for a certificate for which its zone has no use', () => {
   );
 });
 
-test('the plan of a zone that is not monitored is as if there were no such thing', () => {
+test('the plan of an unmonitored zone contains nothing about monitoring', () => {
   const plan = planOf();
   assert.deepEqual(planOf({ monitoring: false }).steps, plan.steps);
   const changed = planOf({ monitoring: true }).steps.filter(

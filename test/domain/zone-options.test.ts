@@ -1,4 +1,4 @@
-/** What a zone's file may ask for beside the usual, as plans have it. */
+/** How the optional settings of a zone file affect plans. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertNoCidrOverlap } from '../../clients/zones/placement.ts';
@@ -22,13 +22,19 @@ const pool = { instanceType: 't3.medium', count: 1 };
 const zone = (changes: Changes = {}) => activeZone(changes).manifest ?? assert.fail();
 const update = (manifest: ZoneManifest, changes: Changes) =>
   planUpdate(manifest, { spec: zoneSpec(changes), imageId: manifest.imageId }, nodeUserData);
-const partOf = ({ made }: ZoneManifest, wanted: string) =>
+const entryOf = ({ made }: ZoneManifest, wanted: string) =>
   made.find(({ step }) => step === wanted) ?? assert.fail(wanted);
 
-/** Whether a machine may do it, by its role within the boundary of all. */
-function may(manifest: ZoneManifest, role: string, action: string, resource: string, context = {}): boolean {
+/** True if both the machine's IAM role and the permissions boundary allow the action. */
+function isAllowed(
+  manifest: ZoneManifest,
+  role: string,
+  action: string,
+  resource: string,
+  context = {},
+): boolean {
   const own = {
-    Statement: (partOf(manifest, `access/role-${role}`).plan as PlanOf<'role'>).statements,
+    Statement: (entryOf(manifest, `access/role-${role}`).plan as PlanOf<'role'>).statements,
   } as PolicyDocument;
   const boundary = workerPolicy('zone', { ...zoneFacts(), region: manifest.region });
   return [own, boundary].every(
@@ -36,16 +42,16 @@ function may(manifest: ZoneManifest, role: string, action: string, resource: str
   );
 }
 
-test('five directors are known to every machine, and no update changes how many slots there are', () => {
+test('every machine is configured with five directors, and an update cannot change the number of slots', () => {
   const director = { ...pool, count: 5 };
   const manifest = zone({ director });
-  const { userData } = partOf(manifest, 'machines/worker-0/instance').plan as { userData: string };
+  const { userData } = entryOf(manifest, 'machines/worker-0/instance').plan as { userData: string };
   assert.equal(userData.match(/:2379/g)?.length, 5);
-  assert.throws(() => update(zone(), { director }), /expected 1 or 3, since/);
+  assert.throws(() => update(zone(), { director }), /expected 1 or 3, because/);
   assert.throws(() => planJoin(manifest, { role: 'director' }, nodeUserData), /its 5 slots are taken/);
 });
 
-test('a range of its own has room for 500 workers, and is no other zone’s', () => {
+test("a custom network.cidr fits 500 workers, and must not overlap another zone's", () => {
   const large = {
     workers: [{ ...pool, count: 500 }],
     kubernetes: { ...zoneSpec().kubernetes, podCidr: '10.64.0.0/15' },
@@ -61,19 +67,19 @@ test('a range of its own has room for 500 workers, and is no other zone’s', ()
   assertNoCidrOverlap('file', spec, [{ ...zone(), state: 'destroyed' }]);
 });
 
-test('hosts are in no VPC of another zone, but two zones may have theirs in one network', () => {
+test("hosts.cidr must not overlap another zone's VPC, but two zones can share a hosts range", () => {
   const cidr = '192.168.0.0/20';
-  const apart = (spec: object, other: object) =>
+  const checkOverlap = (spec: object, other: object) =>
     assertNoCidrOverlap('file', zoneSpec({ zone: 4, ...spec }), [{ ...zone(), spec: zoneSpec(other) }]);
-  assert.throws(() => apart({ hosts: { cidr } }, { network: { cidr } }), /hosts\.cidr.*of zone03/);
+  assert.throws(() => checkOverlap({ hosts: { cidr } }, { network: { cidr } }), /hosts\.cidr.*of zone03/);
   assert.throws(
-    () => apart({ network: { cidr } }, { hosts: { cidr } }),
+    () => checkOverlap({ network: { cidr } }, { hosts: { cidr } }),
     /network\.cidr.*of the hosts of zone03/,
   );
-  apart({ hosts: { cidr } }, { hosts: { cidr } });
+  checkOverlap({ hosts: { cidr } }, { hosts: { cidr } });
 });
 
-test('the API is open to its load balancer alone, or else to the ranges of the file', () => {
+test('the API is open only to its load balancer if it has one, and otherwise to the ranges in api.from', () => {
   const outside = (by: 'dns' | 'load-balancer') =>
     portLines(planOf({ api: { by, from: ['192.0.2.0/24'] } }))
       .filter((line) => /192.0.2|balancers/.test(line))
@@ -87,24 +93,27 @@ test('the API is open to its load balancer alone, or else to the ranges of the f
   assert.throws(() => update(zone(), { api: { by: 'dns', from: ['192.0.2.0/24'] } }), /api: /);
 });
 
-test('labels that the file changes are changed in place, also by an update that follows one ended half way', () => {
+test('changed labels are updated in place, including after an interrupted update', () => {
   const workers = (tier: string) => [{ ...pool, count: 2, labels: { tier } }, pool];
   const manifest = zone({ workers: workers('a'), labels: { old: 'yes' } });
-  const said = (from: ZoneManifest, changes: Changes = { workers: workers('b') }) => {
+  const labelChanges = (from: ZoneManifest, changes: Changes = { workers: workers('b') }) => {
     const { labels, moves } = update(from, changes);
     assert.deepEqual(moves, []);
     return labels.map((one) => `${one.machine} ${labelsText(one.labels)}`);
   };
   const all = ['worker-0 old- tier=b', 'worker-1 old- tier=b', 'worker-2 old-'];
-  assert.deepEqual(said(manifest), all);
+  assert.deepEqual(labelChanges(manifest), all);
   const [first = assert.fail()] = update(manifest, { workers: workers('b') }).labels;
-  assert.deepEqual(said(withEntry(manifest, first.admission, manifest.updatedAt)), all.slice(1));
-  assert.deepEqual(said(manifest, { workers: workers('a').toReversed(), labels: { old: 'yes' } }), []);
+  assert.deepEqual(labelChanges(withEntry(manifest, first.admission, manifest.updatedAt)), all.slice(1));
+  assert.deepEqual(
+    labelChanges(manifest, { workers: workers('a').toReversed(), labels: { old: 'yes' } }),
+    [],
+  );
 });
 
-test('tags are given at creation, also to who joins, and none of ours can be given', () => {
+test('tags apply at creation and to joining machines, and reserved tags are refused', () => {
   const tags = { team: 'a', old: 'yes' };
-  assert.deepEqual(labelLines(planOf({ tags })), ['in AWS: team=a old=yes']);
+  assert.deepEqual(labelLines(planOf({ tags })), ['AWS tags: team=a old=yes']);
   assert.deepEqual(
     planJoin(zone({ tags }), { role: 'worker' }, nodeUserData)
       .steps.map((step) => step.tags)
@@ -116,7 +125,7 @@ test('tags are given at creation, also to who joins, and none of ours can be giv
     assert.throws(() => zoneSpec({ tags: { [key]: 'x' } }), /tags/);
 });
 
-test('the data of a worker goes by "node remove" and with its zone, and by nothing else', () => {
+test("an update, a replacement or an upgrade never discards a worker's data volume", () => {
   const database = { ...pool, dataVolume: {} };
   const manifest = zone({ workers: [pool, database] });
   const { moves } = update(manifest, { workers: [pool, { ...database, tenancy: 'dedicated' }] });
@@ -129,25 +138,25 @@ test('the data of a worker goes by "node remove" and with its zone, and by nothi
   );
   assert.throws(() => update(manifest, { workers: [pool, pool] }), /no pool has room for worker-1/);
   const waiting = withoutEntries(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
-  const replace = (wish = {}) =>
-    planReplace(waiting, { machine: 'worker-1', force: false, ...wish }, nodeUserData);
+  const replace = (options = {}) =>
+    planReplace(waiting, { machine: 'worker-1', force: false, ...options }, nodeUserData);
   assert.ok('machines/worker-1/data-volume' in replace().join.uses);
-  for (const wish of [{ pool: 0 }, { joining: 'worker-2' }])
-    assert.throws(() => replace(wish), /its data would be lost/);
+  for (const options of [{ pool: 0 }, { joining: 'worker-2' }])
+    assert.throws(() => replace(options), /its data would be lost/);
   const next = { spec: zoneSpec({ zone: 4 }), facts: zoneFacts(), names: [], soakMs: 0 };
   assert.throws(
     () => planUpgrade({ manifest, ground: { recorded: {} }, sets: [] }, next, nodeUserData),
-    /along: worker-1/,
+    /does not move data volumes or hosts: worker-1/,
   );
 });
 
-test('controllers delete what they have made, and neither take nor tag the volume of etcd', () => {
+test('in-cluster controllers can delete their own volumes, but cannot attach or tag the etcd volume', () => {
   const manifest = zone({ resources: [{ name: 'csi', chart: 'csi', role: 'ebs-csi' }] });
   const volume = 'arn:aws:ec2:us-east-1:123456789012:volume/vol-1';
   const tag = `Tag/kubernetes.io/cluster/${manifest.domain}`;
   const allowed = (context: object) =>
     ['CreateVolume', 'AttachVolume', 'DeleteVolume', 'CreateTags'].filter((action) =>
-      may(manifest, 'worker', `ec2:${action}`, volume, context),
+      isAllowed(manifest, 'worker', `ec2:${action}`, volume, context),
     );
   assert.deepEqual(allowed({ [`aws:Request${tag}`]: 'owned', 'ec2:CreateAction': 'CreateVolume' }), [
     'CreateVolume',
@@ -155,26 +164,28 @@ test('controllers delete what they have made, and neither take nor tag the volum
   ]);
   assert.deepEqual(allowed({ [`aws:Resource${tag}`]: 'owned' }), ['AttachVolume', 'DeleteVolume']);
   assert.deepEqual(allowed({ 'aws:ResourceTag/zonewright:operation': 'creation' }), []);
-  assert.equal(may(zone(), 'worker', 'ec2:DescribeVolumes', '*'), false);
+  assert.equal(isAllowed(zone(), 'worker', 'ec2:DescribeVolumes', '*'), false);
 });
 
-test('a border reaches the prefixes of hosts and of no instance, and invites nobody', () => {
+test('a border can write to the store prefixes of hosts, but not to those of instances or to invitations', () => {
   const hosts = { cidr: '192.168.10.0/24' };
   const manifest = zone({ hosts });
-  const [id, role] = ['i-ffff0123456789ab', partOf(manifest, 'access/role-worker').ref?.id];
+  const [id, role] = ['i-ffff0123456789ab', entryOf(manifest, 'access/role-worker').ref?.id];
   const keys = [
     `machines/${role}:${id}/log`,
     `machines/${role}:${id}c/log`,
     `zones/zone03/hosts/${id}/invitation`,
   ];
   assert.deepEqual(
-    keys.map((key) => may(manifest, 'border', 's3:PutObject', `arn:aws:s3:::${zoneFacts().bucket}/${key}`)),
+    keys.map((key) =>
+      isAllowed(manifest, 'border', 's3:PutObject', `arn:aws:s3:::${zoneFacts().bucket}/${key}`),
+    ),
     [true, false, false],
   );
   const host = { id, address: '192.168.11.5', via: 'tgw-1', tokenSha256: '', expiresAt: '' };
   assert.throws(
     () => planJoin(manifest, { role: 'worker', host }, nodeUserData),
-    /expected one of 192.168.10.0\/24/,
+    /expected an address in 192.168.10.0\/24/,
   );
   assert.throws(() => planJoin(zone(), { role: 'worker', host }, nodeUserData), /created with "hosts"/);
   assert.throws(() => zoneSpec({ hosts: { cidr: '10.64.1.0/24' } }), /does not overlap/);

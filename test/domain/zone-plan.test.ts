@@ -39,14 +39,14 @@ function checkPlan(plan: ZonePlan): void {
   }
   const ranges = [...plan.addresses.subnets.map(({ cidr }) => cidr), plan.addresses.serviceCidr];
   const pods = plan.machines.flatMap(({ podCidr }) => podCidr ?? []);
-  checkApart([...ranges, ...pods]);
+  checkNoOverlap([...ranges, ...pods]);
   assert.equal(new Set(plan.machines.map(({ privateIp }) => privateIp)).size, plan.machines.length);
   for (const { plan: instance } of stepsOf(plan, 'instance')) {
     assert.ok(Buffer.byteLength(String(instance.userData)) < 16_384);
   }
 }
 
-function checkApart(cidrs: readonly string[]): void {
+function checkNoOverlap(cidrs: readonly string[]): void {
   const ranges = cidrs.map(parseCidr);
   for (const [at, range] of ranges.entries()) {
     for (const other of ranges.slice(at + 1)) assert.ok(!cidrsOverlap(range, other), cidrs.join(' '));
@@ -54,7 +54,7 @@ function checkApart(cidrs: readonly string[]): void {
 }
 
 for (let seed = 1; seed <= 40; seed++) {
-  test(`plan of specification ${seed}: ordered, resolvable, apart, and the same twice`, () => {
+  test(`the plan of random zone ${seed} is ordered, resolvable, deterministic and has no overlapping ranges`, () => {
     const plan = planOf(someSpec(seed));
     checkPlan(plan);
     assert.equal(JSON.stringify(planOf(someSpec(seed))), JSON.stringify(plan));
@@ -82,7 +82,7 @@ test('the plan of the example has a border, a director and two workers', async (
   );
 });
 
-test('the hash is of the whole plan and of nothing else', () => {
+test('the hash covers exactly the whole plan', () => {
   const plan = planOf();
   assert.equal(plan.hash, sha256Hex(planText(plan)));
   assert.equal(planText(plan), canonicalJson(JSON.parse(planText(plan))));
@@ -96,16 +96,16 @@ test('the hash is of the whole plan and of nothing else', () => {
   assert.equal(new Set([plan.hash, ...hashes]).size, hashes.length + 1);
 });
 
-test('every machine waits for its rules, its profile and its way out', () => {
+test('every machine waits for its security group rules, instance profile and internet route', () => {
   const plan = planOf({ workers: [{ instanceType: 'm6i.large', count: 3 }] });
   for (const { name, role, subnet } of plan.machines) {
     const needs = dependenciesOf(stepOf(plan, `machines/${name}/instance`));
-    const ways =
+    const routes =
       role === 'border'
         ? ['network/route-public-internet']
         : ['network/route-public-internet', `network/route-${subnet}-internet`];
     for (const needed of [
-      ...ways,
+      ...routes,
       `network/security-group-rules-${role}`,
       `access/instance-profile-${role}`,
     ]) {
@@ -114,7 +114,7 @@ test('every machine waits for its rules, its profile and its way out', () => {
   }
 });
 
-test('public names are written, and delegated, before the border boots', () => {
+test('public DNS records are created and delegated before the border boots', () => {
   const needs = dependenciesOf(stepOf(planOf(), 'machines/border-0/instance'));
   assert.ok(needs.includes('dns/public-names') && needs.includes('dns/delegation'));
 });
@@ -139,7 +139,7 @@ test('pods of every worker are routed in every route table, before the node is a
   }
 });
 
-test('only workers forward packets of others', () => {
+test('only workers have the source/destination check disabled', () => {
   const checks = stepsOf(planOf(), 'instance').map(({ role, plan: { sourceDestCheck } }) => [
     role,
     sourceDestCheck,
@@ -151,7 +151,7 @@ test('only workers forward packets of others', () => {
   ]);
 });
 
-test('each role has the root volume that is written for it, or one that is large enough', () => {
+test('each role gets its configured root volume, or a default size', () => {
   const rootVolume = { sizeGib: 100, type: 'io2', iops: 3_000 } as const;
   const plan = planOf({ director: { instanceType: 'm6i.large', rootVolume } });
   const roots = stepsOf(plan, 'instance').map(({ role, plan: { root } }) => [role, root]);
@@ -162,20 +162,26 @@ test('each role has the root volume that is written for it, or one that is large
   });
 });
 
-test('a director has an address and a volume that outlive its machine where one is written for etcd, and is told', () => {
-  const told = ({ plan: { userData } }: StepOf<'instance'>) => String(userData).includes('ownVolume');
-  const kept = ({ plan: { networkInterfaceId, volumeId } }: StepOf<'instance'>) =>
+test('with etcdVolume, a director has a persistent network interface and volume, and its user data says so', () => {
+  const hasOwnVolume = ({ plan: { userData } }: StepOf<'instance'>) => String(userData).includes('ownVolume');
+  const persistentParts = ({ plan: { networkInterfaceId, volumeId } }: StepOf<'instance'>) =>
     [networkInterfaceId, volumeId].map((given) => (given as { $from: string } | undefined)?.$from);
   const without = planOf();
   assert.deepEqual([stepsOf(without, 'data-volume'), stepsOf(without, 'network-interface')], [[], []]);
-  assert.ok(!stepsOf(without, 'instance').some(told));
+  assert.ok(!stepsOf(without, 'instance').some(hasOwnVolume));
   const etcdVolume = { type: 'io2', iops: 3_000 } as const;
   const plan = planOf({ director: { instanceType: 'm6i.large', etcdVolume } });
   const [border, director, worker] = stepsOf(plan, 'instance');
   assert.ok(border && director && worker);
-  assert.deepEqual([told(border), told(director), told(worker)], [false, true, false]);
-  assert.deepEqual([kept(border), kept(worker)].flat().filter(Boolean), []);
-  assert.deepEqual(kept(director), ['machines/director-0/interface', 'machines/director-0/etcd-volume']);
+  assert.deepEqual(
+    [hasOwnVolume(border), hasOwnVolume(director), hasOwnVolume(worker)],
+    [false, true, false],
+  );
+  assert.deepEqual([persistentParts(border), persistentParts(worker)].flat().filter(Boolean), []);
+  assert.deepEqual(persistentParts(director), [
+    'machines/director-0/interface',
+    'machines/director-0/etcd-volume',
+  ]);
   const [volume] = stepsOf(plan, 'data-volume');
   const { availabilityZone } = plan.machines.find(({ role }) => role === 'director') ?? {};
   assert.deepEqual(volume?.plan, {
@@ -185,7 +191,7 @@ test('a director has an address and a volume that outlive its machine where one 
   });
 });
 
-test('NAT gateways: one for all, or one in each availability zone', () => {
+test('private subnets use one shared NAT gateway, or one per availability zone', () => {
   const natOf = (nat: string) => {
     const plan = planOf({ network: { nat } });
     return ['a', 'b', 'c'].map((letter) => {
@@ -201,7 +207,7 @@ test('a NAT gateway waits for the internet gateway', () => {
   assert.ok(dependenciesOf(stepOf(planOf(), 'network/nat-gateway-a')).includes('network/internet-gateway'));
 });
 
-test('a role opens the prefix of its own machine, that of a border fence and backups too, that of a worker its images, and nothing else', () => {
+test("an IAM role grants its machine's prefix, plus the fence and backups for borders and ECR for workers", () => {
   for (const { plan, role } of stepsOf(planOf({}, { storePrefix: 'a/' }), 'role')) {
     const [own, keys, ...others] = plan.statements;
     assert.deepEqual(keys?.Action, ['kms:Decrypt', 'kms:GenerateDataKey']);
@@ -246,7 +252,7 @@ test('a role opens the prefix of its own machine, that of a border fence and bac
   assert.match(JSON.stringify(china?.plan), /arn:aws-cn:s3/);
 });
 
-test('nodes pull from the registries that the zone has its images from, and from no others', () => {
+test("nodes can pull only from the ECR registries in the zone's containerImages", () => {
   const pulled = (...from: string[]) => {
     const roles = stepsOf(planOf({ containerImages: { from } }), 'role');
     const worker = roles.find(({ role }) => role === 'worker');
@@ -286,7 +292,7 @@ test('nothing but the public ports of borders is open to the world', () => {
   );
 });
 
-test('ssh goes through a border that takes it, and nowhere otherwise', () => {
+test('SSH to directors is open only if the border accepts SSH', () => {
   const ports = (sshFrom: string[]) =>
     rulesOf(planOf({ border: { instanceType: 't3.small', sshFrom } }), 'director').ingress.map(
       ({ fromPort }) => fromPort,
@@ -295,7 +301,7 @@ test('ssh goes through a border that takes it, and nowhere otherwise', () => {
   assert.ok(ports(['192.0.2.0/24']).includes(22));
 });
 
-test('what one group may say, another may hear', () => {
+test('every egress rule to another security group has a matching ingress rule', () => {
   const plan = planOf({ border: { instanceType: 't3.small', sshFrom: ['192.0.2.0/24'] } });
   const roleOf = (peer: unknown) =>
     /security-group-(\w+)$/.exec(
@@ -306,19 +312,19 @@ test('what one group may say, another may hear', () => {
     for (const rule of rulesOf(plan, from).egress) {
       const to = roleOf(rule.peer);
       if (to === undefined) continue;
-      const heard = rulesOf(plan, to).ingress.some(
+      const isAccepted = rulesOf(plan, to).ingress.some(
         ({ peer, protocol, fromPort }) =>
           roleOf(peer) === from &&
           (protocol === '-1' || (protocol === rule.protocol && fromPort === rule.fromPort)),
       );
-      assert.ok(heard, `${from} → ${to} ${String(rule.protocol)} ${String(rule.fromPort)}`);
+      assert.ok(isAccepted, `${from} → ${to} ${String(rule.protocol)} ${String(rule.fromPort)}`);
       checked++;
     }
   }
   assert.ok(checked >= 12, `${checked} rules`);
 });
 
-test('no rule is there twice: EC2 refuses duplicates', () => {
+test('no rule is duplicated, because EC2 refuses duplicates', () => {
   for (let seed = 1; seed <= 20; seed++) {
     for (const role of ['border', 'director', 'worker']) {
       const { ingress, egress } = rulesOf(planOf(someSpec(seed)), role);
@@ -330,14 +336,14 @@ test('no rule is there twice: EC2 refuses duplicates', () => {
   }
 });
 
-test('the border may reach Temporal at its own port', () => {
+test('the border can reach Temporal on the configured port', () => {
   const egress = (address: string) =>
     rulesOf(planOf({}, { temporal: { address, namespace: 'zonewright' } }), 'border').egress;
   assert.ok(egress('t.example.com:17233').some(({ fromPort }) => fromPort === 17_233));
   assert.equal(egress('t.example.com:443').filter(({ fromPort }) => fromPort === 443).length, 1);
 });
 
-test('without a parent of ours, or by hand, somebody else writes the NS records', () => {
+test('the plan creates no NS records if delegation is manual or the parent hosted zone is external', () => {
   const facts = zoneFacts();
   delete (facts as { environmentHostedZoneId?: string }).environmentHostedZoneId;
   for (const plan of [planZone(zoneSpec(), facts, nodeUserData), planOf({ dns: { delegation: 'manual' } })]) {
@@ -347,7 +353,7 @@ test('without a parent of ours, or by hand, somebody else writes the NS records'
   }
 });
 
-test('the delegation set is one for the account and outlives the zone', () => {
+test('the delegation set is shared by the account and outlives the zone', () => {
   const [one, other] = [planOf(), planOf({ zone: 9 })].map((plan) => stepOf(plan, 'dns/delegation-set'));
   assert.deepEqual(one?.plan, other?.plan);
   assert.equal(one?.shared, true);
@@ -359,7 +365,7 @@ test('the delegation set is one for the account and outlives the zone', () => {
   );
 });
 
-test('certificates are signed for what the plan says of the machine', () => {
+test("certificates are signed for the machine's planned role and instance", () => {
   for (const step of stepsOf(planOf(), 'machine-certificates')) {
     const facts = resolveOutputs(
       step.plan.facts,
@@ -371,7 +377,7 @@ test('certificates are signed for what the plan says of the machine', () => {
   }
 });
 
-test('gates name steps of the plan', () => {
+test("the plan's health and delegation checks refer to existing steps", () => {
   const plan = planOf(someSpec(7));
   const names = new Set(plan.steps.map(({ step }) => step));
   for (const gate of plan.gates) {
@@ -383,7 +389,7 @@ test('gates name steps of the plan', () => {
   }
 });
 
-test('user data says nothing that depends on other steps, and no secret', () => {
+test('user data contains no outputs of other steps and no secrets', () => {
   for (const { plan } of stepsOf(planOf(), 'instance')) {
     assert.equal(typeof plan.userData, 'string');
     assert.doesNotMatch(String(plan.userData), /\$from|PRIVATE KEY|secret/i);
@@ -399,7 +405,7 @@ test('printPlan() shows addresses, machines, counts, costs, waits and the hash',
     'costs     about $126 a month: 3 instances $76, ',
     'private-c  172.16.7.64/26   us-east-1c',
     /worker-0 +t3\.medium +us-east-1a +172\.16\.6\.212 +pods 10\.64\.0\.0\/24/,
-    /Names: 3 to make, 1 shared with other zones/,
+    /DNS: 3 to create, 1 shared with other zones/,
     /6 × subnet/,
     'NS records written by this plan',
     `${plan.steps.length} steps, plan ${plan.hash.slice(0, 12)}`,
@@ -407,7 +413,7 @@ test('printPlan() shows addresses, machines, counts, costs, waits and the hash',
     if (typeof expected === 'string') assert.ok(text.includes(expected), `${expected}\n${text}`);
     else assert.match(text, expected);
   }
-  const counted = [...text.matchAll(/: (\d+) to make(?:, (\d+) shared)?/g)].map(
+  const counted = [...text.matchAll(/: (\d+) to create(?:, (\d+) shared)?/g)].map(
     ([, made, shared = '0']) => Number(made) + Number(shared),
   );
   assert.equal(
@@ -430,5 +436,5 @@ test('printPlan() names versions, ports, roles, labels and tags', async () => {
   assert.match(block('Ports'), /^ {2}\+ border: tcp 6379 from 0\.0\.0\.0\/0/m);
   assert.match(block('Ports'), /^ {2}\+ director: tcp 6443 from workers/m);
   assert.match(block('Roles'), /^ {2}\+ worker: s3 .*GetObject/m);
-  assert.match(block('Labels and tags'), /worker-0: tier=a\n {2}\+ in AWS: team=b/);
+  assert.match(block('Labels and tags'), /worker-0: tier=a\n {2}\+ AWS tags: team=b/);
 });

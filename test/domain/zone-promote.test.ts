@@ -31,7 +31,7 @@ const apex = (Type: string, Value: string): Route53RecordSet => ({
 const plan = (sets: readonly Route53RecordSet[], names: readonly string[] = [], withdraw = false) =>
   planPromotion(manifest, { names, withdraw }, sets);
 
-test('the wildcard becomes a CNAME of the borders, the domain itself their addresses', () => {
+test('the wildcard becomes a CNAME to the borders, and the apex an A record with their addresses', () => {
   const others = [apex('MX', '10 mail.example.com'), apex('NS', 'ns-1.example.net')];
   const moved = plan([to('zone02'), apex('AAAA', '2001:db8::1'), ...others], [ENVIRONMENT]);
   assert.deepEqual([moved.from, moved.to], ['zone02', 'zone03']);
@@ -48,7 +48,7 @@ test('the wildcard becomes a CNAME of the borders, the domain itself their addre
   assert.deepEqual(expectedDnsAnswers(moved).at(-1), { name: ENVIRONMENT, type: 'AAAA', values: [] });
 });
 
-test('a name is moved once, however it is written', () => {
+test('a name is moved once, regardless of case and trailing dot', () => {
   const moved = plan([to('zone02')], [`*.${ENVIRONMENT}`, `WWW.${ENVIRONMENT}.`, `www.${ENVIRONMENT}`]);
   assert.deepEqual(
     moved.records.map(({ name }) => name),
@@ -56,8 +56,8 @@ test('a name is moved once, however it is written', () => {
   );
 });
 
-/** The wildcard as Route 53 has it once it is shared. */
-const part = (zone: string, Weight: number): Route53RecordSet => ({
+/** A weighted wildcard record as Route 53 returns it. */
+const weightedRecord = (zone: string, Weight: number): Route53RecordSet => ({
   ...to(zone),
   SetIdentifier: zone,
   Weight,
@@ -66,7 +66,7 @@ const part = (zone: string, Weight: number): Route53RecordSet => ({
 const sharing = (share: number, ...sets: Route53RecordSet[]) =>
   planPromotion(manifest, { names: [], withdraw: false, share }, sets);
 
-test('a share of those who come is led to a zone, and both are looked after', () => {
+test('a share of the traffic goes to the zone through weighted records, and both zones get health checks', () => {
   const shared = sharing(10, to('zone02'));
   assert.deepEqual(
     shared.records.map(({ values, weighted }) => [values[0], weighted?.weight]),
@@ -93,39 +93,39 @@ test('a share of those who come is led to a zone, and both are looked after', ()
   ]);
 });
 
-test('names that were led elsewhere meanwhile stay there', () => {
+test('records that were pointed at a third zone in the meantime are not moved', () => {
   const move = (zone: string) =>
     planPromotion(manifest, { names: [], withdraw: false, onlyFrom: 'zone02' }, [to(zone)]);
   assert.deepEqual([move('zone02').from, move('zone03').from], ['zone02', 'zone03']);
-  assert.throws(() => move('zone05'), { type: 'Conflict', message: /lead to zone05 by now, not to zone02/ });
+  assert.throws(() => move('zone05'), { type: 'Conflict', message: /now point at zone05, not at zone02/ });
 });
 
-test('checks of another zone are not relied on, and all of it needs none', () => {
-  const more = sharing(50, part('zone02', 90), part('zone03', 10));
+test('existing health checks are not reused, and a full promotion has no weighted records', () => {
+  const more = sharing(50, weightedRecord('zone02', 90), weightedRecord('zone03', 10));
   assert.deepEqual([more.checks?.length, more.records[0]?.weighted?.healthCheckId], [2, undefined]);
-  assert.ok(recordsUnchanged(sharing(10, part('zone02', 90), part('zone03', 10))));
-  const all = plan([part('zone02', 50), part('zone03', 50)]);
+  assert.ok(recordsUnchanged(sharing(10, weightedRecord('zone02', 90), weightedRecord('zone03', 10))));
+  const all = plan([weightedRecord('zone02', 50), weightedRecord('zone03', 50)]);
   assert.deepEqual([all.from, all.records.length, all.records[0]?.weighted], ['zone02', 1, undefined]);
 });
 
-test('nobody has the rest: there is nothing to share', () => {
+test('sharing is refused if no other zone can take the remaining traffic', () => {
   for (const sets of [[], [to('zone03')]])
-    assert.throws(() => sharing(10, ...sets), { type: 'Conflict', message: /lead to no other zone/ });
+    assert.throws(() => sharing(10, ...sets), { type: 'Conflict', message: /point at no other zone/ });
   const record = { format: 1, promoted: 'zone02', shares: { zone02: 90, zone03: 0 }, updatedAt: '' } as const;
-  assert.match(whyZoneGetsTraffic('zone03', record) ?? '', /for 0 % of those who come/);
+  assert.match(whyZoneGetsTraffic('zone03', record) ?? '', /send 0 % of traffic to it/);
 });
 
-test('a second promotion has nothing to move; one that withdraws leaves nothing', () => {
+test('repeating a promotion changes nothing, and withdrawing removes the records', () => {
   assert.ok(recordsUnchanged(plan([to('zone03')])));
   assert.ok(!recordsUnchanged(plan([to('zone02')])));
   assert.ok(!recordsUnchanged(plan([])));
   const withdrawn = plan([to('zone03')], [], true);
   assert.deepEqual([withdrawn.from, withdrawn.to, withdrawn.records], ['zone03', undefined, []]);
-  const message = /names of "prod\.example\.com" lead to zone02, which keeps them/;
+  const message = /DNS records of "prod\.example\.com" point at zone02, not at this one/;
   assert.throws(() => plan([to('zone02')], [], true), { type: 'Conflict', message });
 });
 
-test('what cannot be moved back is not moved', () => {
+test('records that could not be restored on undo are not moved', () => {
   const refused = (set: Partial<Route53RecordSet>, why: RegExp) =>
     assert.throws(() => plan([{ ...to('zone02'), ...set }]), { type: 'Conflict', message: why });
   refused({ TTL: undefined, AliasTarget: {} }, /"\*\.prod\.example\.com" has an alias/);
@@ -134,16 +134,16 @@ test('what cannot be moved back is not moved', () => {
   assert.throws(() => plan([], ['prod.example.org']), { type: 'InvalidInput' });
 });
 
-test('names that still lead to a zone are found, by its borders and by their addresses', () => {
+test("namesPointingAt() finds records by the borders' name and by their addresses", () => {
   const elsewhere = apex('AAAA', '2001:db8::1');
   const sets = [to('zone02'), { ...to('zone03'), Name: `www.${ENVIRONMENT}.` }, apex('A', '203.0.113.1')];
   assert.deepEqual(namesPointingAt(manifest, [...sets, elsewhere]), [`www.${ENVIRONMENT}`, ENVIRONMENT]);
 });
 
-test('a zone that names lead to, or may lead to, stays', () => {
+test('whyZoneGetsTraffic() reports a promoted zone and one with an unfinished promotion', () => {
   const record = { format: 1, updatedAt: '2026-01-01T00:00:00.000Z', promoted: 'zone02' } as const;
   const promotion = { zone: 'zone03', operation: 'promote.1' };
-  assert.match(whyZoneGetsTraffic('zone02', record) ?? '', /it is the promoted one/);
+  assert.match(whyZoneGetsTraffic('zone02', record) ?? '', /it is the promoted zone/);
   assert.match(
     whyZoneGetsTraffic('zone03', { ...record, promotion }) ?? '',
     /"promote\.1" began to promote it/,

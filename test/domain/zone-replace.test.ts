@@ -20,12 +20,12 @@ function zone(workers = POOLS): ZoneManifest {
   return manifest;
 }
 
-function plan(manifest: ZoneManifest, machine: string, wish: Partial<ReplaceRequest> = {}) {
+function plan(manifest: ZoneManifest, machine: string, options: Partial<ReplaceRequest> = {}) {
   const instanceId = manifest.made.find(({ step }) => step === `machines/${machine}/instance`)?.ref?.id;
-  return planReplace(manifest, { machine, instanceId, force: false, ...wish }, nodeUserData);
+  return planReplace(manifest, { machine, instanceId, force: false, ...options }, nodeUserData);
 }
 
-test('the new one is of the same pool, and has the labels that people gave to the old one', () => {
+test("a replacement is in the same pool and inherits the old node's user labels", () => {
   const labels = { 'example.com/old': null, 'example.com/disk': 'ssd' };
   const labelled = planLabels(zone(), { recorded: {} }, { machine: 'worker-1', labels });
   const { join, remove } = plan(withEntry(zone(), labelled.admission, zone().updatedAt), 'worker-1');
@@ -39,7 +39,7 @@ test('the new one is of the same pool, and has the labels that people gave to th
   assert.deepEqual([remove.machine, remove.last], ['worker-1', false]);
 });
 
-test('where pods may have volumes of EBS, successors are in the availability zones of those that go', () => {
+test('if pods can have EBS volumes, a replacement stays in the same availability zone', () => {
   const { spec, ...two } = zone([{ instanceType: 't3.medium', count: 2 }]);
   const successors = (resources: typeof spec.resources) => {
     const workers = spec.workers.map((pool) => ({ ...pool, instanceType: 'm6i.large' }));
@@ -57,13 +57,13 @@ test('where pods may have volumes of EBS, successors are in the availability zon
   assert.deepEqual(successors([]), ['worker-0 worker-2', 'worker-0 worker-2', 'worker-1 worker-3']);
 });
 
-test('where its type does not tell the pool, somebody has to', () => {
+test('the pool must be given if the instance type does not identify it', () => {
   const twice = zone(POOLS.map((pool) => ({ ...pool, instanceType: 't3.medium' })));
   assert.throws(() => plan(twice, 'worker-1'), { type: 'InvalidInput', message: /the pool of the worker/ });
   assert.equal(plan(twice, 'worker-1', { pool: 1 }).join.machine.name, 'worker-2');
 });
 
-test('the only director is replaced by another, a border in its slot', () => {
+test('a single director is replaced in a new slot, and a border in its own slot', () => {
   const { join, remove } = plan(zone(), 'director-0');
   assert.deepEqual([join.machine.name, remove.machine], ['director-1', 'director-0']);
   const border = plan(zone(), 'border-0');
@@ -75,12 +75,12 @@ test('the only director is replaced by another, a border in its slot', () => {
   assert.deepEqual(
     border.remove.parts.map(({ kind }) => kind),
     kinds,
-    'its address stays',
+    'its Elastic IP is kept',
   );
   assert.throws(() => plan(zone(), 'worker-0', { instanceId: 'i-0' }), { type: 'Conflict' });
 });
 
-test('a director with a slot leaves it to its successor, which the manifest knows what to give to', () => {
+test('a director with an etcd volume is replaced in its slot, keeping its volume and network interface', () => {
   const { manifest } = activeZone({ director: { instanceType: 't3.medium', count: 3, etcdVolume: {} } });
   assert.ok(manifest);
   const { join, remove, inSlot } = plan(manifest, 'director-1');
@@ -101,7 +101,7 @@ test('a director with a slot leaves it to its successor, which the manifest know
     remove.parts.map(({ step }) => step),
     ['machines/director-1/instance', 'machines/director-1/certificates'],
   );
-  // Where the machine is gone already, the slot still waits for another.
+  // If the old instance is already gone, the slot can still be filled.
   const made = manifest.made.filter(({ step }) => !remove.parts.some((part) => part.step === step));
   const again = plan({ ...manifest, made }, 'director-1');
   assert.deepEqual([again.join.steps.length, again.remove.parts], [2, []]);

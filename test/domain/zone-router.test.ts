@@ -1,4 +1,4 @@
-/** What follows from `router: every-node` in a zone's file, and what does not change without it. */
+/** What `router: every-node` in a zone file changes. Other zones must be unaffected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsOf } from '../../agents/join/units.ts';
@@ -10,7 +10,7 @@ const EVERY = { router: 'every-node' } as const;
 const https = { contact: 'ops@example.com' };
 const UNIT = 'zonewright-node-router.service';
 
-test('workers are told, run a router and are let in with it; borders are as they were', () => {
+test('with router: every-node, workers run a router and register as routers; borders are unchanged', () => {
   const unitsIn = (changes: object) => {
     const layout = layOut(zoneSpec(changes), zoneFacts());
     return layout.machines.filter((machine) =>
@@ -35,7 +35,7 @@ test('workers are told, run a router and are let in with it; borders are as they
   }
 });
 
-test('they may read by what services are known that speak TLS, and only where any does', () => {
+test("workers can read the services CA's certificate only with both every-node routing and https", () => {
   const reads = (changes: object) => {
     const role = planOf(changes).steps.find(({ step }) => step === 'access/role-worker');
     return JSON.stringify(role?.plan).includes('/pki/services/certificate.pem');

@@ -14,7 +14,7 @@ import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 const root = join(import.meta.dirname, '../..');
 const example = parseYaml(await readFile(join(root, 'examples/zone.yaml'), 'utf8')) as Record<string, never>;
 
-/** The example with some of its values changed: `'kubernetes.podCidr'`, `'workers.0.count'`; undefined removes. */
+/** The example with changes at paths such as `kubernetes.podCidr` or `workers.0.count`. `undefined` removes a key. */
 function changed(changes: Readonly<Record<string, unknown>>): unknown {
   const spec = structuredClone(example) as Record<string, unknown>;
   for (const [path, value] of Object.entries(changes)) {
@@ -76,7 +76,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /did you mean "instanceType"\?/,
   ],
   [
-    'a key that nobody knows',
+    'an unknown key without a near match',
     { color: 'blue' },
     'color',
     /no such key \(is it misspelt\?\); known: environment/,
@@ -89,7 +89,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /in lower case/,
   ],
   [
-    'a domain too long for names of roles',
+    'a domain too long for IAM role names',
     { 'environment.domain': `${'a'.repeat(45)}.com` },
     'environment.domain',
     /at most 48/,
@@ -103,9 +103,9 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
   ['a negative zone', { zone: -1 }, 'zone', /^a whole number from 0 to 15$/],
   ['a zone out of range', { zone: 16 }, 'zone', /^a whole number from 0 to 15$/],
   ['a zone by name', { zone: 'zone03' }, 'zone', /^a whole number from 0 to 15$/],
-  ['half a zone', { zone: 1.5 }, 'zone', /^a whole number from 0 to 15$/],
-  ['a region of no partition', { region: 'xx-central-1' }, 'region', /an AWS region/],
-  ['no region', { region: 'Frankfurt' }, 'region', /an AWS region/],
+  ['a fractional zone', { zone: 1.5 }, 'zone', /^a whole number from 0 to 15$/],
+  ['a region in an unknown partition', { region: 'xx-central-1' }, 'region', /an AWS region/],
+  ['a city as its region', { region: 'Frankfurt' }, 'region', /an AWS region/],
   [
     'two availability zones',
     { availabilityZones: ['us-east-1a', 'us-east-1b'] },
@@ -123,7 +123,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'an availability zone twice',
     { 'availabilityZones.2': 'us-east-1a' },
     'availabilityZones[2]',
-    /three different ones/,
+    /three different availability zones/,
   ],
   ['no image', { image: {} }, 'image', /exactly one of id, recipe, digest/],
   ['two images', { 'image.id': 'ami-0123456789abcdef0' }, 'image', /exactly one of id, recipe, digest/],
@@ -148,12 +148,17 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /a version, e\.g\. "1\.36\.3"/,
   ],
   [
-    'two resources of one name',
+    'two resources with the same name',
     { resources: ['a.yaml', 'b.yaml'].map((path) => ({ name: 'web', path })) },
     'resources',
-    /each name once/,
+    /unique names/,
   ],
-  ['no range', { 'kubernetes.podCidr': '10.64.0.0' }, 'kubernetes.podCidr', /an IPv4 range from \/8 to \/24/],
+  [
+    'an address instead of a range',
+    { 'kubernetes.podCidr': '10.64.0.0' },
+    'kubernetes.podCidr',
+    /an IPv4 range from \/8 to \/24/,
+  ],
   [
     'an octet out of range',
     { 'kubernetes.podCidr': '10.300.0.0/16' },
@@ -168,10 +173,10 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /from \/12 to \/24/,
   ],
   [
-    'a range that begins elsewhere',
+    'a range with host bits set',
     { 'kubernetes.podCidr': '10.64.1.0/16' },
     'kubernetes.podCidr',
-    /"10\.64\.0\.0\/16", where a range of that size begins/,
+    /"10\.64\.0\.0\/16", the network address of that range/,
   ],
   [
     'public addresses',
@@ -193,18 +198,23 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /does not overlap the zone's own/,
   ],
   [
-    'services among pods',
+    'a service range inside the pod range',
     { 'kubernetes.serviceCidr': '10.64.128.0/20' },
     'kubernetes.serviceCidr',
     /does not overlap podCidr 10\.64\.0\.0\/16/,
   ],
   [
-    'no way out',
+    'no NAT gateway',
     { 'network.nat': 'none' },
     'network.nat',
     /"single" or "per-availability-zone": a zone without NAT gateways is not supported yet/,
   ],
-  ['an unknown way out', { 'network.nat': 'double' }, 'network.nat', /^"single" or "per-availability-zone"$/],
+  [
+    'an unknown NAT mode',
+    { 'network.nat': 'double' },
+    'network.nat',
+    /^"single" or "per-availability-zone"$/,
+  ],
   ['IPv6', { 'network.ipv6': true }, 'network.ipv6', /IPv6 is not supported yet/],
   ['spot workers', { 'workers.0.spot': true }, 'workers[0].spot', /spot instances are not supported yet/],
   [
@@ -222,16 +232,16 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'more workers than addresses',
     { workers: [65, 65].map((count) => ({ instanceType: 'm6i.large', count })) },
     'workers',
-    /at most 129 workers in all, not 130/,
+    /at most 129 workers in total, not 130/,
   ],
   [
     'more workers than pod ranges',
     { 'kubernetes.podCidr': '10.64.0.0/24', 'workers.0.count': 2 },
     'kubernetes.podCidr',
-    /room for a \/24 of each of 2 workers; this has 1/,
+    /a \/24 for each of 2 workers; this one has 1/,
   ],
   [
-    'an odd instance type',
+    'a malformed instance type',
     { 'workers.0.instanceType': 'large' },
     'workers[0].instanceType',
     /an instance type/,
@@ -244,7 +254,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /an IPv4 range/,
   ],
   [
-    'an ssh source that begins elsewhere',
+    'an ssh source with host bits set',
     { 'border.sshFrom': ['192.0.2.1/24'] },
     'border.sshFrom[0]',
     /"192\.0\.2\.0\/24"/,
@@ -261,24 +271,24 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'workers[0].labels.team',
     /the value of a Kubernetes label/,
   ],
-  ['a TTL of nothing', { 'dns.ttlSeconds': 0 }, 'dns.ttlSeconds', /from 1 to 86400/],
+  ['a TTL of zero', { 'dns.ttlSeconds': 0 }, 'dns.ttlSeconds', /from 1 to 86400/],
   [
-    'a domain that is none',
+    'a wildcard as a forwarding domain',
     { 'dns.forwarding': { deny: ['*.example.com'] } },
     'dns.forwarding.deny[0]',
     /a domain in lower case/,
   ],
   [
-    'a domain that pods both may and may not ask for',
+    'a forwarding domain that is both allowed and denied',
     { 'dns.forwarding': { allow: ['example.com'], deny: ['example.com'] } },
     'dns.forwarding',
     /no domain both in "allow" and in "deny"/,
   ],
   [
-    'the zone’s own names, which are no matter of the world',
+    "the zone's internal domain in the forwarding rules",
     { 'dns.forwarding': { deny: ['zone.local'] } },
     'dns.forwarding',
-    /no domain .*zone\.local/,
+    /only external domains: "zone\.local"/,
   ],
   ['an unknown delegation', { 'dns.delegation': 'auto' }, 'dns.delegation', /"automatic" or "manual"/],
 ];
@@ -300,7 +310,7 @@ for (const changes of [
   { 'kubernetes.podCidr': '100.64.0.0/10', 'kubernetes.serviceCidr': '172.17.0.0/16' },
   { labels: { 'example.com/team': 'a', plain: '' } },
 ]) {
-  test(`a specification with ${JSON.stringify(changes)} is taken`, () => {
+  test(`a specification with ${JSON.stringify(changes)} is accepted`, () => {
     assert.ok(parse(zoneSpecSchema, changed(changes), 'zone.yaml'));
   });
 }
@@ -325,7 +335,7 @@ test('readZoneSpec() finds the recipe beside the file', async () => {
   assert.equal(recipeFolder, join(folder, 'images/zone'));
 });
 
-test('readZoneSpec() reads JSON, and needs no recipe where the image has an id', async () => {
+test('readZoneSpec() reads JSON, and needs no recipe if the image has an id', async () => {
   const path = await written(JSON.stringify(changed({ image: { id: 'ami-0123456789abcdef0' } })));
   assert.equal((await readZoneSpec(path)).recipeFolder, undefined);
 });
@@ -349,7 +359,7 @@ for (const [name, text, message] of [
   });
 }
 
-test('readZoneSpec() refuses a file that is not there, and a folder', async () => {
+test('readZoneSpec() refuses a missing file and a folder', async () => {
   await assert.rejects(readZoneSpec(join(folder, 'none.yaml')), /none\.yaml" — expected a file that exists/);
   await assert.rejects(readZoneSpec(folder), /a file, not a folder/);
 });

@@ -7,30 +7,32 @@ import { activeZone, zoneFacts } from './zone-fixtures.ts';
 
 const { environmentHostedZoneId: _, ...facts } = zoneFacts();
 const { signal } = new AbortController();
-const ledBy = (resolve: Dns['resolve']) =>
+const liveRecordsWith = (resolve: Dns['resolve']) =>
   findLiveRecords(
     { ...activeZone(), facts },
-    { dns: { resolve }, signal, recordSets: () => assert.fail('They are kept elsewhere') },
+    { dns: { resolve }, signal, recordSets: () => assert.fail('Route 53 does not host these records') },
     ['www.example.com'],
   );
 
-test('names that are kept elsewhere lead to a zone by the name of its borders, or by their addresses', async () => {
+test("externally hosted DNS records are matched to a zone by its borders' name or addresses", async () => {
   const answers: Record<string, string[]> = {
     'any-name.prod.example.com CNAME': ['border.zone03.prod.example.com'],
     'prod.example.com A': ['198.51.100.1'],
     'www.example.com A': ['203.0.113.1'],
   };
-  assert.deepEqual(await ledBy(async (name, type) => answers[`${name} ${type}`] ?? []), {
+  assert.deepEqual(await liveRecordsWith(async (name, type) => answers[`${name} ${type}`] ?? []), {
     names: ['*.prod.example.com', 'www.example.com'],
     elsewhere: 'answered',
   });
 });
 
-test('where DNS is silent, nobody says that they lead elsewhere', async () => {
-  const led = await ledBy(() => Promise.reject(new ZonewrightError('CloudUnavailable', 'nobody answers')));
-  assert.deepEqual(led.names, []);
+test('if DNS does not respond, the records are reported as unchecked', async () => {
+  const records = await liveRecordsWith(() =>
+    Promise.reject(new ZonewrightError('CloudUnavailable', 'DNS timed out')),
+  );
+  assert.deepEqual(records.names, []);
   assert.match(
-    uncheckedRecordsText('zone03', led) ?? '',
-    /DNS does not answer, so any of them may lead to zone03/,
+    uncheckedRecordsText('zone03', records) ?? '',
+    /DNS does not respond, so any of them may point at zone03/,
   );
 });

@@ -21,7 +21,7 @@ const zone = (): ZoneManifest => {
   return manifest;
 };
 
-/** What becomes of it: `+worker-3`, `-worker-1`, `worker-1>worker-3`. */
+/** The planned moves: `+worker-3` joins, `-worker-1` is removed, `worker-1>worker-3` is replaced. */
 function moves(workers: ZoneSpecInput['workers'], imageId?: string, manifest = zone()): string[] {
   const wanted = { spec: zoneSpec({ workers }), imageId: imageId ?? manifest.imageId };
   return updateOutline(planUpdate(manifest, wanted, nodeUserData)).moves.map(({ join, remove }) =>
@@ -29,7 +29,7 @@ function moves(workers: ZoneSpecInput['workers'], imageId?: string, manifest = z
   );
 }
 
-test('nothing moves in a zone that is as its file says, in whatever order that has its pools', () => {
+test('nothing changes in a zone that matches its file, regardless of the order of the pools', () => {
   assert.deepEqual(moves([medium(2), large(1)]), []);
   assert.deepEqual(moves([large(1), medium(2)]), []);
 });
@@ -39,7 +39,7 @@ test('pools grow into the lowest free slots, and shrink from the highest number'
   assert.deepEqual(moves([medium(1), large(1)]), ['-worker-1']);
 });
 
-test('a worker of another type or image gives its place to one that is as the file says', () => {
+test('a worker whose instance type or image differs from the file is replaced', () => {
   assert.deepEqual(moves([medium(1), large(2)]), ['worker-1>worker-3']);
   assert.deepEqual(moves([large(1)]), ['-worker-0', '-worker-1']);
   const image = moves([medium(2), large(1)], 'ami-0fedcba9876543210');
@@ -47,7 +47,7 @@ test('a worker of another type or image gives its place to one that is as the fi
   assert.deepEqual(image.slice(3), ['worker-0>worker-3', 'worker-1>worker-4', 'worker-2>worker-5']);
 });
 
-test('pools of one type are told apart by their groups', () => {
+test('pools with the same instance type are distinguished by their groups', () => {
   const pool = (group: string, count: number) => ({ ...medium(count), groups: [group] });
   const { manifest } = activeZone({ workers: [pool('front', 2), pool('back', 2)] });
   const workers = [pool('front', 1), pool('back', 3)];
@@ -56,7 +56,7 @@ test('pools of one type are told apart by their groups', () => {
   assert.deepEqual(moves([pool('front', 1), pool('back', 2)], undefined, manifest), ['-worker-1']);
 });
 
-test('who gets a new image stays in its pool, with what people have labelled it with', () => {
+test('a worker that gets a new image keeps its pool and its user labels', () => {
   const pool = (group: string, count: number) => ({ ...medium(count), groups: [group] });
   const workers = [pool('front', 1), pool('back', 1)];
   const { manifest } = activeZone({ workers });
@@ -78,7 +78,7 @@ test('who gets a new image stays in its pool, with what people have labelled it 
   assert.equal(plan.moves.at(-1)?.join?.machine.labels?.['example.com/disk'], 'ssd');
 });
 
-test('in a zone that is nearly full those that follow take the slots of those that are gone', () => {
+test('in a nearly full zone, replacements reuse the slots that earlier moves freed', () => {
   const kubernetes = { version: '1.36.3', podCidr: '10.64.0.0/22', serviceCidr: '10.96.0.0/16' };
   const { manifest } = activeZone({ kubernetes, workers: [medium(3)] });
   assert.ok(manifest);
@@ -94,7 +94,7 @@ test('in a zone that is nearly full those that follow take the slots of those th
   ]);
 });
 
-test('the plan joins by the new file, and its hash is of all that it does', () => {
+test("new machines follow the new file, and the plan's hash covers all moves", () => {
   const manifest = zone();
   const plan = (count: number) =>
     planUpdate(
@@ -111,19 +111,19 @@ test('the plan joins by the new file, and its hash is of all that it does', () =
   assert.equal(hash, plan(3).hash);
 });
 
-test('what cannot be changed is refused, each with what the zone has', () => {
+test('a change to an immutable setting is refused with its current value', () => {
   const manifest = zone();
   const spec = zoneSpec({ workers: [medium(2), large(1)], zone: 4 });
   assert.throws(
     () => planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData),
-    /zone: 4 — expected 3, as zone "zone03" has it: only machines, ports, labels and tags can be changed/,
+    /zone: 4 — expected 3, the current value in zone "zone03": only machines, ports, labels and tags can be changed/,
   );
 });
 
 const update = (manifest: ZoneManifest, changes: Partial<ZoneSpecInput>) =>
   planUpdate(manifest, { spec: zoneSpec(changes), imageId: manifest.imageId }, nodeUserData);
 
-test('directors change one at a time, after a backup where one goes', () => {
+test('directors change one at a time, after a backup if one is removed', () => {
   const from = (had: ZoneSpecInput['director'], director: ZoneSpecInput['director']) => {
     const { backsUp, moves: all } = updateOutline(
       update(activeZone({ director: had }).manifest!, { director }),
@@ -139,7 +139,7 @@ test('directors change one at a time, after a backup where one goes', () => {
   assert.throws(() => from(medium(1), { ...medium(1), etcdVolume }), /director\.etcdVolume/);
 });
 
-test('a change of ports that was ended half way is taken to whatever the next one wants', () => {
+test('the next update completes or reverts an interrupted change of ports', () => {
   const ports = (...publicPorts: number[]) => ({ border: { ...zoneSpec().border, publicPorts } });
   const manifest = activeZone(ports(80)).manifest!;
   assert.deepEqual(update(manifest, ports(80)).rules, []);
@@ -154,12 +154,12 @@ test('a change of ports that was ended half way is taken to whatever the next on
   assert.deepEqual(next(82), ['+ in tcp 82', '− in tcp 80', '− in tcp 81']);
 });
 
-test('a machine without pods is given no services, and stands in for none with pods', () => {
+test('a worker with pods: false gets no services and does not count towards a pool that runs pods', () => {
   const manifest = activeZone({ workers: [{ ...medium(1), pods: false }, medium(1)] }).manifest!;
   assert.deepEqual(
     zoneStateOf(manifest, undefined).workers.map(({ machine }) => machine),
     ['worker-1'],
   );
   assert.deepEqual(moves([medium(2)], undefined, manifest), ['worker-0>worker-2']);
-  assert.throws(() => moves([{ ...medium(1), pods: false }]), /at least one pool that carries pods/);
+  assert.throws(() => moves([{ ...medium(1), pods: false }]), /at least one pool that runs pods/);
 });

@@ -13,7 +13,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { recordedService } from './recorded-service.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
-const leadsTo = (zone: string): Route53RecordSet => ({
+const recordFor = (zone: string): Route53RecordSet => ({
   Name: String.raw`\052.prod.example.com.`,
   Type: 'CNAME',
   TTL: 60,
@@ -34,21 +34,24 @@ const plan = ({
     nodeUserData,
   );
 
-test('the names of the environment follow only where they lead to the zone that is replaced', () => {
-  assert.deepEqual(plan({ sets: [leadsTo('zone03')] }).names, ['*.prod.example.com', 'www.prod.example.com']);
-  assert.deepEqual(plan({ sets: [leadsTo('zone02')] }).names, []);
+test("the environment's DNS records move only if they point at the old zone", () => {
+  assert.deepEqual(plan({ sets: [recordFor('zone03')] }).names, [
+    '*.prod.example.com',
+    'www.prod.example.com',
+  ]);
+  assert.deepEqual(plan({ sets: [recordFor('zone02')] }).names, []);
   assert.deepEqual(plan({}).names, []);
 });
 
-test('a zone takes the place of another, which runs no service that it could not run', () => {
-  assert.throws(() => plan({ zone: 3 }), { type: 'Conflict', message: /needs a number of its own/ });
+test("the new zone needs a different number and must be able to run the old zone's services", () => {
+  assert.throws(() => plan({ zone: 3 }), { type: 'Conflict', message: /needs a different number/ });
   assert.deepEqual(plan({ recorded: { web: recordedService('web') } }).services, ['web']);
   const db = recordedService('db');
   const recorded = { db: { ...db, spec: { ...db.spec, scheduling_group: 'databases' } } };
   assert.throws(() => plan({ recorded }), { type: 'InvalidInput', message: /databases/ });
 });
 
-test('volumes whose loss nobody has agreed to are named, and of many the first', () => {
+test('volumes that are not marked as recreatable block an upgrade, and the first 20 are named', () => {
   const volume = (at: number, recreatable: boolean) => ({
     volume: `pv-${at}`,
     claim: `default/db-${at}`,
@@ -69,7 +72,7 @@ test('volumes whose loss nobody has agreed to are named, and of many the first',
   assert.match(many.kept ?? '', /pv-19 of default\/db-19, 10 more$/);
 });
 
-test('what is wrong with a cluster is said once', () => {
+test('clusterProblems() reports each problem once', () => {
   assert.deepEqual(clusterProblems({ problems: ['no API server'], nodesUnseen: 'no API server' }), [
     'no API server',
   ]);
@@ -81,7 +84,7 @@ test('what is wrong with a cluster is said once', () => {
   );
 });
 
-test('of what a zone has begun with, that is watched which may fall ill', () => {
+test("only the long-running objects among a zone's initial resources are health-checked", () => {
   const objects = [
     { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'metrics' } },
     { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name: 'policies', namespace: 'kube-system' } },

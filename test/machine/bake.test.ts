@@ -1,4 +1,4 @@
-/** The programs of bake and boot test, run by the computer's own python3 on a folder in place of a machine's root. */
+/** Runs the bake and boot test programs with the local python3, on a folder that stands in for a machine's root. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,11 +33,11 @@ const home = mkdtempSync(join(tmpdir(), 'zonewright-bake-'));
 let store: TestStore;
 let metadata: StandIn;
 
-/** Commands that would change the computer: they say what they were asked. */
+/** Fakes for commands that would change the local system. They log their arguments. */
 const FAKES: Readonly<Record<string, string>> = {
   systemctl: 'echo "$0 $*" >> "$CALLS"; [ "$2" != broken.service ] || { echo failed; exit 3; }',
   journalctl: 'printf "exec: no such file\\nMain process exited\\n"',
-  // Something else has the lists the first time, as on a machine that has just booted.
+  // The first update finds the package lists locked, as on a machine that has just booted.
   'apt-get':
     '[ "$1" != install ] || [ ! -e "$CALLS.package" ] || . "$CALLS.package"; ' +
     'echo "$0 $*${http_proxy:+ by $http_proxy}" >> "$CALLS"; [ "$1" = update ] && mkdir "$CALLS.lists" 2>/dev/null || exit 0; echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 1 (apt-get)"; exit 100',
@@ -61,7 +61,7 @@ after(async () => {
 
 let count = 0;
 
-/** A machine's root as the builder finds it: things that must not be in an image. */
+/** A builder's root file system, with files that must not end up in an image. */
 function makeRoot(): string {
   const root = join(home, `root${(count += 1)}`);
   const put = (path: string, text: string): void => {
@@ -99,7 +99,7 @@ async function upload(folder: string): Promise<PackedRecipe> {
   return packed;
 }
 
-/** Runs the program that a user data carries, as the unit in it would. */
+/** Runs the program in the user data, as its systemd unit would. */
 async function runUserData(userData: string, root: string): Promise<readonly string[]> {
   const { write_files: files } = parse(userData) as { write_files: { path: string; content: string }[] };
   const [program = '', parameters = ''] = ['.py', '.json'].map((ending) => {
@@ -130,7 +130,7 @@ const bake = (bakeId: string, { digest, archiveSha256 }: PackedRecipe): string =
 const bakeResult = async (id: string) =>
   bakeResultSchema.parse(JSON.parse(await store.get(bakeResultKey(id, INSTANCE))));
 
-test('a bake installs what the recipe says, cleans the machine and powers it off', async () => {
+test('a bake installs the recipe, cleans the machine and powers it off', async () => {
   const root = makeRoot();
   const packed = await pack('echo installed > "$ZONEWRIGHT_BAKE_ROOT/opt/web/installed"; echo working');
   const calls = await runUserData(bake('bake-1', packed), root);
@@ -146,7 +146,7 @@ test('a bake installs what the recipe says, cleans the machine and powers it off
   assert.equal(readFileSync(join(root, 'opt/web/installed'), 'utf8'), 'installed\n');
   assert.equal(statSync(join(root, 'opt/web/run')).mode & 0o777, 0o755);
   assert.ok(existsSync(join(root, 'etc/systemd/system/web.service')));
-  assert.equal(calls.filter((call) => call === 'apt-get update -q').length, 2, 'its lock is waited for');
+  assert.equal(calls.filter((call) => call === 'apt-get update -q').length, 2, 'a locked apt is retried');
   assert.ok(
     calls.includes('apt-get install -y -q --no-install-recommends -oDpkg::Options::=--force-confold jq'),
   );
@@ -171,7 +171,7 @@ test('a bake installs what the recipe says, cleans the machine and powers it off
   assert.deepEqual(metadata.withoutToken, []);
 });
 
-test('a bake that fails says why, leaves its log and powers off', async () => {
+test('a failed bake reports the cause, uploads its log and powers off', async () => {
   const root = makeRoot();
   const calls = await runUserData(
     bake('bake-2', await pack('seq 9; echo about to fail; echo \'E: no package "x"\'; exit 7')),
@@ -186,14 +186,18 @@ test('a bake that fails says why, leaves its log and powers off', async () => {
   assert.equal(calls.at(-1), 'systemctl poweroff');
 });
 
-test('a builder installs by the proxy of its recipe, and leaves none in the image', async () => {
+test("a builder installs through the recipe's proxy, and leaves no proxy settings in the image", async () => {
   const [root, url] = [makeRoot(), 'http://proxy.invalid:3128'];
   const packed = await pack(
     'echo "by $https_proxy $HTTPS_PROXY but for $no_proxy"',
     `proxy: { url: "${url}", except: [mirror.example.com] }`,
   );
   const calls = await runUserData(bake('bake-proxy', packed), root);
-  assert.equal((await bakeResult('bake-proxy')).ok, true, 'store and metadata are reached without it');
+  assert.equal(
+    (await bakeResult('bake-proxy')).ok,
+    true,
+    'the store and the metadata service bypass the proxy',
+  );
   assert.ok(calls.some((call) => call.startsWith('apt-get install ') && call.endsWith(` jq by ${url}`)));
   const log = await store.get(bakeLogKey('bake-proxy', INSTANCE));
   assert.ok(
@@ -223,7 +227,7 @@ function packFiles(
 
 const modeOf = (...path: string[]): string => (statSync(join(...path)).mode & 0o7777).toString(8);
 
-test('files arrive byte for byte, whatever they are called', async () => {
+test('files are installed byte for byte, regardless of their names', async () => {
   const names = [
     'n'.repeat(249),
     'n'.repeat(255),
@@ -276,7 +280,7 @@ test('empty folders are created, and modes are as written', async () => {
   );
 });
 
-test("the recipe's files and units replace those of packages, and links", async () => {
+test("the recipe's files and units replace files from packages, and symlinks", async () => {
   const root = makeRoot();
   writeFileSync(
     join(root, 'calls.package'),
@@ -297,11 +301,11 @@ test('a file does not replace a folder of the machine, or a link to one', async 
   assert.match((await bakeResult('bake-folder')).error ?? '', /\/bin": the machine has a folder there/);
 });
 
-/** More than fits into user data. */
+/** More test commands than would fit in user data. */
 const MANY = Array.from({ length: 140 }, (_, at) => `{run: "true ${at} ${'x'.repeat(120)}"}`).join(', ');
 const TESTS = `test:\n  units: [web.service]\n  commands: [{run: "sh $ZONEWRIGHT_BAKE_ROOT/opt/web/run", expect: web 1.0}, ${MANY}]\n`;
 
-/** What booting makes of an image: a fresh machine-id, and cloud-init's state of this instance. */
+/** Simulates the first boot of an image: a new machine-id, and cloud-init state for this instance. */
 function bootFrom(root: string): void {
   writeFileSync(join(root, 'etc/machine-id'), `${'f'.repeat(32)}\n`);
   mkdirSync(join(root, 'var/lib/cloud/instances', INSTANCE), { recursive: true });
@@ -319,7 +323,7 @@ async function bootTest(id: string, packed: PackedRecipe, root: string) {
   return bootTestResultSchema.parse(JSON.parse(await store.get(bootTestResultKey(id, INSTANCE))));
 }
 
-test('a boot test passes on an image as it was baked, and names each thing that is wrong with another', async () => {
+test('a boot test passes on an intact image, and reports each defect of a modified one', async () => {
   const root = makeRoot();
   const packed = await pack('true', TESTS);
   await runUserData(bake('bake-3', packed), root);

@@ -1,4 +1,4 @@
-/** The official container runtime of an image, from a server of the test in place of its publishers'. */
+/** The script that installs the official container runtime, with a local server in place of the download sites. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -12,10 +12,10 @@ import { after, before, test } from 'node:test';
 
 const FILES = join(import.meta.dirname, '../../examples/images/zone/files');
 const home = mkdtempSync(join(tmpdir(), 'zonewright-runtime-'));
-const asked: string[] = [];
+const requested: string[] = [];
 const releases = new Map<string, Buffer>();
 const server = createServer(({ url = '' }, response) => {
-  asked.push(url);
+  requested.push(url);
   response.end(releases.get(url));
 });
 
@@ -32,11 +32,11 @@ after(() => {
   rmSync(home, { recursive: true });
 });
 
-const PLACES = { '/containerd.tar.gz': '/usr', '/runc': '/usr/sbin/runc' };
+const DESTINATIONS = { '/containerd.tar.gz': '/usr', '/runc': '/usr/sbin/runc' };
 const PROGRAMS = ['usr/bin/containerd', 'usr/sbin/runc'];
 let count = 0;
 
-/** What programs of a machine's root are once the script has run there, and how it ended. */
+/** Runs the script on a new root folder, and returns its exit code and the contents of the installed programs. */
 async function installed({ sha256, profile }: { sha256?: string; profile?: string } = {}) {
   const root = join(home, `root${(count += 1)}`);
   const put = (path: string, text: string): void => {
@@ -46,7 +46,7 @@ async function installed({ sha256, profile }: { sha256?: string; profile?: strin
   for (const path of PROGRAMS) put(path, "Debian's");
   if (profile !== undefined) put('etc/zonewright/profile.d/container-runtime', profile);
   const { port } = server.address() as AddressInfo;
-  const lines = Object.entries(PLACES).flatMap(([path, to]) => {
+  const lines = Object.entries(DESTINATIONS).flatMap(([path, to]) => {
     const digest = sha256 ?? createHash('sha256').update(releases.get(path)!).digest('hex');
     return ['amd64', 'arm64'].map(
       (architecture) =>
@@ -55,30 +55,30 @@ async function installed({ sha256, profile }: { sha256?: string; profile?: strin
   });
   const list = join(root, 'list.txt');
   writeFileSync(list, `# a comment\n${lines.join('\n')}\n`);
-  asked.length = 0;
+  requested.length = 0;
   const env = { PATH: `${join(home, 'bin')}:${process.env['PATH']}` };
   const child = spawn('sh', [join(FILES, 'container-runtime'), list, root], { env, stdio: 'ignore' });
   const [code] = (await once(child, 'exit')) as [number];
   return { code, programs: PROGRAMS.map((path) => readFileSync(join(root, path), 'utf8')) };
 }
 
-test('takes the place of Debian’s, for the architecture of the machine', async () => {
+test("the official runtime for the machine's architecture replaces Debian's", async () => {
   assert.deepEqual(await installed(), { code: 0, programs: ['official', 'official'] });
-  assert.deepEqual(asked, Object.keys(PLACES));
+  assert.deepEqual(requested, Object.keys(DESTINATIONS));
 });
 
-test('is refused where it is not what was published, and ends the bake', async () => {
+test('a download with the wrong checksum is not installed and fails the bake', async () => {
   const { code, programs } = await installed({ sha256: '0'.repeat(64) });
   assert.notEqual(code, 0);
   assert.deepEqual(programs, ["Debian's", "Debian's"]);
 });
 
-test('is not asked for where nothing outside can be reached', async () => {
+test("nothing is downloaded if the image's profile selects Debian's runtime", async () => {
   assert.deepEqual(await installed({ profile: 'debian\n' }), { code: 0, programs: ["Debian's", "Debian's"] });
-  assert.deepEqual(asked, []);
+  assert.deepEqual(requested, []);
 });
 
-test('is containerd 2 with runc and the plugins of the network, pinned for both architectures', () => {
+test('containerd 2, runc and the CNI plugins are pinned for both architectures', () => {
   const lines = readFileSync(join(FILES, 'container-runtime.txt'), 'utf8').trim().split('\n').slice(1);
   const of = (architecture: string) =>
     lines

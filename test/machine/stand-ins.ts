@@ -1,4 +1,4 @@
-/** What a machine finds around it, on loopback unless told otherwise: a real S3 server, and answers of metadata and STS. */
+/** The AWS services that a machine uses, on loopback by default: a real S3 server, and fake metadata and STS. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -14,7 +14,7 @@ import '../aws-environment.ts';
 
 const LOOPBACK = '127.0.0.1';
 export const BUCKET = 'prod-zones';
-/** versitygw's own. */
+/** versitygw's default region. */
 export const REGION = 'us-east-1';
 export const CREDENTIALS = { accessKeyId: 'AKIAEXAMPLEEXAMPLE00', secretAccessKey: 'for-this-test-only' };
 
@@ -25,7 +25,7 @@ export interface TestStore extends AsyncDisposable {
   get(key: string): Promise<string>;
 }
 
-/** versitygw on a folder of its own, with one bucket. */
+/** Starts versitygw on a temporary folder, with one bucket. */
 export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-s3-'));
   const port = await freePort();
@@ -36,7 +36,7 @@ export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
     stdio: 'ignore',
   });
   const ended = once(server, 'exit');
-  await untilItListens(host, port);
+  await waitForPort(host, port);
   const endpoint = `http://${host}:${port}`;
   const client = new S3Client({ region: REGION, endpoint, forcePathStyle: true, credentials: CREDENTIALS });
   await client.send(new CreateBucketCommand({ Bucket: BUCKET }));
@@ -61,7 +61,7 @@ export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
 
 export interface StandIn extends AsyncDisposable {
   readonly url: string;
-  /** Paths asked without a session token: IMDSv1 would have answered them. */
+  /** The paths that were requested without a session token, which only IMDSv1 allows. */
   readonly withoutToken: readonly string[];
 }
 
@@ -79,15 +79,15 @@ const METADATA: Readonly<Record<string, string>> = {
     Type: 'AWS-HMAC',
     AccessKeyId: CREDENTIALS.accessKeyId,
     SecretAccessKey: CREDENTIALS.secretAccessKey,
-    // versitygw knows no sessions; the sandbox's front does.
+    // versitygw does not support session tokens; the sandbox's AWS API proxy does.
     Token: '',
     Expiration: '2100-01-01T00:00:00Z',
   }),
 };
 
 /**
- * Metadata as EC2 gives it with `HttpTokens=required`. It ends connections that are used once more, as one may that was
- * kept for too long; not those of the SDK, which asks for its credentials again.
+ * The EC2 metadata service with `HttpTokens=required`. It drops reused connections, as EC2 may drop idle ones, except
+ * for the SDK's credential requests.
  */
 export async function openMetadata(): Promise<StandIn> {
   const withoutToken: string[] = [];
@@ -108,7 +108,7 @@ export async function openMetadata(): Promise<StandIn> {
   return { ...(await listen(server)), withoutToken };
 }
 
-/** STS that knows the caller, as it knows an instance. */
+/** An STS whose `GetCallerIdentity` returns this user id. */
 export async function openSts(userId: string, host = LOOPBACK): Promise<StandIn> {
   const server = createServer((_request, response) => {
     response.setHeader('content-type', 'text/xml');
@@ -141,7 +141,7 @@ async function freePort(): Promise<number> {
   return Number(new URL(url).port);
 }
 
-async function untilItListens(host: string, port: number): Promise<void> {
+async function waitForPort(host: string, port: number): Promise<void> {
   for (let left = 100; ; left--) {
     const socket = connect(port, host);
     const outcome = await new Promise<boolean>((resolve) => {

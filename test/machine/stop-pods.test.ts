@@ -1,4 +1,4 @@
-/** The end of pods when a machine goes down, on a machine so busy that each call of containerd takes seconds. */
+/** The script that stops pods at shutdown, on a machine so busy that each containerd call takes seconds. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ const ZONE = join(import.meta.dirname, '../../examples/images/zone');
 const home = mkdtempSync(join(tmpdir(), 'zonewright-stop-'));
 after(() => rmSync(home, { recursive: true }));
 
-/** Each line of the file is a second that has passed. `ctr` has two containers and the pause of their pod. */
+/** Each line in `$CLOCK` is one elapsed second. `ctr` lists two containers and their pod's pause container. */
 const FAKES: Readonly<Record<string, string>> = {
   date: 'wc -l < "$CLOCK"',
   sleep: 'echo >> "$CLOCK"',
@@ -38,7 +38,7 @@ function stop(easy: string): { readonly signals: readonly string[]; readonly sec
   };
 }
 
-test('pods are asked first, who stays is killed, and systemd never has to', () => {
+test("containers get SIGTERM, the remaining ones SIGKILL, all within systemd's stop timeout", () => {
   const { signals, seconds } = stop('');
   assert.deepEqual(signals, ['SIGKILL pause', 'SIGKILL stubborn', 'SIGTERM polite', 'SIGTERM stubborn']);
   const unit = readFileSync(join(ZONE, 'units/zonewright-pods.service'), 'utf8');
@@ -46,6 +46,6 @@ test('pods are asked first, who stays is killed, and systemd never has to', () =
   assert.ok(seconds < limit, `${seconds} s of ${limit}`);
 });
 
-test('where all have ended, nobody waits', () => {
+test('the script does not wait once all containers have exited', () => {
   assert.ok(stop('yes').seconds < stop('').seconds);
 });

@@ -1,4 +1,4 @@
-/** The signatures of the machines' own S3 client are those of the SDK, session token included. */
+/** The machines' Python S3 client signs requests exactly as the AWS SDK does, including the session token. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,8 +15,10 @@ const SESSION = {
   sessionToken: 'session/token+==',
 };
 
-/** Runs Python with a server that is metadata service and store at once; returns what the store was asked. */
-async function ask(program: string): Promise<{ request: IncomingMessage; body: string; host: string }> {
+/** Runs a Python program against a server that fakes both the metadata service and S3, and returns the S3 request. */
+async function captureRequest(
+  program: string,
+): Promise<{ request: IncomingMessage; body: string; host: string }> {
   let seen: { request: IncomingMessage; body: string; host: string } | undefined;
   const server = createServer((request, response) => void answer(request).then((text) => response.end(text)));
   const answer = async (request: IncomingMessage): Promise<string> => {
@@ -80,7 +82,7 @@ const cases = [
 
 for (const [method, call, path, body] of cases) {
   test(`${method} ${path} is signed as the SDK signs it`, async () => {
-    const { request, host, body: sent } = await ask(`s = Store("bucket", "eu-west-1")\n${call}`);
+    const { request, host, body: sent } = await captureRequest(`s = Store("bucket", "eu-west-1")\n${call}`);
     assert.deepEqual([request.method, request.url, sent], [method, path, body]);
     assert.equal(request.headers['x-amz-security-token'], SESSION.sessionToken);
     const date = String(request.headers['x-amz-date']);

@@ -29,7 +29,7 @@ const read = (userData: string): CloudConfig => {
   return parse(userData) as CloudConfig;
 };
 
-test('user data of a builder is the same bytes every time, and leaves nothing on its disk', () => {
+test("a builder's user data is deterministic and writes only to /run", () => {
   assert.equal(bakeUserData(builder), bakeUserData({ ...builder }));
   const { write_files: files, runcmd } = read(bakeUserData(builder));
   assert.ok(files.every(({ path }) => path.startsWith('/run/')));
@@ -51,12 +51,12 @@ test('the programs in user data are Python that compiles', () => {
   }
 });
 
-test('compactPython() drops comments and docstrings, keeps what they look like in text, indents by one', () => {
+test('compactPython() drops comments and docstrings, keeps string contents, and indents by one space', () => {
   const text = '# comment\ndef f():\n    """Says."""\n    if True:\n        return "# no comment"\n';
   assert.equal(compactPython(text), 'def f():\n if True:\n  return "# no comment"\n');
 });
 
-test('what is more than EC2 takes is refused', () => {
+test("user data above EC2's size limit is refused", () => {
   const files = [{ path: '/run/x', content: 'x'.repeat(16_384), permissions: '0644' }];
   assert.throws(
     () => renderCloudConfig('it', { files, commands: [] }),
@@ -64,7 +64,7 @@ test('what is more than EC2 takes is refused', () => {
   );
 });
 
-test('user data of a node is its configuration and nothing else', () => {
+test("a node's user data contains only its configuration", () => {
   const { preserve_hostname, write_files: files, runcmd } = read(nodeUserData(machineConfig('worker')));
   assert.equal(preserve_hostname, true);
   assert.equal(runcmd, undefined);
@@ -77,7 +77,7 @@ test('user data of a node is its configuration and nothing else', () => {
   assert.equal(config.storePrefix, '');
 });
 
-test('a wrong configuration is refused before any machine has it', () => {
+test('an invalid machine configuration is refused when its user data is rendered', () => {
   const config = machineConfig('worker');
   const wrong = [
     [{ ...config, role: 'master' }, /role: "master"/],

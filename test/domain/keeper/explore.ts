@@ -1,55 +1,60 @@
-/** Goes through the courses that a model can take. */
+/** Explores the state space of the lock model, exhaustively or at random. */
 import type { Step, World } from './model.ts';
 
 export interface Explored {
   readonly states: number;
-  /** Steps of the longest course that was looked at. */
+  /** The length of the longest path that was explored. */
   readonly depth: number;
-  /** True when no course leads to any other state, however long. */
+  /** True if every reachable state was visited. */
   readonly isAll: boolean;
-  /** Steps that lead to what must not be, and what that is. */
+  /** The steps that lead to a violation, followed by its description. */
   readonly wrong?: readonly string[];
 }
 
-interface Course {
+interface Path {
   readonly world: World;
   readonly what: string;
-  readonly before: Course | undefined;
+  readonly before: Path | undefined;
 }
 
 type Steps = (world: World) => Iterable<Step>;
-type Fault = (world: World) => string | undefined;
+type ViolationCheck = (world: World) => string | undefined;
 
-/** Every state that can be reached in so many steps, each once, the shortest courses first. */
-export function exploreAll(begin: World, steps: Steps, isWrong: Fault, depth: number): Explored {
+/** Visits every state within `depth` steps once, breadth first. */
+export function exploreAll(
+  begin: World,
+  steps: Steps,
+  findViolation: ViolationCheck,
+  depth: number,
+): Explored {
   const seen = new Set([keyOf(begin)]);
-  let front: Course[] = [{ world: begin, what: '', before: undefined }];
+  let frontier: Path[] = [{ world: begin, what: '', before: undefined }];
   let level = 0;
-  while (level < depth && front.length > 0) {
+  while (level < depth && frontier.length > 0) {
     level += 1;
-    const next: Course[] = [];
-    for (const before of front) {
+    const next: Path[] = [];
+    for (const before of frontier) {
       for (const [what, world] of steps(before.world)) {
         const key = keyOf(world);
         if (seen.has(key)) continue;
         seen.add(key);
-        const course = { world, what, before };
-        const wrong = isWrong(world);
+        const path = { world, what, before };
+        const wrong = findViolation(world);
         if (wrong !== undefined)
-          return { states: seen.size, depth: level, isAll: false, wrong: traceOf(course, wrong) };
-        next.push(course);
+          return { states: seen.size, depth: level, isAll: false, wrong: traceOf(path, wrong) };
+        next.push(path);
       }
     }
-    front = next;
+    frontier = next;
   }
-  return { states: seen.size, depth: level, isAll: front.length === 0 };
+  return { states: seen.size, depth: level, isAll: frontier.length === 0 };
 }
 
-/** Long courses, drawn. @param draw a number from 0 up to, not including, 1 */
+/** Follows long random paths. `draw` returns a number in [0, 1). */
 export function exploreSome(
   begin: World,
   steps: Steps,
-  isWrong: Fault,
+  findViolation: ViolationCheck,
   {
     courses,
     length,
@@ -58,28 +63,28 @@ export function exploreSome(
 ): Explored {
   let states = 0;
   for (let n = 0; n < courses; n++) {
-    let course: Course = { world: begin, what: '', before: undefined };
+    let path: Path = { world: begin, what: '', before: undefined };
     for (let level = 1; level <= length; level++) {
-      const possible = [...steps(course.world)];
+      const possible = [...steps(path.world)];
       const drawn = possible[Math.floor(draw() * possible.length)];
       if (drawn === undefined) break;
       const [what, world] = drawn;
-      course = { world, what, before: course };
+      path = { world, what, before: path };
       states += 1;
-      const wrong = isWrong(world);
-      if (wrong !== undefined) return { states, depth: level, isAll: false, wrong: traceOf(course, wrong) };
+      const wrong = findViolation(world);
+      if (wrong !== undefined) return { states, depth: level, isAll: false, wrong: traceOf(path, wrong) };
     }
   }
   return { states, depth: length, isAll: false };
 }
 
-function traceOf(end: Course, wrong: string): string[] {
+function traceOf(end: Path, wrong: string): string[] {
   const steps = [];
-  for (let at: Course | undefined = end; at?.before !== undefined; at = at.before) steps.unshift(at.what);
+  for (let at: Path | undefined = end; at?.before !== undefined; at = at.before) steps.unshift(at.what);
   return [...steps.map((what, n) => `${String(n + 1).padStart(3)}. ${what}`), `     ${wrong}`];
 }
 
-/** Worlds that differ in nothing but the order of what has none are one. */
+/** A key that is equal for states that differ only in the order of their attempts and grants. */
 function keyOf({ attempts, grants, ...world }: World): string {
   const sorted = (all: readonly object[]) => [...new Set(all.map((one) => JSON.stringify(one)))].toSorted();
   return JSON.stringify([world, sorted(attempts), sorted(grants)]);

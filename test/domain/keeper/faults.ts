@@ -1,15 +1,15 @@
-/** What may go wrong in the model, a few times in each course. Processes that stand still need no step of their own. */
+/** The faults of the lock model. A paused process needs no step: any other step can run in the meantime. */
 import { attemptOf, nameOf, replaced, type Attempt, type Operation, type Step, type World } from './model.ts';
 
 export function* faultSteps(world: World): Generator<Step> {
   if (world.faults === 0) return;
-  const worse = { ...world, faults: world.faults - 1 };
-  for (const by of world.operations.keys()) yield* operationFaults(worse, by);
+  const afterFault = { ...world, faults: world.faults - 1 };
+  for (const by of world.operations.keys()) yield* operationFaults(afterFault, by);
   for (const [k, { letGo }] of world.keepers.entries())
     if (letGo !== undefined)
       yield [
-        `keeper ${k + 1} is terminated; another begins`,
-        { ...worse, keepers: replaced(world.keepers, k, {}) },
+        `lock manager ${k + 1} is terminated and restarted`,
+        { ...afterFault, keepers: replaced(world.keepers, k, {}) },
       ];
 }
 
@@ -27,23 +27,23 @@ function* operationFaults(world: World, by: number): Generator<Step> {
   if (fence === undefined) return;
   const again = [...abandoned, attemptOf(by, fence)];
   yield [
-    `${nameOf(by)} is reset to where it had its lease`,
+    `${nameOf(by)} is reset to after it got its lease`,
     withOperation({ fence, state: 'works', unsure: true }, again),
   ];
   yield [
-    `${nameOf(by)} is reset to before it asked`,
+    `${nameOf(by)} is reset to before it requested the lock`,
     withOperation({ state: 'asks', unsure: true }, abandoned),
   ];
   if (state === 'works')
     yield [
-      `${nameOf(by)} gives an activity up and tries again`,
+      `${nameOf(by)} abandons an activity and retries it`,
       withOperation({ ...operation, unsure: true }, again),
     ];
 }
 
 /**
- * A database is brought back as it was. Whoever does that stops the workers first, and starts them afterwards: what
- * they were about to do is gone, and what they had sent has had its time.
+ * Backs up or restores a database. The operator stops the Temporal workers for a restore, so their pending work is
+ * lost and their in-flight requests have finished.
  */
 export function* restoreSteps(world: World): Generator<Step> {
   const { copy, restored, faults, store, operations } = world;

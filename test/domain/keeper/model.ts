@@ -1,6 +1,6 @@
 /**
- * A zone, three operations and two keepers as a machine of small steps. What is decided is decided by the functions of
- * `domain/keeper`; the rest is the world around them. Everybody may stand still between any two steps, however long.
+ * A state machine of one zone, three operations and two lock managers. Decisions use the real functions of
+ * `domain/lock`; the rest models their environment. Any process can pause indefinitely between any two steps.
  */
 import type { Fence } from '../../../domain/lock/fence.ts';
 import {
@@ -17,29 +17,29 @@ import {
 import { scopesConflict, type Scope } from '../../../domain/lock/scope.ts';
 
 export interface Operation {
-  /** `asks` stands in line; `works` believes that it has a lease; the others have closed. */
+  /** `asks`: queued for the lock. `works`: assumes that it holds a lease. In the other states it has closed. */
   readonly state: 'asks' | 'works' | 'ended' | 'terminated';
   readonly fence?: Fence;
-  /** It was reset or gave an attempt up: that it ended by itself proves nothing. */
+  /** True if it was reset or abandoned an attempt, so its completion does not prove that its activities ended. */
   readonly unsure: boolean;
 }
 
-/** An activity of an operation, at work in some process whether anybody waits for it or not. */
+/** An activity attempt. It keeps running even if its operation no longer waits for it. */
 export interface Attempt {
   readonly by: number;
   readonly fence: Fence;
-  /** What it has: a look at the fence that still counts, or a request under way that rests on one. */
+  /** `leave`: it passed a fence check that is still valid. `request`: it has a request in flight after such a check. */
   readonly has: 'nothing' | 'leave' | 'request';
-  /** True when its operation goes on, or has closed, without it. */
+  /** True if its operation has continued or closed without it. */
   readonly lost: boolean;
-  /** Keepers that wait since that look, as bits. */
+  /** A bit mask of the lock managers that started waiting after that fence check. */
   readonly waitedFor: number;
 }
 
-interface Keeper {
-  /** What it is about to write over what it has seen. */
+interface LockManager {
+  /** Its pending compare-and-swap. */
   readonly writes?: { readonly seen: LockState; readonly then: LockState };
-  /** Since when the zone is let go, as it has seen, and whether requests from before have had their time. */
+  /** When the lock was released, as last read, and whether the wait for earlier requests is over. */
   readonly letGo?: { readonly since: string; readonly isQuiet: boolean };
 }
 
@@ -47,26 +47,26 @@ export interface World {
   readonly store: LockState;
   readonly operations: readonly Operation[];
   readonly attempts: readonly Attempt[];
-  readonly keepers: readonly Keeper[];
-  /** Who is told of a lease, and has not heard it yet. */
+  readonly keepers: readonly LockManager[];
+  /** Lease grants that were sent but not yet received. */
   readonly grants: readonly { readonly to: number; readonly fence: Fence }[];
-  /** How much more may go wrong. */
+  /** The number of faults that can still occur. */
   readonly faults: number;
-  /** A copy of a database, and how often it was brought back. */
+  /** A database backup; `restored` counts how often it was restored. */
   readonly copy?: Pick<World, 'store' | 'operations'> & { readonly which: 'temporal' | 'store' };
   readonly restored: number;
 }
 
-/** What is decided by rule. Tests break one of them, and see that it is missed. */
+/** The rules of the lock. Tests break one at a time and check that the model finds a violation. */
 export interface Rules {
   readonly next: (
-    holding: LockState,
+    lock: LockState,
     requests: readonly AdmissionRequest[],
-    findings: LockObservations,
+    observations: LockObservations,
   ) => LockState;
-  readonly isOpen: (holding: LockState, fence: Fence) => boolean;
+  readonly isOpen: (lock: LockState, fence: Fence) => boolean;
   readonly lifeOf: (operation: Operation) => Liveness;
-  /** Whether a keeper waits until requests of who was lost have had their time. */
+  /** True if a lock manager waits for the in-flight requests of a lost operation. */
   readonly waits: boolean;
 }
 
@@ -75,7 +75,11 @@ export type Step = readonly [what: string, then: World];
 const NAMES = ['A', 'B', 'C'];
 export const nameOf = (operation: number): string => NAMES[operation] ?? '';
 
-/** They ask in this order; C may be a child of A. @param scopes of A, B and C; the whole zone without one */
+/**
+ * The lock requests of A, B and C, in this order. C may be a child of A.
+ *
+ * @param scopes the scopes of A, B and C; default: the whole zone
+ */
 export const requestsOf = (isFamily: boolean, scopes: readonly Scope[] = []): AdmissionRequest[] =>
   NAMES.map((name, n) => ({
     operation: name,
@@ -102,7 +106,7 @@ export const beginning = (faults: number): World => ({
 const leaseOf = ({ fence: { operation, number, turn } }: Attempt): string =>
   turn ? `${turn.operation} (${number}, turn ${turn.number})` : `${operation} (${number})`;
 
-/** Of two leases on the same thing under way at once, what they are; nothing as long as all is well. */
+/** Describes two conflicting leases that both have a request in flight; `undefined` if there are none. */
 export const twoAtWork =
   (requests: readonly AdmissionRequest[]) =>
   ({ attempts }: World): string | undefined => {
@@ -111,7 +115,7 @@ export const twoAtWork =
       for (const other of acting) {
         const [mine, theirs] = [requests[one.by] ?? {}, requests[other.by] ?? {}];
         if (leaseOf(one) !== leaseOf(other) && scopesConflict(mine, theirs))
-          return `${leaseOf(one)} and ${leaseOf(other)} act at the same time`;
+          return `${leaseOf(one)} and ${leaseOf(other)} mutate at the same time`;
       }
     return undefined;
   };
@@ -127,32 +131,32 @@ export const attemptOf = (by: number, fence: Fence): Attempt => ({
   waitedFor: 0,
 });
 
-/** What operations and their activities may do next. */
+/** The possible next steps of operations and their activities. */
 export function* operationSteps(world: World, { isOpen }: Rules): Generator<Step> {
   const { grants, operations, attempts, store } = world;
   for (const grant of grants) {
     const { to, fence } = grant;
     const rest = { ...world, grants: grants.filter((one) => one !== grant) };
-    if (operations[to]?.state !== 'asks') yield [`${nameOf(to)} hears of a lease and needs none`, rest];
+    if (operations[to]?.state !== 'asks') yield [`${nameOf(to)} ignores a lease grant`, rest];
     else {
       const works: Operation = { ...operations[to], state: 'works', fence };
       const then = {
         operations: replaced(operations, to, works),
         attempts: [...attempts, attemptOf(to, fence)],
       };
-      yield [`${nameOf(to)} hears that it may work (${fence.number})`, { ...rest, ...then }];
+      yield [`${nameOf(to)} receives lease ${fence.number}`, { ...rest, ...then }];
     }
   }
   for (const [n, one] of attempts.entries()) {
-    const who = `${one.lost ? 'an abandoned activity of ' : ''}${nameOf(one.by)}`;
+    const actor = `${one.lost ? 'an abandoned activity of ' : ''}${nameOf(one.by)}`;
     const becomes = (has: Attempt['has'], waitedFor: number) => ({
       ...world,
       attempts: replaced(attempts, n, { ...one, has, waitedFor }),
     });
-    if (one.has === 'leave') yield [`${who} sends a request`, becomes('request', one.waitedFor)];
-    else if (one.has === 'request') yield [`the request of ${who} takes effect`, becomes('nothing', 0)];
-    else if (isOpen(store, one.fence)) yield [`${who} looks at the fence and may act`, becomes('leave', 0)];
-    else yield [`${who} is refused`, { ...world, attempts: attempts.filter((other) => other !== one) }];
+    if (one.has === 'leave') yield [`${actor} sends a request`, becomes('request', one.waitedFor)];
+    else if (one.has === 'request') yield [`the request of ${actor} takes effect`, becomes('nothing', 0)];
+    else if (isOpen(store, one.fence)) yield [`${actor} passes the fence check`, becomes('leave', 0)];
+    else yield [`${actor} is refused`, { ...world, attempts: attempts.filter((other) => other !== one) }];
   }
   for (const [by, one] of operations.entries()) {
     const mine = attempts.filter((attempt) => attempt.by === by && !attempt.lost);
@@ -168,48 +172,46 @@ export function* operationSteps(world: World, { isOpen }: Rules): Generator<Step
   }
 }
 
-/** What keepers may do next. */
+/** The possible next steps of the lock managers. */
 export function* keeperSteps(
   world: World,
   requests: readonly AdmissionRequest[],
   rules: Rules,
 ): Generator<Step> {
-  for (const [k, keeper] of world.keepers.entries()) {
-    const who = `keeper ${k + 1}`;
-    const withKeeper = (then: Keeper, more: Partial<World> = {}): World => ({
+  for (const [k, manager] of world.keepers.entries()) {
+    const actor = `lock manager ${k + 1}`;
+    const withManager = (then: LockManager, more: Partial<World> = {}): World => ({
       ...world,
       ...more,
       keepers: replaced(world.keepers, k, then),
     });
-    const { writes, letGo } = keeper;
+    const { writes, letGo } = manager;
     if (writes !== undefined) {
-      const { writes: _done, ...rest } = keeper;
+      const { writes: _done, ...rest } = manager;
       const isSeen = JSON.stringify(world.store) === JSON.stringify(writes.seen);
-      if (isSeen) yield [`${who} writes: ${stateOf(writes.then)}`, withKeeper(rest, { store: writes.then })];
-      else yield [`${who} writes in vain`, withKeeper(rest)];
+      if (isSeen)
+        yield [`${actor} writes: ${stateOf(writes.then)}`, withManager(rest, { store: writes.then })];
+      else yield [`${actor} loses a write conflict`, withManager(rest)];
       continue;
     }
-    yield lookOf(world, requests, rules, k, withKeeper);
+    yield decisionStep(world, requests, rules, k, withManager);
     if (letGo?.isQuiet === false) {
       const attempts = world.attempts.map((one) =>
         (one.waitedFor & (1 << k)) === 0 ? one : { ...one, has: 'nothing' as const, waitedFor: 0 },
       );
       const quiet = { ...letGo, isQuiet: true };
-      yield [
-        `${who} has waited; what was sent before has had its time`,
-        withKeeper({ letGo: quiet }, { attempts }),
-      ];
+      yield [`${actor} finishes waiting for in-flight requests`, withManager({ letGo: quiet }, { attempts })];
     }
   }
 }
 
-/** One look at the store and at who is at work, and what follows from it. */
-function lookOf(
+/** A lock manager reads the store and the state of the operations, and decides what to do. */
+function decisionStep(
   world: World,
   all: readonly AdmissionRequest[],
   { next, lifeOf, waits }: Rules,
   k: number,
-  withKeeper: (then: Keeper, more?: Partial<World>) => World,
+  withManager: (then: LockManager, more?: Partial<World>) => World,
 ): Step {
   const { store, operations, restored } = world;
   const { letGo } = world.keepers[k] ?? {};
@@ -220,38 +222,38 @@ function lookOf(
   const at = `${restored}.${store.number}.${store.turns}`;
   const quiet = isQuiet ? (letGo?.since ?? over) : undefined;
   const then = next(store, requests, { lives, at, quiet });
-  const who = `keeper ${k + 1}`;
+  const actor = `lock manager ${k + 1}`;
   if (then !== store) {
     const seen = { ...(letGo ? { letGo } : {}), writes: { seen: store, then } };
-    return [`${who} looks, and decides: ${stateOf(then)}`, withKeeper(seen)];
+    return [`${actor} reads the lock and decides: ${stateOf(then)}`, withManager(seen)];
   }
-  const told = requests
+  const granted = requests
     .filter((request) => isHolder(store, request))
     .map((request) => {
       const holder = store.holders.find(({ operation }) => operation === request.operation);
       return { to: all.indexOf(request), fence: fenceOf(store, holder?.turn) };
     });
-  const isNews = (one: World['grants'][number]) => !world.grants.some(({ to }) => to === one.to);
-  const grants = [...world.grants, ...told.filter(isNews)];
-  const tells = `${who} tells ${told.map(({ to }) => nameOf(to)).join(', ') || 'nobody'}`;
-  if (over === undefined || store.holders.length === 0) return [tells, withKeeper({}, { grants })];
-  if (letGo?.since === over) return [`${tells}, and still waits`, { ...world, grants }];
+  const isNew = (one: World['grants'][number]) => !world.grants.some(({ to }) => to === one.to);
+  const grants = [...world.grants, ...granted.filter(isNew)];
+  const description = `${actor} grants a lease to ${granted.map(({ to }) => nameOf(to)).join(', ') || 'no operation'}`;
+  if (over === undefined || store.holders.length === 0) return [description, withManager({}, { grants })];
+  if (letGo?.since === over) return [`${description}, and still waits`, { ...world, grants }];
   const attempts = world.attempts.map((one) =>
     one.has === 'nothing' ? one : { ...one, waitedFor: one.waitedFor | (1 << k) },
   );
   return [
-    `${tells}, and begins to wait until what was sent has had its time`,
-    withKeeper({ letGo: { since: over, isQuiet: false } }, { attempts, grants }),
+    `${description}, and starts waiting for in-flight requests`,
+    withManager({ letGo: { since: over, isQuiet: false } }, { attempts, grants }),
   ];
 }
 
-const stateOf = (holding: LockState): string => {
-  const holders = holding.holders
+const stateOf = (lock: LockState): string => {
+  const holders = lock.holders
     .map(
       ({ operation, turn, over }) =>
         `${operation}${turn ? ` (turn ${turn.number}${over ? ', over' : ''})` : ''}`,
     )
     .join(', ');
-  if (isHeld(holding)) return `held by ${holders} (${holding.number})`;
-  return holders === '' ? `free (${holding.number})` : `let go by ${holders} (${holding.number})`;
+  if (isHeld(lock)) return `held by ${holders} (${lock.number})`;
+  return holders === '' ? `free (${lock.number})` : `released by ${holders} (${lock.number})`;
 };
