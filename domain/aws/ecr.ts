@@ -5,11 +5,11 @@ export interface EcrRegistry {
   readonly region: string;
   /** The partition's DNS suffix, such as `amazonaws.com`. */
   readonly suffix: string;
-  /** The rest of the name after the host and its slash. */
+  /** The part of the image name after the registry host and its slash. */
   readonly repository: string;
 }
 
-/** @param image an image name or a prefix of one: `111122223333.dkr.ecr.eu-central-1.amazonaws.com/team/` */
+/** Parses an ECR image name or a prefix of one. Returns `undefined` if the registry is not ECR. */
 export function ecrRegistry(image: string): EcrRegistry | undefined {
   const [, host, accountId, region, suffix, repository] =
     /^((\d{12})\.dkr\.ecr\.([a-z0-9-]+)\.(amazonaws\.(?:com|com\.cn|eu)))\/(.*)$/.exec(image) ?? [];

@@ -1,7 +1,7 @@
 import { partitionOf } from './partitions.ts';
 
 /**
- * The KMS actions that EC2 performs on behalf of the caller.
+ * The KMS actions that EC2 performs on behalf of the caller to use an encrypted EBS volume.
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
  */
 export const VOLUME_KEY_ACTIONS: readonly string[] = [

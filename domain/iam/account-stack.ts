@@ -9,7 +9,7 @@ import { POLICY_HOSTS, WORKER_ROLES } from '../aws/worker-roles.ts';
 import { SEALING_KEY } from '../store/keys.ts';
 import { managedPolicies, type PolicyTarget } from './worker-policies.ts';
 
-/** The stack's name. An account has only one stack, because IAM names are global across regions. */
+/** The CloudFormation stack's name. An account has only one such stack, because IAM names are global across regions. */
 export const STACK_NAME = 'zonewright';
 
 /** Resources that are retained when the stack is deleted, and that may exist before it is created. */
@@ -39,7 +39,7 @@ export interface StackTemplate {
   readonly Outputs: Readonly<Record<string, { readonly Value: unknown }>>;
 }
 
-/** The stack parameter that lists the ARNs that may assume the worker roles. Updates keep its value. */
+/** The stack parameter that lists the ARNs allowed to assume the worker roles. Stack updates keep its value. */
 export const TRUSTED_PARAMETER = 'Trusted';
 
 export function accountStack(spec: AccountSpec): StackTemplate {

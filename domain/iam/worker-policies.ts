@@ -45,7 +45,7 @@ export function workerPolicy(host: PolicyHost, place: PolicyTarget): Policy {
 /** IAM's limit for a managed policy, in characters without white space. */
 const MANAGED_POLICY_LIMIT = 6_144;
 
-/** A host's policy as managed policies, by name: `aws`, and `aws-2` for the statements that do not fit into it. */
+/** Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so on. */
 export function managedPolicies(host: PolicyHost, place: PolicyTarget): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
@@ -65,7 +65,7 @@ const hostOf = (kind: Kind): PolicyHost | undefined => {
   return (ZONE_KINDS as readonly Kind[]).includes(kind) ? undefined : 'aws';
 };
 
-/** No machine, whatever its role, may overwrite a zone's CAs, fence or manifest. */
+/** Denies all machines, whatever their role, permission to overwrite a zone's CAs, lock document or manifest. */
 const machineDenyStatement = ({ region, bucket }: PolicyTarget): PolicyStatement => ({
   Effect: 'Deny',
   Action: ['s3:PutObject'],
@@ -138,12 +138,12 @@ const arn = (service: string, path: string) => (place: PolicyTarget) =>
 const to =
   (...names: readonly ((place: PolicyTarget) => string)[]) =>
   (place: PolicyTarget): ResourceScope => ({ Resource: names.map((name) => name(place)) });
-/** For actions that do not support resource-level permissions. */
+/** The scope `Resource: *`, for actions that do not support resource-level permissions. */
 const ANYWHERE = (): ResourceScope => ({ Resource: ['*'] });
 
-// An action applies only to resources of its own types, so actions share statements: a managed policy has little room.
+// Statements list several resource types to keep the policy small. That is safe: an action ignores other types' ARNs.
 const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
-/** ARNs of images and snapshots have no account. */
+/** All EC2 resources in the region. The second pattern is for images and snapshots, whose ARNs have no account id. */
 const EC2_RESOURCES = to(arn('ec2', 'REGION:ACCOUNT:*/*'), arn('ec2', 'REGION::*/*'));
 const HOSTED = to(arn('route53', '::hostedzone/*'));
 const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn('route53', `::${type}/*`)));
@@ -160,7 +160,7 @@ const RULES: readonly Rule[] = [
   [/^s3:GetObject$/, (place, host) => below(place, [...FOLDERS[host], ...(READS[host] ?? [])])],
   [/^s3:/, (place, host) => below(place, FOLDERS[host])],
   [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
-  // An entity that does not exist has no path, so a policy limited to a path would deny checking for it.
+  // Allow these reads on any path: a role or profile that does not exist has no path, so checking for it would be denied.
   [
     /^iam:(GetInstanceProfile|GetRole|GetRolePolicy|ListRoleTags)$/,
     to(arn('iam', ':ACCOUNT:role/*'), arn('iam', ':ACCOUNT:instance-profile/*')),
@@ -205,14 +205,14 @@ const RULES: readonly Rule[] = [
         : ROUTE53(place),
   ],
   [/^route53:/, ROUTE53],
-  // Includes registries of other accounts. Each zone's role narrows this to the registries that it uses.
+  // ECR access includes registries of other accounts. Each zone's role narrows it to the registries that the zone uses.
   [/^ecr:GetAuthorizationToken$/, ANYWHERE],
   [/^ecr:/, to(arn('ecr', '*:*:repository/*'))],
   [/^kms:(CreateKey|ListAliases)$/, ANYWHERE],
   [/^kms:CreateAlias$/, to(arn('kms', `REGION:ACCOUNT:${SEALING_KEY}`), arn('kms', 'REGION:ACCOUNT:key/*'))],
   [/^kms:TagResource$/, KEYS],
   [
-    // Only a key without an alias, left over from a duplicate creation. Never the key that encrypts secrets.
+    // Allow deleting only keys without an alias (duplicates from a retried create), never the key that encrypts secrets.
     /^kms:ScheduleKeyDeletion$/,
     (place) => ({ ...KEYS(place), Condition: { Null: { 'kms:ResourceAliases': 'true' } } }),
   ],

@@ -13,13 +13,16 @@ export interface ArchiveEntry {
   readonly sha256: string;
 }
 
-/** Changes whenever the same listing would be packed differently, or a machine would read it differently. */
+/** Version of the archive format. Increment it if the same files would be packed or unpacked differently. */
 export const ARCHIVE_FORMAT = 1;
 
 export const byPath = (a: ArchiveEntry, b: ArchiveEntry): number =>
   a.path < b.path ? -1 : a.path > b.path ? 1 : 0;
 
-/** Releases up to 0.2.0 listed "0000" and packed 0644. Their archives may still be stored under that digest. */
+/**
+ * Formats a file mode for the archive listing. Mode 0 is written as "none", not "0000", to get a new digest: releases up
+ * to 0.2.0 listed "0000" but packed 0644, and those archives might still be stored.
+ */
 const modeText = (mode: number): string => (mode === 0 ? 'none' : mode.toString(8).padStart(4, '0'));
 
 /** The text whose SHA-256 is the archive's digest: a line per entry, in order of path. */
@@ -32,11 +35,11 @@ export function canonicalListing(entries: readonly ArchiveEntry[]): string {
 
 export const recipeKey = (digest: string): string => `recipes/${digest}.tar.gz`;
 
-/** The prefix to which a bake's builders write. Each attempt has a folder, named after its instance id by default. */
+/** The zone store prefix that an image build writes to. Each attempt has a subfolder, by default named after its instance. */
 export const bakePrefix = (bakeId: string): string => `bakes/${bakeId}/`;
-/** The builder rewrites this object periodically while it runs. */
+/** The zone store key of an image build's log. The builder instance rewrites it periodically while it runs. */
 export const bakeLogKey = (bakeId: string, attempt: string): string => `${bakePrefix(bakeId)}${attempt}/log`;
-/** The builder writes this object once, at the end. */
+/** The zone store key of an image build's result. The builder instance writes it once, at the end. */
 export const bakeResultKey = (bakeId: string, attempt: string): string =>
   `${bakePrefix(bakeId)}${attempt}/result.json`;
 

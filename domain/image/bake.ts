@@ -4,12 +4,12 @@ import { IMAGE_FEATURES } from '../recipe.ts';
 import { rootVolume } from '../volume.ts';
 
 /**
- * Increment this when the builder would produce a different image from the same recipe, so that old images are not
- * reused.
+ * Version of the image build process. Increment it when the same recipe would produce a different image, so that old
+ * images are not reused.
  */
 export const BAKE_FORMAT = 2;
 
-/** The inputs that identify a bake. */
+/** The inputs that identify a bake (an image build). */
 export const bakeContentSchema = z.strictObject({
   accountId: z.string().regex(/^\d{12}$/, 'twelve digits'),
   region: z.string().min(1),
@@ -26,15 +26,15 @@ export const bakeContentSchema = z.strictObject({
     options: z.strictObject({ encrypted: z.boolean(), imdsV2Only: z.boolean() }),
     /** Optional features of the recipe that were left out of the image. Default: none. */
     lacks: z.array(z.enum(IMAGE_FEATURES)).optional(),
-    /** The Kubernetes minor version, such as `1.36`, if the recipe tests for one. */
+    /** The image's Kubernetes minor version, such as `1.36`. Set only if the recipe's boot test checks for a version. */
     kubernetes: z.string().optional(),
-    /** The release of the client that packed the agents, which can differ from that of the Temporal workers. */
+    /** The zonewright release of the agents in the image. It is the CLI's release, which can differ from the Temporal workers'. */
     release: z.string().optional(),
   }),
 });
 export type BakeContent = z.output<typeof bakeContentSchema>;
 
-/** The id of a bake. It depends only on the content. */
+/** Returns the id of an image build: a hash of its inputs, so equal inputs give the same id. */
 export function bakeId({ accountId, region, sourceImageId, recipe }: BakeContent): string {
   const { digest, architecture, options } = recipe;
   const text = canonicalJson({

@@ -1,7 +1,7 @@
 /** Where a machine unpacks a recipe and runs its install script. Not in /run, which Debian mounts with noexec. */
 export const INSTALL_FOLDER = '/var/lib/zonewright-install';
 
-/** Shell patterns of the files that are deleted from the builder, so that machines of one image share no identity. */
+/** Shell globs of the files to delete before creating an image, so that its machines share no host keys or other identity. */
 export const CLEANED_PATHS = [
   '/etc/ssh/ssh_host_*',
   '/root/.ssh/authorized_keys',

@@ -8,13 +8,13 @@ import { storeKeyStatement } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
 import type { BakeContent } from './bake.ts';
 
-/** Id of the bake. Every release has set it. */
+/** Image tag with the id of the bake (image build) that produced it. Images of every release have this tag. */
 export const BAKE_TAG = 'zonewright:bake';
-/** The release whose agents are in the image. Images of 0.1.0 and 0.2.0 lack it. */
+/** Image tag with the zonewright release of the agents in the image. Images of 0.1.0 and 0.2.0 lack it. */
 export const RELEASE_TAG = 'zonewright:release';
-/** The agents that the image contains. They vary by release and by the features that the zone needs. */
+/** Image tag that lists the agents in the image. They vary by release and by the features that the zone needs. */
 export const AGENTS_TAG = 'zonewright:agents';
-/** The image's Kubernetes minor version, such as `1.36`. Images of earlier releases lack this tag. */
+/** Image tag with the Kubernetes minor version, such as `1.36`. Images of earlier releases lack it. */
 export const KUBERNETES_TAG = 'zonewright:kubernetes';
 
 export const BUILDER: StepName<'instance'> = 'builder';
@@ -36,11 +36,11 @@ export interface BakePlan {
 export interface BakePlanInput extends Omit<BakeInfrastructure, 'region'> {
   readonly id: string;
   readonly content: BakeContent;
-  /** User data of builder and tester, from `machine/`. */
+  /** The user data of the instance that builds the image, and of the instance that boot-tests it. */
   readonly userData: { readonly builder: string; readonly tester: string };
 }
 
-/** Plans every resource of a bake before any is created. */
+/** Plans every AWS resource of an image build, before any is created. */
 export function planBake(input: BakePlanInput): BakePlan {
   const { id, content, userData } = input;
   const name = `bake-${content.recipe.name}-${id.slice(0, 8)}`;
@@ -119,7 +119,7 @@ interface MachineParts {
   readonly root?: { readonly encrypted: boolean; readonly volume?: Volume };
 }
 
-/** Plans the builder or the tester. Both use the same network and role, and power themselves off when done. */
+/** Returns a function that plans the builder or the boot test instance. Both share a network and role, and power off when done. */
 const machinePlanner =
   (name: string, instanceType: string) =>
   (step: StepName<'instance'>, summary: string, parts: MachineParts): PlannedStep => ({
@@ -134,13 +134,13 @@ const machinePlanner =
       publicIp: true,
       securityGroupIds: [output(GROUP)],
       profileName: output(PROFILE, 'profileName'),
-      // Powering off from inside must leave the disk, which becomes the image.
+      // Stop rather than terminate on power-off, because the image is created from the builder's root volume.
       shutdownBehavior: 'stop',
     },
     summary,
   });
 
-/** Each bake has its own temporary VPC, so it depends on nothing that others can change or delete. */
+/** The address range of a bake's temporary VPC. Each bake has its own VPC, so it depends on no shared network. */
 const VPC_CIDR = '10.255.0.0/26';
 
 const VPC: StepName<'vpc'> = 'network/vpc';
@@ -157,7 +157,7 @@ export interface BakeInfrastructure {
   readonly region: string;
   readonly bucket: string;
   readonly availabilityZone: string;
-  /** Keys in the bucket that the machines may read and write. */
+  /** The S3 keys that the builder and boot test instances are allowed to read and to write. */
   readonly access: { readonly read: readonly string[]; readonly write: readonly string[] };
 }
 

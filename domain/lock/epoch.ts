@@ -1,13 +1,13 @@
 /**
- * A zone's epoch. Adopting the zone starts a new one, and operations from an earlier epoch can no longer change the
- * zone.
+ * The epoch of a zone's lock. `zone adopt`, which takes a zone over after Temporal has lost its data, starts a new
+ * epoch. Operations from an earlier epoch can no longer change the zone.
  */
 
 const ADOPTION = 'AdoptZone';
 
 interface EpochRequest {
   readonly type: string;
-  /** ISO 8601, both. */
+  /** When the operation requested the lock, ISO 8601. */
   readonly askedAt: string;
   readonly startedAt?: string | undefined;
 }
@@ -20,7 +20,7 @@ interface ZoneOwnership {
   readonly namespace?: string | undefined;
 }
 
-/** An adoption goes ahead of all queued operations, because they may belong to an earlier epoch. */
+/** Whether a lock request is from `zone adopt`. It skips the queue, since queued operations might be from an earlier epoch. */
 export const isAdoption = ({ type }: Pick<EpochRequest, 'type'>): boolean => type === ADOPTION;
 
 /**
@@ -42,8 +42,8 @@ export function staleEpochReason(
 }
 
 /**
- * The namespace that owns a zone after its next state is written. Ownership changes only with the lease that raises the
- * epoch, so an adoption that is aborted earlier changes nothing.
+ * Returns the Temporal namespace that owns a zone after a lock state change. Ownership changes only when the epoch
+ * increases, so a `zone adopt` that is aborted before it gets the lock changes nothing.
  *
  * @param own the id of the namespace that writes the state
  */

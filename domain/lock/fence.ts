@@ -1,10 +1,10 @@
 import { z } from 'zod';
 
-/** A lock on some services. Operations on different services share one lease on the zone, and each has its own turn. */
+/** A lock on individual services, stored as `turn`. Operations on different services share one zone lease and hold one each. */
 export const serviceLockSchema = z.object({
-  /** Increases within a lease each time a turn is granted or ends. */
+  /** A counter within the lease. It increases each time a service lock is granted or ends. */
   number: z.number().int().min(1),
-  /** The operation that holds the turn, together with its child operations. */
+  /** The operation that holds the service lock, together with its child operations. */
   operation: z.string().min(1),
 });
 export type ServiceLock = z.output<typeof serviceLockSchema>;
@@ -12,9 +12,9 @@ export type ServiceLock = z.output<typeof serviceLockSchema>;
 /** The current lease on a zone, as recorded in the zone store. */
 export const leaseSchema = z.object({
   zone: z.string().min(1),
-  /** Increases when the lock state has to be re-established, as when the zone is adopted. */
+  /** The lock's epoch. It increases when the lock state has to be re-established, as in `zone adopt`. */
   epoch: z.number().int().min(1),
-  /** Increases each time a lease is granted or ends. */
+  /** The lease counter. It increases each time a lease is granted or ends. */
   number: z.number().int().min(0),
   /** The operation that holds the lease; empty if there is none. */
   operation: z.string(),
@@ -22,7 +22,7 @@ export const leaseSchema = z.object({
 
 /** The fencing token of a lease. A mutation with an outdated fence is refused. */
 export type Fence = z.output<typeof leaseSchema> & {
-  /** Absent if the whole zone is locked. */
+  /** The lock on individual services. Absent if the whole zone is locked. */
   readonly turn?: ServiceLock | undefined;
 };
 
@@ -32,21 +32,21 @@ export type Fence = z.output<typeof leaseSchema> & {
  */
 export type Lease = Fence | { readonly none: string };
 
-/** The key of the fence. One document holds the fence and the state of its lease, so they are always consistent. */
+/** Returns the zone store key of a zone's lock document, which holds both the fencing token and the lock's holders. */
 export const fenceKey = (zone: string): string => `zones/${zone}/fence.json`;
 
 /**
- * The zone whose lease is required to change an object in the zone store, if any. Backups are excluded, because their
- * operations hold no lease.
+ * Returns the zone whose lock is required to change the object with this zone store key, or `undefined` if none is.
+ * Backups need no lock.
  */
 export const zoneOfKey = (key: string): string | undefined =>
   /(?:^|\/)zones\/([^/]+)\/(?!backups\/)/.exec(key)?.[1];
 
-/** True for the objects that service operations write, each changing only its own service. */
+/** Whether a zone store key is for service state, which an operation can write while holding only a service lock. */
 export const isServiceStateKey = (key: string): boolean =>
   /(?:^|\/)zones\/[^/]+\/(?:services\.json$|revisions\/)/.test(key);
 
-/** True if both fences belong to the same lease. The number alone could repeat after the zone store is restored. */
+/** Whether two fencing tokens are equal. Compares more than the number, which could repeat after a zone store restore. */
 export const isSameFence = (one: Fence, other: Fence): boolean =>
   one.epoch === other.epoch && agree(one, other) && agree(one.turn, other.turn);
 

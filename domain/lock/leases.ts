@@ -10,17 +10,17 @@ const participantSchema = scopeSchema.extend({
   /** The operation id, as in the tags of the resources that it creates. */
   operation: z.string().min(1),
   workflowId: z.string().min(1),
-  /** The workflow's first run id. It survives a reset or continue-as-new, and differs for a later operation. */
+  /** The workflow's first run id. It is unchanged by a reset or continue-as-new, but differs if the workflow id is reused. */
   firstRunId: z.string().min(1),
   type: z.string().min(1),
 });
 
 const holderSchema = participantSchema.extend({
-  /** Absent if the whole zone is locked. */
+  /** The holder's lock on individual services. Absent if the whole zone is locked. */
   turn: serviceLockSchema.optional(),
-  /** When its turn was granted, ISO 8601. */
+  /** When the holder's service lock was granted, ISO 8601. */
   since: z.string().optional(),
-  /** When its turn was revoked, ISO 8601. Its requests may still be in flight. */
+  /** When the holder's service lock was revoked, ISO 8601. Its API requests might still be in flight. */
   over: z.string().optional(),
 });
 export type Holder = z.output<typeof holderSchema>;
@@ -33,7 +33,7 @@ export const requestSchema = participantSchema.extend({
   startedAt: z.string().optional(),
   /** If false, the request is refused instead of queued while the zone is locked. */
   wait: z.boolean(),
-  /** The workflow id of the parent operation, whose lease this one shares while it is open. */
+  /** The workflow id of the parent operation. While the parent holds the lock, this operation shares its lease. */
   under: z.string().optional(),
 });
 export type AdmissionRequest = z.output<typeof requestSchema>;
@@ -46,28 +46,28 @@ export type AdmissionRequest = z.output<typeof requestSchema>;
  * - released: the fence names no operation, so no new mutation starts, but requests of `holders` may be in flight;
  * - free: it has no holders.
  *
- * Operations on different services can hold the zone together. Each has a turn, which ends like a lease: first it is
- * marked `over`, so no new mutation starts, and its services are free once its holder is removed from the list.
+ * Operations on different services can hold the zone together. Each has a service lock (`turn`), which also ends in two
+ * steps: it is marked `over`, so no new mutation starts, and its services are free once its holder leaves the list.
  */
 export const lockStateSchema = leaseSchema.extend({
   format: z.literal(1).optional(),
   /** When the lease was granted or released, ISO 8601. */
   since: z.string(),
-  /** When the zone was last adopted, which began its epoch, ISO 8601. */
+  /** When `zone adopt` last took the zone over, which began the current epoch, ISO 8601. */
   adopted: z.string().optional(),
   /** The id of the Temporal namespace whose lock manager owns the zone. Earlier releases did not write it. */
   namespace: z.string().optional(),
-  /** Counts each grant and each end of a turn under this lease. */
+  /** Counts each grant and each end of a service lock under this lease. */
   turns: z.number().int().min(0).default(0),
-  /** The operation that got the lease, followed by those that joined it. They stay listed until the zone is free. */
+  /** The operation that got the lease, followed by those that share it. They stay listed until the zone is free. */
   holders: z.array(holderSchema),
 });
 storedFormat(lockStateSchema, { migrations: [{ from: 1, migrate: withHolders }] });
 export type LockState = z.output<typeof lockStateSchema>;
 
 /**
- * Release 0.1.0 stored only the last lease, and did not clear it when it ended. With no holders, the next
- * `keeper.settle` raises the number, which also fences off an operation of 0.1.0 that still runs.
+ * Migrates a lock document of release 0.1.0, which stored only the last lease and never cleared it, by giving it an empty
+ * holder list. The next `keeper.settle` then raises the lease number, which fences off any 0.1.0 operation still running.
  */
 function withHolders(fence: RawDocument): RawDocument {
   return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
@@ -96,17 +96,17 @@ export type Liveness = 'at work' | 'ended' | 'lost';
 
 /** What the lock manager has observed since it read the current lock state. */
 export interface LockObservations {
-  /** The liveness of each holder and requester, by operation id. */
+  /** The liveness of each lock holder and requester, keyed by operation id. */
   readonly lives: ReadonlyMap<string, Liveness>;
-  /** The time at which the zone was released or a turn ended, if no request from before then can still be in flight. */
+  /** When the zone lock or a service lock was released. Set only once all API requests from before then have finished. */
   readonly quiet?: string | undefined;
   /** The current time, ISO 8601. */
   readonly at: string;
 }
 
 /**
- * The next lock state, or the same object if nothing changes. Each state must be stored before liveness is checked
- * again, because a holder can still start requests until the release is stored.
+ * Computes the next state of a zone's lock, or returns the same object if nothing changes. Store each state before
+ * checking the holders' liveness again, because a holder can still start API requests until its release is stored.
  */
 export function nextLockState(
   holding: LockState,
@@ -133,7 +133,8 @@ export function nextLockState(
 }
 
 /**
- * Ends turns in two steps: marks them `over`, and later removes their holders. Returns `undefined` if nothing changes.
+ * Ends the service locks of stopped operations in two steps: first marks them `over`, and in a later call removes their
+ * holders. Returns `undefined` if nothing changes.
  */
 function endTurns(holding: LockState, { lives, quiet, at }: LockObservations): LockState | undefined {
   const { holders, turns } = holding;
@@ -150,12 +151,12 @@ function endTurns(holding: LockState, { lives, quiet, at }: LockObservations): L
   return left.length === holders.length ? undefined : { ...holding, holders: left };
 }
 
-/** The maximum number of holders of one lease. It keeps the document small, because every mutation reads it. */
+/** The maximum number of holders of one lease. It keeps the lock document small, because every mutation reads it. */
 const MAX_HOLDERS = 20;
 
 /**
- * Admits each request that conflicts with no holder and no earlier request. A child operation shares its parent's
- * lease.
+ * Grants each lock request that conflicts with no holder and no earlier request. A child operation shares its
+ * parent's lease.
  */
 function admitRequests(holding: LockState, requests: readonly AdmissionRequest[], since: string): LockState {
   const waiting: AdmissionRequest[] = [];
@@ -191,7 +192,7 @@ export const isHolder = (holding: LockState, { operation }: Pick<Holder, 'operat
 export const inQueueOrder = (requests: readonly AdmissionRequest[]): AdmissionRequest[] =>
   requests.toSorted((a, b) => a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation));
 
-/** @param turn the holder's turn; omit it if the whole zone is locked */
+/** Builds the fencing token of the current lease. Pass the holder's service lock, or omit it for a whole-zone lock. */
 export const fenceOf = ({ zone, epoch, number, operation }: LockState, turn?: ServiceLock): Fence => ({
   zone,
   epoch,
@@ -203,7 +204,7 @@ export const fenceOf = ({ zone, epoch, number, operation }: LockState, turn?: Se
 /** The stored lock state that a mutation checks its fence against. */
 export type CurrentLease = Omit<Fence, 'turn'> & Partial<Pick<LockState, 'holders'>>;
 
-/** True while a fence's lease and turn are open. A fence without a turn is invalid while other holders have turns. */
+/** Whether a fencing token matches the current lease and service lock. A whole-zone token is invalid if service locks exist. */
 export const isFenceValid = (open: CurrentLease, fence: Fence): boolean => {
   const { holders = [], ...lease } = open;
   if (fence.turn === undefined)

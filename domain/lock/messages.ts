@@ -5,7 +5,7 @@ import type { AdmissionRequest, Holder } from './leases.ts';
 
 export const KEEPER_TYPE = 'ZoneKeeper';
 
-/** Message names for clients, which cannot import the workflow definitions. */
+/** The names of the lock manager's Temporal messages, for clients that cannot import the workflow definitions. */
 export const KEEPER_MESSAGES = {
   ask: 'ask',
   release: 'release',
@@ -13,10 +13,10 @@ export const KEEPER_MESSAGES = {
   answer: 'admission',
 } as const;
 
-/** Announces that an operation is about to end. Its lease is released once it has ended. */
+/** The message by which an operation tells the lock manager that it is about to end. The lock is released once it has. */
 export const releaseSchema = z.object({
   operation: z.string().min(1),
-  /** True if the zone was destroyed. Its lock manager then ends once the queue is empty. */
+  /** True if the operation destroyed the zone. The lock manager workflow then ends once its queue is empty. */
   last: z.boolean(),
 });
 export type Release = z.output<typeof releaseSchema>;
@@ -28,7 +28,7 @@ export interface LeaseOwner {
   readonly since: string;
 }
 
-/** The operation that blocks a request. */
+/** The operation that holds the lock that a request is waiting for. */
 export interface LockBlocker extends LeaseOwner {
   /** The number of earlier requests in the queue. */
   readonly ahead: number;
@@ -43,7 +43,7 @@ export type LockReply =
 /** The result of the `standing` query: an operation's position in the queue. */
 export interface QueuePosition {
   readonly inLine: boolean;
-  /** Absent if the operation is not queued, or the lock manager has not processed its request yet. */
+  /** The lock holder that the operation waits for. Absent if it is not queued, or its request is not processed yet. */
   readonly by?: LockBlocker;
 }
 
@@ -52,28 +52,26 @@ export interface SettleLockInput {
   readonly requests: readonly AdmissionRequest[];
   /** Operations that have announced that they are about to end. */
   readonly ending: readonly string[];
-  /**
-   * The time at which the zone was released or a turn ended, once the lock manager has waited for in-flight requests.
-   */
+  /** When the zone lock or a service lock was released. Set only after the wait for in-flight API requests is over. */
   readonly quiet?: string | undefined;
-  /** True if the zone was destroyed, so any Temporal namespace may create a new one with its name. */
+  /** True if the zone was destroyed, so that any Temporal namespace can create a new zone with the same name. */
   readonly last?: boolean;
 }
 
 export interface SettleLockResult {
   readonly fence: Fence;
-  /** Absent when the zone is free. */
+  /** The operation that holds the lease. Absent when the zone is free. */
   readonly heldBy?: LeaseOwner;
-  /** The holders, if they lock single services. */
+  /** The operations that hold locks on individual services. Absent if the whole zone is locked or free. */
   readonly turns?: readonly Holder[];
-  /** The number of holders. */
+  /** The number of operations that hold the lock. */
   readonly holders: number;
-  /** The requesters that now hold the lock. */
+  /** The operations whose lock requests have been granted. */
   readonly admitted: readonly string[];
-  /** The requesters whose workflows have closed. */
+  /** The operations that requested the lock but whose workflows have since closed. */
   readonly gone: readonly string[];
-  /** How long requests of the previous holder may still be in flight. No operation is admitted before then. */
+  /** How long to wait for the previous holder's in-flight API requests before granting the lock, in milliseconds. */
   readonly quietMs?: number;
-  /** The same wait for a turn that has ended, and when it ended. */
+  /** For a service lock that has ended: when it ended, and how long to wait for its holder's in-flight API requests. */
   readonly over?: { readonly since: string; readonly quietMs: number };
 }

@@ -1,11 +1,11 @@
 /** What an operation locks: its whole zone, or some of its services. */
 import { z } from 'zod';
 
-/** The maximum number of services in one turn. It keeps the lock document small, because every mutation reads it. */
+/** The maximum number of services in one service lock. It keeps the lock document small, because every mutation reads it. */
 const MAX_SERVICES = 10;
 
 export const scopeSchema = z.object({
-  /** Absent for the whole zone. */
+  /** The names of the services to lock. Absent if the whole zone is locked. */
   services: z.array(z.string().min(1)).min(1).max(MAX_SERVICES).optional(),
 });
 export type Scope = z.output<typeof scopeSchema>;
@@ -14,16 +14,16 @@ export type Scope = z.output<typeof scopeSchema>;
 export interface OperationTarget {
   readonly zone?: string | undefined;
   readonly service?: string | undefined;
-  /** Names of services. */
+  /** The names of the services that the operation changes. */
   readonly changes?: readonly string[] | undefined;
 }
 
-/** The scope of an operation on services. It is the whole zone if the input names no services, or too many. */
+/** Returns what a service operation must lock: its services, or the whole zone if its input names none or too many. */
 export function lockScopeOf({ service, changes = [] }: OperationTarget): Scope {
   const services = service === undefined ? changes : [service];
   return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }
 
-/** A zone lock conflicts with every other lock. Service locks conflict if they share a service. */
+/** Whether two locks conflict. A zone lock conflicts with every lock; service locks conflict if they share a service. */
 export const scopesConflict = ({ services: one }: Scope, { services: other }: Scope): boolean =>
   one === undefined || other === undefined || one.some((service) => other.includes(service));

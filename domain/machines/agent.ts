@@ -3,24 +3,24 @@ import type { DiscoveryUser } from '../discovery/access.ts';
 import type { AuthorityId } from '../pki/authorities.ts';
 import type { MachineRole } from '../pki/facts.ts';
 
-/** Describes a systemd service on a zone's machines. Units, certificates and settings are derived from a table of these. */
+/** An agent: a systemd service on a zone's machines. Its unit, certificates and settings are derived from this description. */
 export interface Agent {
-  /** The roles on which the join agent starts it. The join agent itself starts on every boot. */
+  /** The machine roles on which the join agent starts this agent. `every boot` is for the join agent itself. */
   readonly on: readonly MachineRole[] | 'every boot';
-  /** Started before etcd and Kubernetes, which need it. */
+  /** Set if the agent must start before etcd and Kubernetes, because they depend on it. */
   readonly first?: true;
-  /** Its entry module. Absent if the program comes from a package in the image. */
+  /** The agent's entry module. Absent if its program comes from a package in the image. */
   readonly program?: string;
   readonly unit: AgentUnit;
-  /** The system user that it runs as and that owns its keys. Default: root. */
+  /** The system user that the agent runs as and that owns its private keys. Default: root. */
   readonly user?: SystemUser;
-  /** Its certificates, by id. */
+  /** The certificates that the agent needs, keyed by certificate id. */
   readonly certificates?: Readonly<Record<string, (host: AgentHost) => AgentCertificate>>;
-  /** It must be restarted when its certificates are renewed. By default an agent rereads them as needed. */
+  /** Set if the agent must be restarted when its certificates are renewed. Other agents reread them as needed. */
   readonly readsCertificatesOnce?: true;
-  /** Its own section of `machine.json`. */
+  /** The agent's own section of `machine.json`. */
   readonly settings?: AgentSettings;
-  /** It starts only if `machine.json` has its settings, that is, if the zone file enables it. */
+  /** Set if the agent is optional: it starts only if the zone file enables it, which puts its settings in `machine.json`. */
   readonly onlyIfTold?: true;
 }
 
@@ -48,7 +48,7 @@ export interface AgentUnit {
 
 export interface SystemUser {
   readonly name: string;
-  /** Absent if a package creates the user. */
+  /** The description for the user account. Absent if a package creates the user. */
   readonly description?: string;
 }
 
@@ -57,9 +57,9 @@ export interface AgentCertificate {
   readonly authority: AuthorityId;
   readonly commonName: string;
   readonly organization?: string;
-  /** Makes it a server certificate for its common name. Default: a client certificate. */
+  /** Set for a server certificate, whose DNS name is its common name. Default: a client certificate. */
   readonly serves?: true;
-  /** Base name of its files in `/etc/zonewright/pki`. Default: the certificate's id. */
+  /** Base name of the certificate and key files in `/etc/zonewright/pki`. Default: the certificate's id. */
   readonly file?: string;
   /** For a certificate of the discovery CA: the etcd user to create, with its permissions. Default: no user. */
   readonly user?: DiscoveryUser;
@@ -68,7 +68,7 @@ export interface AgentCertificate {
 export interface AgentSettings<S extends z.ZodType = z.ZodType> {
   readonly key: string;
   readonly schema: S;
-  /** Derives the settings from the zone. Returns `undefined` if the agent gets none. */
+  /** Derives the agent's settings from the zone's. Returns `undefined` if the agent gets none. */
   readonly of: (zone: AgentZone) => z.input<S> | undefined;
 }
 
@@ -81,7 +81,7 @@ export interface AgentZone {
     readonly authority?: string | undefined;
   };
   readonly forwarding: { readonly allow: readonly string[]; readonly deny: readonly string[] };
-  /** Absent if public names are served over plain HTTP. */
+  /** HTTPS and ACME settings. Absent if services are served over plain HTTP. */
   readonly https?:
     | {
         readonly contact: string;
@@ -92,7 +92,7 @@ export interface AgentZone {
         readonly authority?: string | undefined;
       }
     | undefined;
-  /** Absent if single sign-on is off. */
+  /** OpenID Connect settings. Absent if single sign-on is off. */
   readonly signIn?:
     | {
         readonly issuer: string;
@@ -102,12 +102,12 @@ export interface AgentZone {
       }
     | undefined;
   readonly monitoring?: boolean | undefined;
-  /** Hosts outside EC2 may join. */
+  /** Set if hosts outside EC2 are allowed to join the zone. */
   readonly hosts?: true;
   /** Alertmanager receivers. */
   readonly alerts?:
     readonly { readonly webhook: string; readonly severity?: string | undefined }[] | undefined;
-  /** Where routers run. */
+  /** Where routers (HAProxy) run: only on borders, or on every worker node too. */
   readonly router?: 'border' | 'every-node' | undefined;
 }
 
@@ -125,7 +125,7 @@ export const enabledAgents = (
       !onlyIfTold || (settings !== undefined && Object.hasOwn(config, settings.key)),
   );
 
-/** Full name of an agent's unit. */
+/** Returns the full name of an agent's systemd unit. */
 export const unitName = (agent: string, { unit }: Agent): string =>
   `zonewright-${unit.name ?? agent}.service`;
 
@@ -142,7 +142,7 @@ export const agentSettingsFor = (
     }),
   );
 
-/** The discovery etcd users of a machine's agents, by certificate id. */
+/** Returns the users that a machine's agents need in the service discovery etcd, keyed by certificate id. */
 export const discoveryUsers = (host: AgentHost, agents: Agents): Readonly<Record<string, DiscoveryUser>> =>
   Object.fromEntries(
     agentsForRole(host.role, agents).flatMap(([, { certificates = {} }]) =>

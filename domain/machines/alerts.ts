@@ -11,7 +11,7 @@ const receivers = z.array(
 );
 export type AlertReceiver = z.output<typeof receivers>[number];
 
-/** The receivers from the zone file. If there are none, the image's configuration applies. */
+/** The Alertmanager receivers from the zone file. If there are none, the default configuration in the image applies. */
 export const ALERTS: AgentSettings<typeof receivers> = {
   key: 'alerts',
   schema: receivers,

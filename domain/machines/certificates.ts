@@ -3,7 +3,7 @@ import { enabledAgents, type Agents } from './agent.ts';
 import type { AuthorityId } from '../pki/authorities.ts';
 import { addressInRange, nodeName, type MachineFacts } from '../pki/facts.ts';
 
-/** The full content of a certificate, fixed in advance. A signing request contributes only its public key. */
+/** Everything that goes into a machine certificate. Only the public key is taken from the machine's signing request. */
 export interface CertificateProfile {
   readonly id: string;
   readonly authority: AuthorityId;
@@ -35,7 +35,7 @@ export const API_SERVERS_GROUP = 'zonewright:apiservers';
 /** The first director writes this file once the zone's RBAC roles are bound. */
 export const BOOTSTRAPPED_PATH = '/var/lib/zonewright/bootstrapped';
 
-/** The certificates of one machine: those of its servers, then those of its agents. */
+/** Returns the profiles of all certificates that a machine needs, for its etcd and Kubernetes components and its agents. */
 export function certificateProfiles(
   facts: MachineFacts,
   agents: Agents = AGENTS,
@@ -103,20 +103,23 @@ function directorDrafts(facts: MachineFacts): Readonly<Record<string, Draft>> {
     ),
     'controller-manager': controllerDraft('controller-manager'),
     scheduler: controllerDraft('scheduler'),
-    // Needed only to bind the operators' group, which on an empty cluster only system:masters can do.
+    // Used only to create the first RBAC bindings, which on an empty cluster only system:masters can do.
     'bootstrap-admin': {
       ...clientOf('kubernetes', 'zonewright:bootstrap', `${KUBERNETES}/bootstrap-admin`, 'root'),
       organization: 'system:masters',
       lifetimeDays: 1,
       neededUntil: BOOTSTRAPPED_PATH,
     },
-    // These map to no user of the discovery etcd, so they grant access only until authentication is enabled.
+    // These two certificates match no etcd user, so they grant access only until authentication is enabled.
     'discovery-server': { ...discovery, usages: ['server', 'client'], path: `${PKI}/discovery-server` },
     'discovery-peer': { ...discovery, usages: ['server', 'client'], path: `${PKI}/discovery-peer` },
   };
 }
 
-/** Includes the names that in-cluster clients use: https://kubernetes.io/docs/setup/best-practices/certificates/ */
+/**
+ * The API server's serving certificate, including the DNS names that in-cluster clients use:
+ * https://kubernetes.io/docs/setup/best-practices/certificates/
+ */
 function apiServerDraft(facts: MachineFacts): Draft {
   return {
     authority: 'kubernetes',

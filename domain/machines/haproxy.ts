@@ -4,7 +4,7 @@ import type { Agent, AgentSettings } from './agent.ts';
 import { signIn } from './sign-in.ts';
 
 const FOLDER = '/var/lib/zonewright-router';
-/** Written by the router's agent. */
+/** The path of HAProxy's configuration file, which the agent that manages the router writes. */
 export const ROUTER_FILE = `${FOLDER}/haproxy.cfg`;
 export const ROUTER_SOCKETS = '/run/zonewright-haproxy';
 
@@ -58,7 +58,7 @@ export const EVERY_NODE: AgentSettings<typeof everyNode> = {
   of: ({ router }) => (router === 'every-node' ? true : undefined),
 };
 
-/** The router on a worker node, for traffic inside the zone. The agent that registers the node's services configures it. */
+/** The router (HAProxy) on a worker node, for traffic inside the zone. The node's service registration agent configures it. */
 export const nodeRouter = {
   on: ['worker'],
   onlyIfTold: true,

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { type Agent, nodeExecStart } from './agent.ts';
 
 export const RELAY = { name: 'border.zone.local', port: 7444 };
-/** The file in which a host keeps the secret that it generated and registered with its join token. */
+/** The file in which a host outside EC2 keeps its secret for the relay. It registers that secret using its join token. */
 export const HOST_SECRET = '/etc/zonewright/host-secret';
 
-/** The `hosts` fact for certificate profiles. Empty if the zone accepts no hosts. */
+/** Returns `{ hosts: true }` if the zone accepts hosts outside EC2, or else `{}`, for use in a machine's settings. */
 export const hostsFact = (zone: object): { readonly hosts?: true } =>
   'hosts' in zone && zone.hosts ? { hosts: true } : {};
 

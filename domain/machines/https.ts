@@ -1,4 +1,4 @@
-/** The border agent that orders certificates for public names: `agents/https.ts`. */
+/** The border agent that orders ACME certificates for public DNS names: `agents/https.ts`. */
 import { z } from 'zod';
 import { type Agent, type AgentSettings, nodeExecStart } from './agent.ts';
 
@@ -21,7 +21,7 @@ export const HTTPS_SETTINGS: AgentSettings<typeof settings> = {
   of: ({ https }) => https,
 };
 
-/** The folder with the agent's files for HAProxy: certificates, keys, their list, and the services CA. */
+/** The folder where the HTTPS agent writes files for HAProxy: certificates, keys, the certificate list and the services CA. */
 export const HTTPS_FOLDER = '/var/lib/zonewright-https';
 
 export const https = {

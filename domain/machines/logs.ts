@@ -7,12 +7,12 @@ import { MONITORING } from './monitoring.ts';
 
 /** The write-only port to which machines send logs. */
 export const LOGS_PORT = 19_532;
-/** The query port. No security group opens it, so users connect through a tunnel. */
+/** The port for querying the log store. No security group opens it, so users connect through a tunnel. */
 export const LOG_STORE_PORT = 9_428;
 /** The directory of container logs: `<namespace>_<pod>_<uid>/<container>/<start>.log`. */
 export const POD_LOGS = '/var/log/pods';
 
-/** If there are several borders, this one stores all logs. */
+/** The border that stores all logs of the zone, even if there are several borders. */
 export const LOG_BORDER = 'border-0';
 const BORDER = `http://${LOG_BORDER}.zone.local:${LOGS_PORT}/insert`;
 const always = ['Restart=always', 'RestartSec=5', 'NoNewPrivileges=yes'];

@@ -1,6 +1,6 @@
 import type { MachineRole } from '../pki/facts.ts';
 
-/** The systemd units of each role's servers. The image contains all of them, disabled. */
+/** The systemd units of etcd, Kubernetes and their helpers, keyed by machine role. The image contains all, disabled. */
 export const SERVER_UNITS: Readonly<Record<MachineRole, readonly string[]>> = {
   director: [
     'etcd.service',

@@ -28,7 +28,7 @@ export const SIGN_IN_FILES = {
   user: USER,
   config: CONFIG,
   authority: '/etc/zonewright/sign-in.pem',
-  /** Kept in memory, and readable only by the proxy. */
+  /** The path of the OAuth client secret. It is on a tmpfs, and readable only by the proxy. */
   clientSecret: '/run/zonewright/sign-in/client',
   cookieSecret: '/run/zonewright/sign-in/cookies',
   /** The proxy listens on `proxy`, and the router listens on `router` for authenticated requests. */

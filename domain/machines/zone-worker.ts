@@ -4,7 +4,7 @@ import { ROOT_USER } from '../discovery/access.ts';
 import { zoneQueue } from '../queues.ts';
 import { type Agent, type AgentHost, type AgentSettings, nodeExecStart } from './agent.ts';
 
-/** The group of the border's Temporal worker. The first director binds it to `cluster-admin`. */
+/** The Kubernetes group of the border's Temporal worker. The first director binds it to `cluster-admin`. */
 export const OPERATORS_GROUP = 'zonewright:operators';
 
 const operator = ({ instanceId }: AgentHost) => ({ commonName: `zonewright:border:${instanceId}` });

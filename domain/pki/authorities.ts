@@ -28,17 +28,17 @@ export type AuthorityId = (typeof AUTHORITY_IDS)[number] | typeof SERVICES_AUTHO
 
 /**
  * The key pair that signs service account tokens. It is stored like a CA. Every director gets the same pair, encrypted
- * for its own key, so tokens stay valid when a director is replaced.
+ * with that director's own public key, so tokens stay valid when a director is replaced.
  */
 export const SERVICE_ACCOUNT_KEY = {
   id: 'service-account',
-  /** The certificate profile whose key it is encrypted for. */
+  /** Id of the director's certificate whose public key encrypts the service account key in transit. */
   sealedFor: 'apiserver',
   path: '/etc/kubernetes/pki/service-account',
   owner: 'kube',
 } as const;
 
-/** The files that sshd reads besides its key. OpenSSH has its own certificate format. */
+/** The id of a machine's SSH host certificate, and the paths of that certificate and the user CA key in OpenSSH format. */
 export const SSH_HOST = {
   id: 'ssh-host',
   certificate: '/etc/zonewright/pki/ssh-host-cert.pub',
@@ -55,7 +55,7 @@ const PATHS: Readonly<Record<AuthorityId, string>> = {
   services: '/etc/zonewright/pki/services-ca.crt',
 };
 
-/** @param zoneDomain e.g. `zone03.prod.example.com`; it distinguishes the CAs of different zones */
+/** Returns the subject, lifetime and path of a CA. The zone's domain is in the subject, to tell zones' CAs apart. */
 export function authorityProfile<Id extends AuthorityId>(id: Id, zoneDomain: string): AuthorityProfile<Id> {
   return { id, commonName: `${id}-ca`, organization: zoneDomain, lifetimeDays: 3650, path: PATHS[id] };
 }

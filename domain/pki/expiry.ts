@@ -5,31 +5,31 @@ export type CertificateKind = 'machine' | 'ca' | 'zone-proxy';
 
 export interface Validity {
   readonly kind: CertificateKind;
-  /** `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
+  /** Identifies the certificate, e.g. `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
   readonly name: string;
-  /** Milliseconds since the epoch. */
+  /** Start of the validity period, in milliseconds since the epoch. */
   readonly notBefore: number;
   readonly notAfter: number;
 }
 
 export interface CertificateExpiry {
   readonly kind: CertificateKind;
-  /** `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
+  /** Identifies the certificate, e.g. `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
   readonly name: string;
   readonly expiresAt: string;
-  /** From then on its state is `expiring`. */
+  /** The time from which the certificate is reported as `expiring`. */
   readonly warnAt: string;
   readonly state: 'valid' | 'expiring' | 'expired';
 }
 
 export interface ZoneCertificates {
-  /** Of each kind, the certificate that expires first. The earliest comes first. */
+  /** For each kind of certificate, the one that expires first. Sorted by expiry, earliest first. */
   readonly earliest: readonly CertificateExpiry[];
   /** Certificates that could not be read, each with the reason. */
   readonly unchecked: readonly string[];
 }
 
-/** CAs last ten years, and a warning that stays on for twenty months would be ignored. */
+/** Warn at most this long before expiry. Without the cap, a ten-year CA would warn for twenty months and be ignored. */
 const LONGEST_WARNING_MS = 90 * DAY;
 
 export function earliestOfEachKind(all: readonly Validity[], now: number): CertificateExpiry[] {
@@ -39,7 +39,7 @@ export function earliestOfEachKind(all: readonly Validity[], now: number): Certi
   );
 }
 
-/** Renewal is due with a third of the lifetime left. With a sixth left, it has clearly failed. */
+/** Computes a certificate's expiry state. It is `expiring` with a sixth of its lifetime left: renewal was due at a third. */
 function expiryOf({ kind, name, notBefore, notAfter }: Validity, now: number): CertificateExpiry {
   const warnAt = notAfter - Math.min((notAfter - notBefore) / 6, LONGEST_WARNING_MS);
   return {
@@ -57,7 +57,7 @@ const REMEDIES: Readonly<Record<CertificateKind, string>> = {
   'zone-proxy': 'replace the files "zoneProxy.certFile" and "zoneProxy.keyFile"',
 };
 
-/** One sentence for each certificate in this state, with what to do about it. */
+/** Returns a message with a remedy for each certificate that is in the given state. */
 export function expiryProblems({ earliest }: ZoneCertificates, state: 'expiring' | 'expired'): string[] {
   const verb = state === 'expired' ? 'expired' : 'expires';
   return earliest

@@ -4,7 +4,7 @@ import { z } from 'zod';
 export const ROLES = ['border', 'director', 'worker'] as const;
 export type MachineRole = (typeof ROLES)[number];
 
-/** The input of certificate profiles. It comes from the plan and from RunInstances, never from the machine itself. */
+/** The machine details that go into its certificates. They come from the plan and from EC2, never from the machine itself. */
 export const machineFactsSchema = z.strictObject({
   /** Domain of the zone, e.g. `zone03.prod.example.com`. */
   domain: z.string().min(1),
@@ -12,7 +12,7 @@ export const machineFactsSchema = z.strictObject({
   slot: z.number().int().min(0),
   instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an instance'),
   privateIp: z.ipv4(),
-  /** Its first address belongs to the `kubernetes` Service. */
+  /** The Kubernetes Service range. Its first address belongs to the `kubernetes` Service. */
   serviceCidr: z.cidrv4(),
   /** Set if the zone has monitoring, whose agents need certificates too. */
   monitoring: z.literal(true).optional(),
@@ -21,11 +21,11 @@ export const machineFactsSchema = z.strictObject({
 });
 export type MachineFacts = z.infer<typeof machineFactsSchema>;
 
-/** A machine's name in its certificates and as a Kubernetes Node. Its host name also includes the slot number. */
+/** Returns a machine's name in its certificates and as a Kubernetes Node, e.g. `i-0abc.worker.zone.local`. */
 export const nodeName = (machine: { readonly instanceId: string; readonly role: MachineRole }): string =>
   `${machine.instanceId}.${machine.role}.zone.local`;
 
-/** The `index`th address of a range, counted from the network address; 1 is the service `kubernetes`. */
+/** Returns the IP address at offset `index` from the network address of a CIDR block. */
 export function addressInRange(cidr: string, index: number): string {
   const [network] = ipaddr.IPv4.parseCIDR(cidr);
   const number = network.octets.reduce((sum, octet) => sum * 256 + octet, 0) + index;

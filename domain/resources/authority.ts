@@ -9,7 +9,7 @@ export const authority = resource({
     bucket: z.string(),
     /** Folder in the bucket: `zones/<zone>/pki`. */
     prefix: z.string(),
-    /** Id of the authority's profile in `domain/pki`. */
+    /** Which CA this is, e.g. `etcd`: the id of a profile in `domain/pki`. */
     profile: z.string(),
     zone: z.string(),
   }),

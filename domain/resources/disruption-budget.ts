@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** The PodDisruptionBudget of a service, covering all its generations. Undo restores the previous one. */
+/** The PodDisruptionBudget of a service, covering the pods of all its versions. Undo restores the previous budget. */
 export const disruptionBudget = resource({
   kind: 'disruption-budget',
   noun: 'disruption budget',

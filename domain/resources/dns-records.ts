@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { resource } from './resource.ts';
 
 export const dnsRecord = z.strictObject({
-  /** Fully qualified, without the trailing dot. */
+  /** The fully qualified DNS name, without the trailing dot. */
   name: z.string(),
   type: z.enum(['A', 'AAAA', 'CNAME', 'NS', 'TXT', 'SRV', 'CAA']),
   ttlSeconds: z.number().int().min(0),

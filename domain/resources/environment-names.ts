@@ -8,7 +8,7 @@ export const trafficRecordSchema = dnsRecord.extend({
     .strictObject({
       /** The zone that the record points at. */
       identifier: z.string(),
-      /** Percentage of the traffic. */
+      /** Percentage of the DNS name's traffic that this record receives. */
       weight: z.number().int().min(0).max(100),
       /** Route 53 does not return the record while this health check fails. */
       healthCheckId: z.string().optional(),
@@ -16,7 +16,7 @@ export const trafficRecordSchema = dnsRecord.extend({
     .optional(),
 });
 
-/** The records that point an environment's wildcard and other names at the promoted zone. Changed in one batch. */
+/** The DNS records that point an environment's wildcard and other names at the promoted zone. They change in one batch. */
 export const environmentNames = resource({
   kind: 'environment-names',
   noun: 'DNS records of the environment',
@@ -24,10 +24,10 @@ export const environmentNames = resource({
     hostedZoneId: z.string(),
     /** The desired records. */
     records: z.array(trafficRecordSchema),
-    /** The exact current records. Anything else is not overwritten, and undo restores these. */
+    /** The expected current DNS records. If Route 53 has different ones, they are not overwritten. Undo restores these. */
     before: z.array(trafficRecordSchema),
   }),
-  /** `id` is the hosted zone. `changeId` is the Route 53 change to wait for. */
+  /** `id` is the id of the hosted zone. `changeId` is the Route 53 change to wait for. */
   ref: z.object({ id: z.string(), changeId: z.string().optional() }),
   identity: 'name',
   actions: ['route53:ListResourceRecordSets', 'route53:ChangeResourceRecordSets', 'route53:GetChange'],

@@ -8,11 +8,11 @@ export const etcdBackup = resource({
   noun: 'backup of etcd',
   plan: z.strictObject({
     bucket: z.string(),
-    /** Ends with a slash. */
+    /** The backup's key prefix in the bucket, ending with a slash. */
     folder: z.string().regex(/zones\/[^/]+\/backups\/[^/]+\/$/, 'the folder of a backup'),
     claim: z.strictObject(backupClaimSchema.shape),
   }),
-  /** `id` is the folder. */
+  /** `id` is the backup's key prefix in the bucket. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
   actions: [

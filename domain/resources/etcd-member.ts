@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { ETCD_CLUSTERS } from '../etcd/clusters.ts';
 import { resource } from './resource.ts';
 
-/** Identifies an etcd member by its director's name and the peer URL of the director's slot. */
+/** Identifies an etcd member by its cluster, its member name and its peer URL. */
 export const memberSchema = z.strictObject({
   cluster: z.enum(ETCD_CLUSTERS),
   name: z.string().min(1),
@@ -15,7 +15,7 @@ export const etcdMember = resource({
   kind: 'etcd-member',
   noun: 'etcd member',
   plan: memberSchema.extend({
-    /** Peer URLs of the other members, by name. etcd does not start if its configuration and the cluster disagree. */
+    /** Peer URLs of the other members, keyed by member name. etcd does not start if they differ from the cluster's list. */
     others: z.record(z.string(), z.string()),
   }),
   /** `id` is the etcd member id, in decimal. */

@@ -3,8 +3,8 @@ import { resource } from './resource.ts';
 import { z } from 'zod';
 
 /**
- * The promotion of a learner that has caught up. It is a separate kind because it happens after the member's machine has
- * started, and must be undone before that machine is terminated.
+ * The promotion of an etcd learner that has caught up to a voting member. It is a separate resource because it happens
+ * after the member's machine has started, and must be undone before that machine is terminated.
  */
 export const etcdVoter = resource({
   kind: 'etcd-voter',

@@ -48,7 +48,7 @@ import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
 
-/** All resource kinds by name. IAM policies, plans, clean-up sweeps and the test harness derive from this table. */
+/** All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table. */
 export const resources = {
   vpc: vpc,
   'internet-gateway': internetGateway,
@@ -107,7 +107,7 @@ export const kinds = Object.keys(resources) as Kind[];
 
 /** Kinds whose activities run on the signer, the only Temporal worker that can read CA keys. */
 export const PKI_KINDS = ['authority', 'machine-certificates'] as const satisfies readonly Kind[];
-/** Kinds whose activities connect to machines of the zone, and so run on the border's Temporal worker. */
+/** Resource kinds whose activities connect to the zone's machines, and so run on the border's Temporal worker. */
 export const ZONE_KINDS = [
   'discovery-member',
   'node',

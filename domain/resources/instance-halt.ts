@@ -4,7 +4,7 @@ import { resource } from './resource.ts';
 /** Stops an instance without terminating it. Undo starts it again. */
 export const instanceHalt = resource({
   kind: 'instance-halt',
-  noun: 'halt of an instance',
+  noun: 'temporary stop of an instance',
   plan: z.strictObject({ instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an instance') }),
   /** `id` is the instance's id. */
   ref: z.object({ id: z.string() }),

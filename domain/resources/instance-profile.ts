@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** An instance profile that holds one role. EC2 sees a new one only after some seconds. */
+/** An IAM instance profile with one role. A new profile takes a few seconds to become visible to EC2. */
 export const instanceProfile = resource({
   kind: 'instance-profile',
   noun: 'instance profile',

@@ -16,23 +16,23 @@ export const instance = resource({
     instanceType: z.string(),
     ...instanceOptionFields,
     subnetId: z.string(),
-    /** Default: EC2 chooses an address. */
+    /** The instance's private IP address. Default: EC2 chooses one. */
     privateIp: z.ipv4().optional(),
     /** Assigns a public IP address at launch. Image builders use it. */
     publicIp: z.boolean().default(false),
     securityGroupIds: z.array(z.string()).min(1),
     profileName: z.string(),
-    /** Plain text of at most 16 KiB, or a reference to the zone store. Never contains a secret. */
+    /** The user data: inline text of at most 16 KiB, or a reference to the zone store. It never contains a secret. */
     userData: z.union([z.string().max(16_384), storedText]),
     shutdownBehavior: z.enum(['stop', 'terminate']),
     sourceDestCheck: z.boolean().default(true),
-    /** Default: the root volume settings of the image. */
+    /** Root volume settings. Default: those of the image. */
     root: z.strictObject({ encrypted: z.boolean(), volume: rootVolume.optional() }).optional(),
-    /** An existing interface with the same subnet, address and security groups. It outlives the instance. */
+    /** An existing network interface to use, which outlives the instance. Its subnet, address and groups must match. */
     networkInterfaceId: z.string().optional(),
     /** An existing volume to attach once the instance is running. It outlives the instance. */
     volumeId: z.string().optional(),
-    /** Only in older manifests: a volume that is deleted with the instance. */
+    /** Legacy field of older manifests: a data volume that is deleted with the instance. */
     data: z.unknown().optional(),
     /** Hop limit of instance metadata responses. 1 blocks access from containers. */
     metadataHopLimit: z.number().int().min(1).max(64).default(1),

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** Name prefix of zonewright's load balancers. Elastic Load Balancing cannot filter by tag. */
+/** Name prefix that identifies zonewright's load balancers, because Elastic Load Balancing cannot filter by tag. */
 export const BALANCER_PREFIX = 'zw-';
 
 const ELB_ACTIONS = [
@@ -27,27 +27,27 @@ export const loadBalancer = resource({
   kind: 'load-balancer',
   noun: 'load balancer',
   plan: z.strictObject({
-    /** Target groups get this name plus their port, and AWS allows 32 characters. */
+    /** The load balancer's name. Target groups append their port to it, and must fit AWS's limit of 32 characters. */
     name: z.string().startsWith(BALANCER_PREFIX).max(26),
     vpcId: z.string(),
     subnetIds: z.array(z.string()).min(1),
     securityGroupId: z.string(),
     ports: z.array(z.number().int()),
-    /** IP addresses, which stay the same when a machine is replaced in its slot. */
+    /** The IP addresses of the targets. They stay valid when a machine is replaced by one with the same address. */
     targets: z.array(z.ipv4()),
     /** Path for HTTPS health checks. Default: a TCP health check. */
     healthPath: z.string().optional(),
     /** Enables client IP preservation. */
     showsClients: z.boolean(),
   }),
-  /** `id` is its ARN. */
+  /** `id` is the load balancer's ARN. */
   ref: z.object({ id: z.string(), dnsName: z.string(), hostedZoneId: z.string() }),
   identity: 'name',
   actions: [
     ...ELB_ACTIONS.map((action) => `elasticloadbalancing:${action}`),
     // Some accounts require this for a load balancer with a security group.
     'ec2:GetSecurityGroupsForVpc',
-    // The first load balancer of an account needs these two.
+    // Creating an account's first load balancer needs the next two actions.
     'ec2:DescribeAccountAttributes',
     'iam:CreateServiceLinkedRole',
   ],

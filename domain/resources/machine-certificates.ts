@@ -20,7 +20,7 @@ export const machineCertificates = resource({
     /** Facts about the zone and the machine that go into the certificates; see `domain/pki`. */
     facts: z.record(z.string(), z.unknown()),
   }),
-  /** `id` is the key of the certificates in the bucket. */
+  /** `id` is the S3 key under which the signed certificates are stored. */
   ref: z.object({ id: z.string(), serials: z.array(z.string()) }),
   identity: 'name',
   waitsFor: 'the machine to boot and request its certificates',

@@ -7,7 +7,7 @@ export const natGateway = resource({
   plan: z.strictObject({
     subnetId: z.string(),
     allocationId: z.string(),
-    /** Default: any free address of the subnet, which could be one that a later machine needs. */
+    /** The NAT gateway's private IP address. If omitted, AWS picks one, possibly one that a later machine needs. */
     privateIp: z.ipv4().optional(),
   }),
   ref: z.object({ id: z.string() }),

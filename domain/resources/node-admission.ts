@@ -18,5 +18,5 @@ export const nodeAdmission = resource({
   actions: [],
 });
 
-/** Taint that a kubelet registers with; removed last. */
+/** Taint that keeps pods off a new node. The kubelet registers with it, and it is removed at the end of the join. */
 export const JOINING_TAINT = 'zonewright.dev/joining';

@@ -11,9 +11,9 @@ export const nodeLabels = resource({
     /** Name of the Node object. */
     node: z.string(),
     instanceId: z.string(),
-    /** `null` removes a label. */
+    /** The labels to set. A `null` value removes the label. */
     labels: labelChange,
-    /** The current values of the same labels. Other values are not overwritten, and undo restores these. */
+    /** The expected current values of the labels. A label with a different value is not overwritten. Undo restores these. */
     before: labelChange,
   }),
   /** `id` is the uid of the Node object. */

@@ -16,5 +16,8 @@ export const nodeOutOfService = resource({
   actions: [],
 });
 
-/** https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown */
+/**
+ * The Kubernetes taint for a node that has shut down non-gracefully:
+ * https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
+ */
 export const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** Deregisters the service pods of a node, as far as their disruption budgets allow. */
+/** Deregisters a node's service pods from the routers, as far as their disruption budgets allow. */
 export const nodeWithdrawal = resource({
   kind: 'node-withdrawal',
   noun: 'deregistration of the services of a node',

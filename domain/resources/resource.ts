@@ -11,11 +11,11 @@ export interface ResourceKind<K extends string, Plan extends z.ZodType, Ref exte
   readonly plan: Plan;
   readonly ref: Ref;
   /**
-   * How a repeated create is recognised: `token` (AWS takes a client token), `name` (the name is unique where it
-   * lives), `tags` (neither: found by tags, created again only after the consistency window has closed).
+   * How a retried create avoids a duplicate. `token`: AWS accepts a client token. `name`: the resource's name is unique.
+   * `tags`: it is looked up by tag, and created again only after waiting out AWS's eventual consistency.
    */
   readonly identity: 'token' | 'name' | 'tags';
-  /** IAM actions that describe, create and delete need, e.g. `ec2:CreateVpc`. */
+  /** The IAM actions needed to describe, create and delete the resource, e.g. `ec2:CreateVpc`. */
   readonly actions: readonly string[];
   /** What the create activity waits for, as progress text: "the machine to boot and to register". */
   readonly waitsFor?: string;
@@ -27,7 +27,7 @@ export const resource = <K extends string, Plan extends z.ZodType, Ref extends z
   kind: ResourceKind<K, Plan, Ref>,
 ): ResourceKind<K, Plan, Ref> => kind;
 
-/** The operation and step that created a resource. Written as tags, and checked before it is adopted or deleted. */
+/** The operation and step that created a resource. They are written as tags, and checked before reusing or deleting it. */
 export const ownerSchema = z.strictObject({
   environment: z.string(),
   /** Absent for resources that belong to no zone, such as images and delegation sets. */

@@ -15,7 +15,7 @@ export const securityGroupRules = resource({
   kind: 'security-group-rules',
   noun: 'rules of a security group',
   plan: z.strictObject({ groupId: z.string(), ingress: z.array(rule), egress: z.array(rule) }),
-  /** `id` is the group's id. */
+  /** `id` is the id of the security group. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
   actions: [

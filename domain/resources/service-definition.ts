@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { definitionSchema } from '../discovery/values.ts';
 import { resource } from './resource.ts';
 
-/** The routing settings of a service, at `/definitions/<service>` in the discovery etcd. Undo restores the previous ones. */
+/** A service's routing settings, stored at `/definitions/<service>` in the discovery etcd. Undo restores the previous ones. */
 export const serviceDefinition = resource({
   kind: 'service-definition',
   noun: 'definition of a service',
@@ -11,7 +11,7 @@ export const serviceDefinition = resource({
     definition: definitionSchema,
     before: definitionSchema.optional(),
   }),
-  /** `id` is the key. */
+  /** `id` is the definition's key in the discovery etcd. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
   actions: [],

@@ -14,9 +14,9 @@ export const serviceGeneration = resource({
     version: z.string(),
     first: z.number().int().min(1),
     count: z.number().int().min(1),
-    /** The StatefulSet without replicas. */
+    /** The StatefulSet manifest, without a replica count. */
     object: z.json(),
-    /** Minimum number of registered instances in other generations before this one may be deregistered. */
+    /** Minimum number of registered instances in other generations before this generation can be deregistered. */
     keep: z.number().int().min(0),
     drainSeconds: z.number().int().min(0),
   }),

@@ -3,15 +3,15 @@ import { numberedInstances, statefulSetRef } from './numbered-instances.ts';
 import { resource } from './resource.ts';
 
 /**
- * Scales up a serving generation. Undo works as for a generation: the added instances are deregistered, dropped by every
- * router and drained before they are stopped.
+ * Scales up the StatefulSet of a service version that is already serving. Undo deregisters the added instances, waits
+ * until every router has dropped and drained them, and then stops them.
  */
 export const serviceGrowth = resource({
   kind: 'service-growth',
   noun: 'scale-up of a service',
   plan: z.strictObject({
     ...numberedInstances,
-    /** Minimum number of other registered instances before these may be deregistered. */
+    /** Minimum number of other registered instances before the added instances can be deregistered. */
     keep: z.number().int().min(0),
     drainSeconds: z.number().int().min(0),
   }),

@@ -1,16 +1,16 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** Where a service runs. */
+/** The worker nodes that a service is placed on. */
 export const placementSchema = z.object({
-  /** The scheduling group that its nodes were chosen from. */
+  /** The scheduling group that the service's nodes were chosen from. */
   group: z.string(),
-  /** Instance ids by machine name: `{ "worker-1": "i-0abc…" }`. */
+  /** The nodes' instance ids, keyed by machine name: `{ "worker-1": "i-0abc…" }`. */
   nodes: z.record(z.string(), z.string()),
 });
 export type Placement = z.output<typeof placementSchema>;
 
-/** Labels the nodes that a service may run on. Undo restores the previous placement. */
+/** Labels the nodes that a service is allowed to run on. Undo restores the previous placement. */
 export const servicePlacement = resource({
   kind: 'service-placement',
   noun: 'placement of a service',
@@ -19,7 +19,7 @@ export const servicePlacement = resource({
     placement: placementSchema,
     before: placementSchema.optional(),
   }),
-  /** `id` is the key of the label. */
+  /** `id` is the key of the node label that marks the service's nodes. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
   actions: [],

@@ -8,7 +8,7 @@ export const serviceShrink = resource({
   noun: 'scale-down of a service',
   plan: z.strictObject({
     ...numberedInstances,
-    /** How many of them were running at planning time. Undo waits for that many. */
+    /** How many of the instances to stop were running at planning time. Undo waits until that many run again. */
     up: z.number().int().min(0),
   }),
   ref: statefulSetRef,

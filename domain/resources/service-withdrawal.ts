@@ -3,17 +3,17 @@ import { numberedInstances, statefulSetRef } from './numbered-instances.ts';
 import { resource } from './resource.ts';
 
 /**
- * Deregisters running instances, and any pods that replace them. Undo registers them again and waits until every router
- * has picked them up.
+ * Deregisters running service instances from the routers, including any pods that replace them. Undo registers them
+ * again and waits until every router has picked them up.
  */
 export const serviceWithdrawal = resource({
   kind: 'service-withdrawal',
   noun: 'deregistration of instances',
   plan: z.strictObject({
     ...numberedInstances,
-    /** Minimum number of registered instances in other generations before these may be deregistered. */
+    /** Minimum number of registered instances in other generations before the selected ones can be deregistered. */
     keep: z.number().int().min(0),
-    /** How many of them were registered at planning time. Undo waits for that many. */
+    /** How many of the selected instances were registered at planning time. Undo waits until that many are again. */
     announced: z.number().int().min(0),
   }),
   ref: statefulSetRef,

@@ -7,18 +7,18 @@ export const snapshotCopy = resource({
   noun: 'copy of a snapshot',
   plan: z.strictObject({
     bucket: z.string(),
-    /** The exact object version that was proven. */
+    /** The S3 object to copy: the exact version of the snapshot that passed a test restore. */
     from: z.strictObject({ key: z.string(), versionId: z.string() }),
     /** Checksum of the whole snapshot, in hex. */
     sha256: z.string().regex(/^[0-9a-f]{64}$/),
     bytes: z.number().int().positive(),
-    /** The revision bump for the restore, passed to the machine as object metadata. */
+    /** How much to bump etcd's revision in the restore. The machine reads it from the copy's S3 metadata. */
     bumpRevision: z.number().int().min(0),
     roleId: z.string(),
     instanceId: z.string(),
     storePrefix: z.string().default(''),
   }),
-  /** `id` is the key. */
+  /** `id` is the S3 key of the copy. */
   ref: z.object({ id: z.string(), versionId: z.string() }),
   identity: 'name',
   actions: [

@@ -6,7 +6,7 @@ export const storeDocument = resource({
   kind: 'store-document',
   noun: 'document in the zone store',
   plan: z.strictObject({ bucket: z.string(), key: z.string(), content: z.json() }),
-  /** `id` is the key. */
+  /** `id` is the S3 key of the document. */
   ref: z.object({ id: z.string(), versionId: z.string() }),
   identity: 'name',
   actions: [

@@ -28,7 +28,7 @@ export const instanceStep = (machine: string): StepName<'instance'> => `machines
 export const certificatesStep = (machine: string): StepName<'machine-certificates'> =>
   `machines/${machine}/certificates`;
 export const admissionStep = (machine: string): StepName<'node-admission'> => `machines/${machine}/admission`;
-/** Only for machines that join later. The initial nodes need no such step: the whole zone is rolled back. */
+/** Id of the step that tracks a machine's Kubernetes Node. Initial nodes have none, as their rollback deletes the whole zone. */
 export const nodeStep = (machine: string): StepName<'node'> => `machines/${machine}/node`;
 export const discoveryStep = (machine: string): StepName<'discovery-member'> =>
   `machines/${machine}/discovery`;
@@ -37,7 +37,7 @@ const elasticIpStep = (machine: string): StepName<'elastic-ip-association'> =>
 const podRouteStep = (machine: string, table: string): StepName<'route'> =>
   `machines/${machine}/pod-route-${table}`;
 
-/** The steps of each machine: its instance and related resources, and last the admission of its node. */
+/** Plans the steps of every machine: its instance, its related resources, and finally making its node schedulable. */
 export const machineSteps = (layout: ZoneLayout, userDataOf: RenderUserData): PlannedStep[] =>
   layout.machines.flatMap((machine) => [
     ...slotSteps(layout, machine),
@@ -73,7 +73,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       profileName: output(profileStep(role), 'profileName'),
       userData: userDataOf(machineConfig(layout, machine)),
       shutdownBehavior: 'stop',
-      // Worker nodes forward the packets of their pods, so they need the check disabled.
+      // Worker nodes forward the packets of their pods, so they need EC2's source/destination check disabled.
       sourceDestCheck: role !== 'worker',
     },
     after: [
@@ -84,7 +84,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
   };
 }
 
-/** The routes that a machine needs to reach the internet at boot: its subnet's, and that of its NAT gateway. */
+/** Returns the ids of the route steps that give a machine internet access at boot, directly or through a NAT gateway. */
 const egressRoutes = ({ role, subnet }: MachinePlan): string[] =>
   role === 'border' ? [PUBLIC_ROUTE] : [privateRoute(subnet.replace('private-', '')), PUBLIC_ROUTE];
 
@@ -150,7 +150,7 @@ const podRoutes = (layout: ZoneLayout, machine: MachinePlan): PlannedStep[] => {
   }));
 };
 
-/** Gives a machine's agents access to the discovery etcd: worker nodes register pods there, and borders read them. */
+/** Plans a machine's access to the service discovery etcd, where worker nodes register pods and borders look them up. */
 const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   step: discoveryStep(machine.name),
   kind: 'discovery-member',
@@ -167,7 +167,7 @@ const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   after: controlPlane(layout),
 });
 
-/** The steps that must finish before the Temporal worker on the border can reach the directors. */
+/** Returns the ids of the steps that must finish before the border's Temporal worker can reach the directors. */
 const controlPlane = (layout: ZoneLayout): string[] =>
   (['border', 'director'] as const)
     .flatMap((role) => machinesOf(layout, role))
@@ -193,7 +193,7 @@ const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   ],
 });
 
-/** A node's name contains its instance id, so it is a formatted output of the instance step. */
+/** Returns a placeholder for a machine's Kubernetes Node name, which is resolved once its instance id is known. */
 export const nodeNameOf = (
   machine: string,
   role: MachineRole,

@@ -20,7 +20,7 @@ const natGateway = (letter: string): StepName<'nat-gateway'> => `network/nat-gat
 export const ROUTE_TABLES = ['public', ...AZ_LETTERS.map((letter) => `private-${letter}`)];
 export const routeTableStep = (table: string): StepName<'route-table'> => `network/route-table-${table}`;
 
-/** The VPC, gateways, subnets, Elastic IPs, route tables, default routes and S3 endpoint. */
+/** Plans a zone's network: the VPC, gateways, subnets, Elastic IPs, route tables, default routes and S3 endpoint. */
 export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
     step: VPC,
@@ -91,12 +91,12 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
   ];
 }
 
-/** Letters of the availability zones with a NAT gateway. */
+/** Returns the letters (`a`, `b`, `c`) of the availability zones that have a NAT gateway. */
 export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] =>
   spec.network.nat === 'single' ? ['a'] : AZ_LETTERS;
 
 /**
- * The letter of the NAT gateway that a private subnet uses.
+ * Returns the availability zone letter of the NAT gateway that a private subnet uses: its own if it has one, else `a`.
  *
  * @param nats the letters of the zone's NAT gateways
  */

@@ -3,8 +3,8 @@ import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
 import { instanceStep, nodeNameOf, nodeStep } from './machine-steps.ts';
 
 /**
- * Adds a step that waits for the instance's Node object before admission. The step is undone last, after the instance is
- * terminated, because a running kubelet would register the Node again.
+ * Adds a step that waits for the instance's Kubernetes Node to appear before it is made schedulable. A rollback deletes
+ * the Node last, after the instance is terminated, because a running kubelet would register it again.
  */
 export function withNodeStep(
   layout: ZoneLayout,

@@ -141,7 +141,7 @@ function workerRules(layout: ZoneLayout): Rules {
     ingress: [
       tcp(KUBELET, groupPeer('director'), 'kubelet: exec and logs'),
       allTraffic(groupPeer('director'), 'pods, from API servers'),
-      // For traffic to pods, which a rule cannot tell from traffic to their node. It also covers the kubelet and SSH.
+      // Allow all ports, because a rule cannot tell traffic for pods from traffic for their node. This covers kubelet and SSH.
       allTraffic(groupPeer('border'), 'pods, from the router'),
       allTraffic(groupPeer('worker'), 'pods, from nodes'),
       allTraffic(pods(layout), 'pods, from pods'),
@@ -158,7 +158,7 @@ function workerRules(layout: ZoneLayout): Rules {
   };
 }
 
-/** Groups refer to each other, so their rules are a separate step. */
+/** Plans one security group. Its rules are a separate step, because the groups' rules refer to each other. */
 function groupSteps({ domain }: ZoneLayout, role: SecurityGroupOwner, rules: Rules): PlannedStep[] {
   const name = `${domain}-${role}`;
   return [
@@ -181,7 +181,7 @@ function groupSteps({ domain }: ZoneLayout, role: SecurityGroupOwner, rules: Rul
   ];
 }
 
-/** Hosts outside EC2 are in no security group, so each rule for worker nodes is repeated for the hosts' CIDR block. */
+/** Repeats each rule for worker nodes with the CIDR block of hosts outside EC2, which belong to no security group. */
 function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules): Rules {
   if (hosts === undefined) return { ingress, egress };
   // EC2 rejects a duplicate rule even if its description differs.
@@ -197,7 +197,7 @@ function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules):
   return { ingress: widened(ingress), egress: widened(egress) };
 }
 
-/** The ports that Prometheus on the border scrapes on machines of a role. Empty without monitoring. */
+/** Returns the rules that let Prometheus on the border scrape machines of a role. Empty if monitoring is off. */
 const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer): Rule[] => {
   if (spec.monitoring !== true) return [];
   const { machine, etcd, discovery } = MONITORED_PORTS;
@@ -205,6 +205,6 @@ const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer
   return ports.map((port) => tcp(port, peer, 'metrics'));
 };
 
-/** The port on which the border receives logs. Empty without monitoring. */
+/** Returns the rule for the port on which the border receives logs. Empty if monitoring is off. */
 const logs = ({ spec }: ZoneLayout, peer: Peer): Rule[] =>
   spec.monitoring === true ? [tcp(LOGS_PORT, peer, 'journals')] : [];

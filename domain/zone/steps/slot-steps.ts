@@ -10,8 +10,8 @@ export const etcdVolumeStep = (machine: string): StepName<'data-volume'> => `mac
 export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/data-volume`;
 
 /**
- * The resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that volume and
- * its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
+ * Plans the resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that volume
+ * and its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
  */
 export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
   const { name, role, subnet, privateIp, availabilityZone, etcdVolume, dataVolume } = machine;
@@ -41,7 +41,7 @@ export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): Planned
   ];
 }
 
-/** The instance plan fields that attach the slot's volume and network interface, if it has them. */
+/** Returns the instance settings that attach the machine's persistent volume and network interface, if it has them. */
 export const slotAttachments = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
   dataVolume
     ? { volumeId: output(dataVolumeStep(name)) }

@@ -12,7 +12,10 @@ export const withZoneTags = (layout: ZoneLayout, steps: readonly PlannedStep[]):
     return Object.keys(tags).length === 0 ? step : { ...step, tags };
   });
 
-/** Tags by which controllers find resources that they may use but not delete: https://cloud-provider-aws.sigs.k8s.io/prerequisites/ */
+/**
+ * Returns the tags by which in-cluster controllers find AWS resources that they can use but must not delete:
+ * https://cloud-provider-aws.sigs.k8s.io/prerequisites/
+ */
 function forControllers({ spec, domain }: ZoneLayout, { kind, step, role }: PlannedStep): Tags {
   if (!spec.resources?.some((resource) => resource.role)) return {};
   const shared = { [clusterTag(domain)]: 'shared' };
