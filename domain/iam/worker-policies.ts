@@ -45,7 +45,10 @@ export function workerPolicy(host: PolicyHost, place: PolicyTarget): Policy {
 /** IAM's limit for a managed policy, in characters without white space. */
 const MANAGED_POLICY_LIMIT = 6_144;
 
-/** Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so on. */
+/**
+ * Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so
+ * on.
+ */
 export function managedPolicies(host: PolicyHost, place: PolicyTarget): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
@@ -160,7 +163,8 @@ const RULES: readonly Rule[] = [
   [/^s3:GetObject$/, (place, host) => below(place, [...FOLDERS[host], ...(READS[host] ?? [])])],
   [/^s3:/, (place, host) => below(place, FOLDERS[host])],
   [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
-  // Allow these reads on any path: a role or profile that does not exist has no path, so checking for it would be denied.
+  // Allow these reads on any path: a role or profile that does not exist has no path, so checking for it would be
+  // denied.
   [
     /^iam:(GetInstanceProfile|GetRole|GetRolePolicy|ListRoleTags)$/,
     to(arn('iam', ':ACCOUNT:role/*'), arn('iam', ':ACCOUNT:instance-profile/*')),
@@ -212,7 +216,8 @@ const RULES: readonly Rule[] = [
   [/^kms:CreateAlias$/, to(arn('kms', `REGION:ACCOUNT:${SEALING_KEY}`), arn('kms', 'REGION:ACCOUNT:key/*'))],
   [/^kms:TagResource$/, KEYS],
   [
-    // Allow deleting only keys without an alias (duplicates from a retried create), never the key that encrypts secrets.
+    // Allow deleting only keys without an alias (duplicates from a retried create), never the key that encrypts
+    // secrets.
     /^kms:ScheduleKeyDeletion$/,
     (place) => ({ ...KEYS(place), Condition: { Null: { 'kms:ResourceAliases': 'true' } } }),
   ],

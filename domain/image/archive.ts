@@ -20,8 +20,8 @@ export const byPath = (a: ArchiveEntry, b: ArchiveEntry): number =>
   a.path < b.path ? -1 : a.path > b.path ? 1 : 0;
 
 /**
- * Formats a file mode for the archive listing. Mode 0 is written as "none", not "0000", to get a new digest: releases up
- * to 0.2.0 listed "0000" but packed 0644, and those archives might still be stored.
+ * Formats a file mode for the archive listing. Mode 0 is written as "none", not "0000", to get a new digest: releases
+ * up to 0.2.0 listed "0000" but packed 0644, and those archives might still be stored.
  */
 const modeText = (mode: number): string => (mode === 0 ? 'none' : mode.toString(8).padStart(4, '0'));
 
@@ -35,7 +35,10 @@ export function canonicalListing(entries: readonly ArchiveEntry[]): string {
 
 export const recipeKey = (digest: string): string => `recipes/${digest}.tar.gz`;
 
-/** The zone store prefix that an image build writes to. Each attempt has a subfolder, by default named after its instance. */
+/**
+ * The zone store prefix that an image build writes to. Each attempt has a subfolder, by default named after its
+ * instance.
+ */
 export const bakePrefix = (bakeId: string): string => `bakes/${bakeId}/`;
 /** The zone store key of an image build's log. The builder instance rewrites it periodically while it runs. */
 export const bakeLogKey = (bakeId: string, attempt: string): string => `${bakePrefix(bakeId)}${attempt}/log`;

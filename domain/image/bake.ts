@@ -26,9 +26,14 @@ export const bakeContentSchema = z.strictObject({
     options: z.strictObject({ encrypted: z.boolean(), imdsV2Only: z.boolean() }),
     /** Optional features of the recipe that were left out of the image. Default: none. */
     lacks: z.array(z.enum(IMAGE_FEATURES)).optional(),
-    /** The image's Kubernetes minor version, such as `1.36`. Set only if the recipe's boot test checks for a version. */
+    /**
+     * The image's Kubernetes minor version, such as `1.36`. Set only if the recipe's boot test checks for a version.
+     */
     kubernetes: z.string().optional(),
-    /** The zonewright release of the agents in the image. It is the CLI's release, which can differ from the Temporal workers'. */
+    /**
+     * The zonewright release of the agents in the image. It is the CLI's release, which can differ from the Temporal
+     * workers'.
+     */
     release: z.string().optional(),
   }),
 });

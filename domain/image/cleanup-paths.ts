@@ -1,7 +1,10 @@
 /** Where a machine unpacks a recipe and runs its install script. Not in /run, which Debian mounts with noexec. */
 export const INSTALL_FOLDER = '/var/lib/zonewright-install';
 
-/** Shell globs of the files to delete before creating an image, so that its machines share no host keys or other identity. */
+/**
+ * Shell globs of the files to delete before creating an image, so that its machines share no host keys or other
+ * identity.
+ */
 export const CLEANED_PATHS = [
   '/etc/ssh/ssh_host_*',
   '/root/.ssh/authorized_keys',

@@ -119,7 +119,10 @@ interface MachineParts {
   readonly root?: { readonly encrypted: boolean; readonly volume?: Volume };
 }
 
-/** Returns a function that plans the builder or the boot test instance. Both share a network and role, and power off when done. */
+/**
+ * Returns a function that plans the builder or the boot test instance. Both share a network and role, and power off
+ * when done.
+ */
 const machinePlanner =
   (name: string, instanceType: string) =>
   (step: StepName<'instance'>, summary: string, parts: MachineParts): PlannedStep => ({

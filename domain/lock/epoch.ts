@@ -20,7 +20,10 @@ interface ZoneOwnership {
   readonly namespace?: string | undefined;
 }
 
-/** Whether a lock request is from `zone adopt`. It skips the queue, since queued operations might be from an earlier epoch. */
+/**
+ * Whether a lock request is from `zone adopt`. It skips the queue, since queued operations might be from an earlier
+ * epoch.
+ */
 export const isAdoption = ({ type }: Pick<EpochRequest, 'type'>): boolean => type === ADOPTION;
 
 /**

@@ -1,6 +1,9 @@
 import { z } from 'zod';
 
-/** A lock on individual services, stored as `turn`. Operations on different services share one zone lease and hold one each. */
+/**
+ * A lock on individual services, stored as `turn`. Operations on different services share one zone lease and hold one
+ * each.
+ */
 export const serviceLockSchema = z.object({
   /** A counter within the lease. It increases each time a service lock is granted or ends. */
   number: z.number().int().min(1),
@@ -46,7 +49,9 @@ export const zoneOfKey = (key: string): string | undefined =>
 export const isServiceStateKey = (key: string): boolean =>
   /(?:^|\/)zones\/[^/]+\/(?:services\.json$|revisions\/)/.test(key);
 
-/** Whether two fencing tokens are equal. Compares more than the number, which could repeat after a zone store restore. */
+/**
+ * Whether two fencing tokens are equal. Compares more than the number, which could repeat after a zone store restore.
+ */
 export const isSameFence = (one: Fence, other: Fence): boolean =>
   one.epoch === other.epoch && agree(one, other) && agree(one.turn, other.turn);
 

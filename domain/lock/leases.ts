@@ -10,7 +10,10 @@ const participantSchema = scopeSchema.extend({
   /** The operation id, as in the tags of the resources that it creates. */
   operation: z.string().min(1),
   workflowId: z.string().min(1),
-  /** The workflow's first run id. It is unchanged by a reset or continue-as-new, but differs if the workflow id is reused. */
+  /**
+   * The workflow's first run id. It is unchanged by a reset or continue-as-new, but differs if the workflow id is
+   * reused.
+   */
   firstRunId: z.string().min(1),
   type: z.string().min(1),
 });
@@ -66,8 +69,9 @@ storedFormat(lockStateSchema, { migrations: [{ from: 1, migrate: withHolders }] 
 export type LockState = z.output<typeof lockStateSchema>;
 
 /**
- * Migrates a lock document of release 0.1.0, which stored only the last lease and never cleared it, by giving it an empty
- * holder list. The next `keeper.settle` then raises the lease number, which fences off any 0.1.0 operation still running.
+ * Migrates a lock document of release 0.1.0, which stored only the last lease and never cleared it, by giving it an
+ * empty holder list. The next `keeper.settle` then raises the lease number, which fences off any 0.1.0 operation still
+ * running.
  */
 function withHolders(fence: RawDocument): RawDocument {
   return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
@@ -98,7 +102,9 @@ export type Liveness = 'at work' | 'ended' | 'lost';
 export interface LockObservations {
   /** The liveness of each lock holder and requester, keyed by operation id. */
   readonly lives: ReadonlyMap<string, Liveness>;
-  /** When the zone lock or a service lock was released. Set only once all API requests from before then have finished. */
+  /**
+   * When the zone lock or a service lock was released. Set only once all API requests from before then have finished.
+   */
   readonly quiet?: string | undefined;
   /** The current time, ISO 8601. */
   readonly at: string;
@@ -204,7 +210,10 @@ export const fenceOf = ({ zone, epoch, number, operation }: LockState, turn?: Se
 /** The stored lock state that a mutation checks its fence against. */
 export type CurrentLease = Omit<Fence, 'turn'> & Partial<Pick<LockState, 'holders'>>;
 
-/** Whether a fencing token matches the current lease and service lock. A whole-zone token is invalid if service locks exist. */
+/**
+ * Whether a fencing token matches the current lease and service lock. A whole-zone token is invalid if service locks
+ * exist.
+ */
 export const isFenceValid = (open: CurrentLease, fence: Fence): boolean => {
   const { holders = [], ...lease } = open;
   if (fence.turn === undefined)

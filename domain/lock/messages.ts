@@ -13,7 +13,9 @@ export const KEEPER_MESSAGES = {
   answer: 'admission',
 } as const;
 
-/** The message by which an operation tells the lock manager that it is about to end. The lock is released once it has. */
+/**
+ * The message by which an operation tells the lock manager that it is about to end. The lock is released once it has.
+ */
 export const releaseSchema = z.object({
   operation: z.string().min(1),
   /** True if the operation destroyed the zone. The lock manager workflow then ends once its queue is empty. */

@@ -1,7 +1,10 @@
 /** What an operation locks: its whole zone, or some of its services. */
 import { z } from 'zod';
 
-/** The maximum number of services in one service lock. It keeps the lock document small, because every mutation reads it. */
+/**
+ * The maximum number of services in one service lock. It keeps the lock document small, because every mutation reads
+ * it.
+ */
 const MAX_SERVICES = 10;
 
 export const scopeSchema = z.object({
@@ -24,6 +27,8 @@ export function lockScopeOf({ service, changes = [] }: OperationTarget): Scope {
   return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }
 
-/** Whether two locks conflict. A zone lock conflicts with every lock; service locks conflict if they share a service. */
+/**
+ * Whether two locks conflict. A zone lock conflicts with every lock; service locks conflict if they share a service.
+ */
 export const scopesConflict = ({ services: one }: Scope, { services: other }: Scope): boolean =>
   one === undefined || other === undefined || one.some((service) => other.includes(service));

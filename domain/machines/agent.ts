@@ -3,7 +3,10 @@ import type { DiscoveryUser } from '../discovery/access.ts';
 import type { AuthorityId } from '../pki/authorities.ts';
 import type { MachineRole } from '../pki/facts.ts';
 
-/** An agent: a systemd service on a zone's machines. Its unit, certificates and settings are derived from this description. */
+/**
+ * An agent: a systemd service on a zone's machines. Its unit, certificates and settings are derived from this
+ * description.
+ */
 export interface Agent {
   /** The machine roles on which the join agent starts this agent. `every boot` is for the join agent itself. */
   readonly on: readonly MachineRole[] | 'every boot';
@@ -20,7 +23,10 @@ export interface Agent {
   readonly readsCertificatesOnce?: true;
   /** The agent's own section of `machine.json`. */
   readonly settings?: AgentSettings;
-  /** Set if the agent is optional: it starts only if the zone file enables it, which puts its settings in `machine.json`. */
+  /**
+   * Set if the agent is optional: it starts only if the zone file enables it, which puts its settings in
+   * `machine.json`.
+   */
   readonly onlyIfTold?: true;
 }
 

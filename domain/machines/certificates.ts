@@ -35,7 +35,9 @@ export const API_SERVERS_GROUP = 'zonewright:apiservers';
 /** The first director writes this file once the zone's RBAC roles are bound. */
 export const BOOTSTRAPPED_PATH = '/var/lib/zonewright/bootstrapped';
 
-/** Returns the profiles of all certificates that a machine needs, for its etcd and Kubernetes components and its agents. */
+/**
+ * Returns the profiles of all certificates that a machine needs, for its etcd and Kubernetes components and its agents.
+ */
 export function certificateProfiles(
   facts: MachineFacts,
   agents: Agents = AGENTS,

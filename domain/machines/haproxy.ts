@@ -58,7 +58,10 @@ export const EVERY_NODE: AgentSettings<typeof everyNode> = {
   of: ({ router }) => (router === 'every-node' ? true : undefined),
 };
 
-/** The router (HAProxy) on a worker node, for traffic inside the zone. The node's service registration agent configures it. */
+/**
+ * The router (HAProxy) on a worker node, for traffic inside the zone. The node's service registration agent configures
+ * it.
+ */
 export const nodeRouter = {
   on: ['worker'],
   onlyIfTold: true,

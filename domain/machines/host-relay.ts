@@ -1,9 +1,13 @@
-/** The border agent that gives hosts without AWS credentials access to their zone store prefix: `agents/host-relay.ts`. */
+/**
+ * The border agent that gives hosts without AWS credentials access to their zone store prefix: `agents/host-relay.ts`.
+ */
 import { z } from 'zod';
 import { type Agent, nodeExecStart } from './agent.ts';
 
 export const RELAY = { name: 'border.zone.local', port: 7444 };
-/** The file in which a host outside EC2 keeps its secret for the relay. It registers that secret using its join token. */
+/**
+ * The file in which a host outside EC2 keeps its secret for the relay. It registers that secret using its join token.
+ */
 export const HOST_SECRET = '/etc/zonewright/host-secret';
 
 /** Returns `{ hosts: true }` if the zone accepts hosts outside EC2, or else `{}`, for use in a machine's settings. */

@@ -21,7 +21,10 @@ export const HTTPS_SETTINGS: AgentSettings<typeof settings> = {
   of: ({ https }) => https,
 };
 
-/** The folder where the HTTPS agent writes files for HAProxy: certificates, keys, the certificate list and the services CA. */
+/**
+ * The folder where the HTTPS agent writes files for HAProxy: certificates, keys, the certificate list and the services
+ * CA.
+ */
 export const HTTPS_FOLDER = '/var/lib/zonewright-https';
 
 export const https = {

@@ -1,6 +1,6 @@
 /**
- * Log collection in a monitored zone. Machines and services send their logs to the border, where they can be searched in
- * one place, even after the machine or pod is gone.
+ * Log collection in a monitored zone. Machines and services send their logs to the border, where they can be searched
+ * in one place, even after the machine or pod is gone.
  */
 import type { Agent } from './agent.ts';
 import { MONITORING } from './monitoring.ts';

@@ -13,7 +13,9 @@ export const MONITORING: AgentSettings<typeof enabled> = {
 /** Whether monitoring is enabled in a zone spec or a machine configuration. */
 export const isMonitored = (zone: object): boolean => 'monitoring' in zone && zone.monitoring === true;
 
-/** Returns `{ monitoring: true }` if the zone has monitoring, or else `{}`, for use in a machine's certificate settings. */
+/**
+ * Returns `{ monitoring: true }` if the zone has monitoring, or else `{}`, for use in a machine's certificate settings.
+ */
 export const monitoringFact = (zone: object): { readonly monitoring?: true } =>
   isMonitored(zone) ? { monitoring: true } : {};
 
@@ -33,11 +35,18 @@ export const LOCAL_METRICS = {
   targets: '127.0.0.1:9467',
 } as const;
 
-/** The directory where agents write metrics for the textfile collector: https://github.com/prometheus/node_exporter#textfile-collector */
+/**
+ * The directory where agents write metrics for the textfile collector:
+ * https://github.com/prometheus/node_exporter#textfile-collector
+ */
 export const TEXTFILE_METRICS_DIR = '/var/lib/zonewright-metrics';
-/** Name of the metric for when a certificate's renewal counts as late. Renewal is due after two thirds of its lifetime. */
+/**
+ * Name of the metric for when a certificate's renewal counts as late. Renewal is due after two thirds of its lifetime.
+ */
 export const CERTIFICATE_LATE = 'zonewright_certificate_late_timestamp_seconds';
-/** Returns when a renewal counts as late: halfway between its due time and the certificate's expiry, in milliseconds. */
+/**
+ * Returns when a renewal counts as late: halfway between its due time and the certificate's expiry, in milliseconds.
+ */
 export const renewalLateAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
 
 /** The built-in Kubernetes group that can read only metrics and health endpoints. */

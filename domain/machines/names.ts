@@ -7,7 +7,9 @@ const forwarding = z.strictObject({
   allow: z.array(z.string()).default([]),
   deny: z.array(z.string()).default([]),
 });
-/** The external domains for which the border's DNS server forwards or refuses queries. An empty `allow` list allows all. */
+/**
+ * The external domains for which the border's DNS server forwards or refuses queries. An empty `allow` list allows all.
+ */
 export const FORWARDING: AgentSettings<typeof forwarding> = {
   key: 'forwarding',
   schema: forwarding,

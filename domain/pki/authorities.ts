@@ -38,7 +38,9 @@ export const SERVICE_ACCOUNT_KEY = {
   owner: 'kube',
 } as const;
 
-/** The id of a machine's SSH host certificate, and the paths of that certificate and the user CA key in OpenSSH format. */
+/**
+ * The id of a machine's SSH host certificate, and the paths of that certificate and the user CA key in OpenSSH format.
+ */
 export const SSH_HOST = {
   id: 'ssh-host',
   certificate: '/etc/zonewright/pki/ssh-host-cert.pub',

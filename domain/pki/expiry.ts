@@ -39,7 +39,10 @@ export function earliestOfEachKind(all: readonly Validity[], now: number): Certi
   );
 }
 
-/** Computes a certificate's expiry state. It is `expiring` with a sixth of its lifetime left: renewal was due at a third. */
+/**
+ * Computes a certificate's expiry state. It is `expiring` with a sixth of its lifetime left: renewal was due at a
+ * third.
+ */
 function expiryOf({ kind, name, notBefore, notAfter }: Validity, now: number): CertificateExpiry {
   const warnAt = notAfter - Math.min((notAfter - notBefore) / 6, LONGEST_WARNING_MS);
   return {

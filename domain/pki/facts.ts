@@ -4,7 +4,10 @@ import { z } from 'zod';
 export const ROLES = ['border', 'director', 'worker'] as const;
 export type MachineRole = (typeof ROLES)[number];
 
-/** The machine details that go into its certificates. They come from the plan and from EC2, never from the machine itself. */
+/**
+ * The machine details that go into its certificates. They come from the plan and from EC2, never from the machine
+ * itself.
+ */
 export const machineFactsSchema = z.strictObject({
   /** Domain of the zone, e.g. `zone03.prod.example.com`. */
   domain: z.string().min(1),

@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** Registers a worker node or a border in the etcd cluster for service discovery, and creates etcd users for its agents. */
+/**
+ * Registers a worker node or a border in the etcd cluster for service discovery, and creates etcd users for its agents.
+ */
 export const discoveryMember = resource({
   kind: 'discovery-member',
   noun: 'member of discovery',

@@ -16,7 +16,9 @@ export const trafficRecordSchema = dnsRecord.extend({
     .optional(),
 });
 
-/** The DNS records that point an environment's wildcard and other names at the promoted zone. They change in one batch. */
+/**
+ * The DNS records that point an environment's wildcard and other names at the promoted zone. They change in one batch.
+ */
 export const environmentNames = resource({
   kind: 'environment-names',
   noun: 'DNS records of the environment',
@@ -24,7 +26,9 @@ export const environmentNames = resource({
     hostedZoneId: z.string(),
     /** The desired records. */
     records: z.array(trafficRecordSchema),
-    /** The expected current DNS records. If Route 53 has different ones, they are not overwritten. Undo restores these. */
+    /**
+     * The expected current DNS records. If Route 53 has different ones, they are not overwritten. Undo restores these.
+     */
     before: z.array(trafficRecordSchema),
   }),
   /** `id` is the id of the hosted zone. `changeId` is the Route 53 change to wait for. */

@@ -15,7 +15,9 @@ export const etcdMember = resource({
   kind: 'etcd-member',
   noun: 'etcd member',
   plan: memberSchema.extend({
-    /** Peer URLs of the other members, keyed by member name. etcd does not start if they differ from the cluster's list. */
+    /**
+     * Peer URLs of the other members, keyed by member name. etcd does not start if they differ from the cluster's list.
+     */
     others: z.record(z.string(), z.string()),
   }),
   /** `id` is the etcd member id, in decimal. */

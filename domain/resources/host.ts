@@ -2,7 +2,10 @@ import { z } from 'zod';
 import { invitationSchema } from '../hosts.ts';
 import { resource } from './resource.ts';
 
-/** A machine outside EC2. Creating it stores a join invitation; it is ready once the machine has presented its join token. */
+/**
+ * A machine outside EC2. Creating it stores a join invitation; it is ready once the machine has presented its join
+ * token.
+ */
 export const host = resource({
   kind: 'host',
   noun: 'host',

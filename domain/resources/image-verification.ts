@@ -17,5 +17,7 @@ export const imageVerification = resource({
   actions: ['ec2:DescribeImages', 'ec2:ModifyImageAttribute', 'ec2:CreateTags', 'ec2:DeleteTags'],
 });
 
-/** Key of the tag that marks an image as having passed its boot test. Its value is the id of the bake that was tested. */
+/**
+ * Key of the tag that marks an image as having passed its boot test. Its value is the id of the bake that was tested.
+ */
 export const VERIFIED_TAG = 'zonewright:verified';

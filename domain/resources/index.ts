@@ -48,7 +48,9 @@ import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
 
-/** All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table. */
+/**
+ * All resource kinds, keyed by name. IAM policies, plans, clean-up and the test harness are derived from this table.
+ */
 export const resources = {
   vpc: vpc,
   'internet-gateway': internetGateway,

@@ -1,9 +1,9 @@
 /**
  * Optional per-machine settings that pass unchanged from the zone file to the plan of the EC2 instance.
  *
- * To add one, add it to `instanceOptionFields` and use it in the instance's resource handler. It is then accepted for every
- * role, printed in the plan, stored in the manifest, and applied by `zone update`, which replaces the machine. Do not give
- * it a default: that would change the plans of existing zones.
+ * To add one, add it to `instanceOptionFields` and use it in the instance's resource handler. It is then accepted for
+ * every role, printed in the plan, stored in the manifest, and applied by `zone update`, which replaces the machine. Do
+ * not give it a default: that would change the plans of existing zones.
  */
 import { z } from 'zod';
 

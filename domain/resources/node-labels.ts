@@ -13,7 +13,10 @@ export const nodeLabels = resource({
     instanceId: z.string(),
     /** The labels to set. A `null` value removes the label. */
     labels: labelChange,
-    /** The expected current values of the labels. A label with a different value is not overwritten. Undo restores these. */
+    /**
+     * The expected current values of the labels. A label with a different value is not overwritten. Undo restores
+     * these.
+     */
     before: labelChange,
   }),
   /** `id` is the uid of the Node object. */

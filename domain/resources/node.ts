@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** The Node object of an instance. The kubelet creates it. An operation waits for it, and deletes it after the instance. */
+/**
+ * The Node object of an instance. The kubelet creates it. An operation waits for it, and deletes it after the instance.
+ */
 export const node = resource({
   kind: 'node',
   noun: 'node',

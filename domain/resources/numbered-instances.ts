@@ -1,6 +1,8 @@
 import { z } from 'zod';
 
-/** Plan fields that select a range of instances in one generation of a service: `count` instances, starting at `first`. */
+/**
+ * Plan fields that select a range of instances in one generation of a service: `count` instances, starting at `first`.
+ */
 export const numberedInstances = {
   service: z.string(),
   generation: z.number().int().min(1),

@@ -11,8 +11,8 @@ export interface ResourceKind<K extends string, Plan extends z.ZodType, Ref exte
   readonly plan: Plan;
   readonly ref: Ref;
   /**
-   * How a retried create avoids a duplicate. `token`: AWS accepts a client token. `name`: the resource's name is unique.
-   * `tags`: it is looked up by tag, and created again only after waiting out AWS's eventual consistency.
+   * How a retried create avoids a duplicate. `token`: AWS accepts a client token. `name`: the resource's name is
+   * unique. `tags`: it is looked up by tag, and created again only after waiting out AWS's eventual consistency.
    */
   readonly identity: 'token' | 'name' | 'tags';
   /** The IAM actions needed to describe, create and delete the resource, e.g. `ec2:CreateVpc`. */
@@ -27,7 +27,9 @@ export const resource = <K extends string, Plan extends z.ZodType, Ref extends z
   kind: ResourceKind<K, Plan, Ref>,
 ): ResourceKind<K, Plan, Ref> => kind;
 
-/** The operation and step that created a resource. They are written as tags, and checked before reusing or deleting it. */
+/**
+ * The operation and step that created a resource. They are written as tags, and checked before reusing or deleting it.
+ */
 export const ownerSchema = z.strictObject({
   environment: z.string(),
   /** Absent for resources that belong to no zone, such as images and delegation sets. */

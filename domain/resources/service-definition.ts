@@ -2,7 +2,10 @@ import { z } from 'zod';
 import { definitionSchema } from '../discovery/values.ts';
 import { resource } from './resource.ts';
 
-/** A service's routing settings, stored at `/definitions/<service>` in the discovery etcd. Undo restores the previous ones. */
+/**
+ * A service's routing settings, stored at `/definitions/<service>` in the discovery etcd. Undo restores the previous
+ * ones.
+ */
 export const serviceDefinition = resource({
   kind: 'service-definition',
   noun: 'definition of a service',

@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { resource } from './resource.ts';
 
 /**
- * The instances of one version of a service: a StatefulSet that is created empty and scaled up in batches. Deletion loses
- * no requests: the instances are deregistered, dropped by every router, drained, and only then stopped.
+ * The instances of one version of a service: a StatefulSet that is created empty and scaled up in batches. Deletion
+ * loses no requests: the instances are deregistered, dropped by every router, drained, and only then stopped.
  */
 export const serviceGeneration = resource({
   kind: 'service-generation',

@@ -35,7 +35,9 @@ export interface DelegationStatus {
   readonly unseen?: string;
 }
 
-/** Rejects a domain whose only served ancestor is a top-level domain: the zone's NS records could not be added anywhere. */
+/**
+ * Rejects a domain whose only served ancestor is a top-level domain: the zone's NS records could not be added anywhere.
+ */
 export function parentDomainIssues({ domain, parent, unseen }: DelegationStatus): InputIssue[] {
   const value = parentDomain(domain);
   if (unseen !== undefined || parent?.name === value || parent?.name.includes('.')) return [];

@@ -1,4 +1,7 @@
-/** The APIs that a zone serves, in the two forms of Helm's `.Capabilities.APIVersions`: `apps/v1` and `apps/v1/Deployment`. */
+/**
+ * The APIs that a zone serves, in the two forms of Helm's `.Capabilities.APIVersions`: `apps/v1` and
+ * `apps/v1/Deployment`.
+ */
 import { z } from 'zod';
 import type { KubernetesObject } from './initial-resources.ts';
 

@@ -85,8 +85,8 @@ export type NextStep = 'withdraw' | 'evict' | BlockedPod;
 
 /**
  * Decides which service instances on a draining node can be deregistered from the routers together. Disruption budgets
- * are checked first, because a deregistered pod is no longer ready and its budget stops protecting it. A budget's status
- * can be stale, so the serving pods are also counted directly.
+ * are checked first, because a deregistered pod is no longer ready and its budget stops protecting it. A budget's
+ * status can be stale, so the serving pods are also counted directly.
  *
  * @param going registered instances that must leave the node
  * @param instances all service instances of the zone, including `going`

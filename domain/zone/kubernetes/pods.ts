@@ -30,7 +30,9 @@ export const hasEnded = ({ phase }: PodView): boolean => phase === 'Succeeded' |
 export const isServing = ({ ready, withdrawn, endsBy }: PodView): boolean =>
   ready && !withdrawn && endsBy === undefined;
 
-/** Whether a drain must evict the pod. Finished pods need no eviction, and DaemonSet pods would come back on this node. */
+/**
+ * Whether a drain must evict the pod. Finished pods need no eviction, and DaemonSet pods would come back on this node.
+ */
 export const needsEviction = (pod: PodView): boolean =>
   !pod.mirror && !hasEnded(pod) && pod.controller !== 'DaemonSet';
 

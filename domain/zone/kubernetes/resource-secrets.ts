@@ -22,7 +22,9 @@ export const resourceSecretsSchema = z.record(z.string(), z.string());
 /** Maximum total JSON size of all encrypted objects in a zone's initial resources. */
 export const MAX_SEALED_BYTES = 16 * 2 ** 20;
 
-/** Whether the object is a Secret that must be encrypted. An empty service account token is not: Kubernetes fills it. */
+/**
+ * Whether the object is a Secret that must be encrypted. An empty service account token is not: Kubernetes fills it.
+ */
 export const isSecret = ({ apiVersion, kind, type, data, stringData }: KubernetesObject): boolean =>
   kind === 'Secret' &&
   !apiVersion.includes('/') &&
@@ -33,8 +35,8 @@ const isMap = (value: unknown): value is Record<string, unknown> =>
 
 /**
  * Returns the redacted copy to store in place of an object, or `undefined` if the object has nothing to redact. Called
- * for every object of a manifest or chart that has Secrets. A Secret keeps only its name, type and keys. Its annotations
- * are dropped, because the last-applied annotation of `kubectl apply` repeats the content.
+ * for every object of a manifest or chart that has Secrets. A Secret keeps only its name, type and keys. Its
+ * annotations are dropped, because the last-applied annotation of `kubectl apply` repeats the content.
  */
 export function placeholderFor(object: KubernetesObject): KubernetesObject | undefined {
   if (!isSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;

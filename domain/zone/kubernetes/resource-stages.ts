@@ -1,4 +1,6 @@
-/** Splits a manifest or chart into stages that apply its objects in the same order as `kubectl apply` or `helm install`. */
+/**
+ * Splits a manifest or chart into stages that apply its objects in the same order as `kubectl apply` or `helm install`.
+ */
 import type { KubernetesObject } from './initial-resources.ts';
 import { definedApis, isCrd } from './apis.ts';
 import { becomesReady, runsToCompletion } from './readiness.ts';
@@ -38,8 +40,8 @@ export interface RenderedDocument {
   readonly origins?: readonly string[];
   readonly stages?: readonly Stage[];
   /**
-   * The indices of the objects that are redacted copies of encrypted ones. `entry` is the name of the manifest or chart,
-   * included so that two charts that differ only in their secrets get different digests.
+   * The indices of the objects that are redacted copies of encrypted ones. `entry` is the name of the manifest or
+   * chart, included so that two charts that differ only in their secrets get different digests.
    */
   readonly sealed?: { readonly entry: string; readonly objects: readonly number[] };
 }

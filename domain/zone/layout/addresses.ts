@@ -4,8 +4,8 @@ import type { MachineRole } from '../../pki/facts.ts';
 /**
  * The address plan. Every address of a zone is derived from the environment's index and the zone's number.
  *
- * 172.16.0.0/12 is split into 128 environments (/19), each into 16 zones (/23, the VPC), and each VPC into eight subnets
- * (/26): a public and a private one in each of three availability zones, and two spare.
+ * 172.16.0.0/12 is split into 128 environments (/19), each into 16 zones (/23, the VPC), and each VPC into eight
+ * subnets (/26): a public and a private one in each of three availability zones, and two spare.
  */
 export const ADDRESS_SPACE = '172.16.0.0/12';
 export const ENVIRONMENTS = 128;
@@ -74,8 +74,8 @@ export function zoneAddresses(input: AddressInput): ZoneAddresses {
 }
 
 /**
- * The offset of each role's first address in its subnets. Worker nodes use the rest of the subnet. AWS reserves the first
- * four addresses of a subnet and the last one.
+ * The offset of each role's first address in its subnets. Worker nodes use the rest of the subnet. AWS reserves the
+ * first four addresses of a subnet and the last one.
  */
 const ROLE_OFFSETS: Readonly<
   Record<MachineRole, { readonly tier: 'public' | 'private'; readonly from: number }>
@@ -97,7 +97,9 @@ export function slotCount(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
   );
 }
 
-/** Returns the ranges of a public subnet to reserve for borders, so that AWS does not assign them to a load balancer. */
+/**
+ * Returns the ranges of a public subnet to reserve for borders, so that AWS does not assign them to a load balancer.
+ */
 export const borderRanges = (subnetCidr: string): string[] => {
   const at = (index: number) => formatAddress(addressOf(parseCidr(subnetCidr), index));
   return [`${at(8)}/29`, `${at(16)}/30`];

@@ -8,7 +8,9 @@ import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
 import { HOST_PLACEHOLDERS, type Host } from '../../hosts.ts';
 
-/** Default root volume sizes in GiB. The volume also holds etcd data on directors, and container images on worker nodes. */
+/**
+ * Default root volume sizes in GiB. The volume also holds etcd data on directors, and container images on worker nodes.
+ */
 const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };
 /**
  * Default size of a separate etcd volume. etcd holds at most 8 GiB, and twice that during defragmentation:
@@ -155,7 +157,8 @@ function roleSettings(spec: ZoneSpec, role: MachineRole, pool: number) {
 
 const indices = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
-// The region, zone and instance-type labels are standard: https://kubernetes.io/docs/reference/labels-annotations-taints/
+// The region, zone and instance-type labels are standard:
+// https://kubernetes.io/docs/reference/labels-annotations-taints/
 const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<Record<string, string>>) => ({
   ...spec.labels,
   ...poolLabels,

@@ -6,7 +6,10 @@ import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 import { hostsFact } from '../../machines/host-relay.ts';
 
-/** The URL at which a machine reaches the Kubernetes API: a director's own API server, or a local proxy to all directors. */
+/**
+ * The URL at which a machine reaches the Kubernetes API: a director's own API server, or a local proxy to all
+ * directors.
+ */
 export const LOCAL_API = 'https://127.0.0.1:6443';
 
 /** The configuration in a machine's user data. It contains no secrets and no outputs of other steps. */

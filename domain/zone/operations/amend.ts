@@ -10,7 +10,9 @@ import { refsOf, type ManifestEntry, type ResourceRef } from '../state/manifest.
  */
 export type Amendment = ManifestEntry & { readonly ref: ResourceRef; readonly former: unknown[] };
 
-/** Returns the in-place update that gives a resource the settings `plan`, or `undefined` if it has them or is missing. */
+/**
+ * Returns the in-place update that gives a resource the settings `plan`, or `undefined` if it has them or is missing.
+ */
 export function amendmentFor(entry: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
   if (entry?.ref === undefined) return undefined;
   const { ref, former = [] } = entry;

@@ -16,8 +16,9 @@ export interface DestroyStep extends ManifestEntry {
 export const SLOW_TO_DELETE: readonly Kind[] = ['instance', 'nat-gateway'];
 
 /**
- * Plans the destruction of a zone from its manifest, as layers that are deleted in order. Instances and NAT gateways come
- * first. Any other resource is deleted after everything that depends on it. Resources shared with other zones are kept.
+ * Plans the destruction of a zone from its manifest, as layers that are deleted in order. Instances and NAT gateways
+ * come first. Any other resource is deleted after everything that depends on it. Resources shared with other zones are
+ * kept.
  */
 export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   const shared = new Set(manifest.shared);

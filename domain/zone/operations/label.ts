@@ -10,7 +10,7 @@ import { mustBeActive, type ManifestEntry, type ZoneManifest } from '../state/ma
 import { GROUP_LABEL_PREFIX, groupsIn } from '../spec/node-labels.ts';
 import { ownProperty } from '../../input/parse.ts';
 
-/** Label keys that a user may set. Of the reserved keys, only scheduling groups are allowed. */
+/** The label keys that a user can set: any unreserved key, and the keys of scheduling groups. */
 const wantedKey = labelKey(
   (key) => key.startsWith(GROUP_LABEL_PREFIX),
   `, except for groups: "${GROUP_LABEL_PREFIX}<group>"`,
@@ -25,7 +25,7 @@ type WantedLabels = z.output<typeof labelChangesSchema>;
 type Placements = Readonly<Record<string, { readonly placement?: Placement | undefined }>>;
 
 export interface LabelRequest {
-  /** `worker-2` */
+  /** The machine's name, e.g. `worker-2`. */
   readonly machine: string;
   readonly labels: WantedLabels;
 }
@@ -36,21 +36,25 @@ export interface LabelPlan {
   readonly environment: string;
   readonly domain: string;
   readonly machine: string;
-  /** Name of its Node object. */
+  /** Name of the machine's Kubernetes Node. */
   readonly node: string;
   readonly instanceId: string;
   readonly labels: WantedLabels;
-  /** The current values of these labels in the manifest. */
+  /** The current values, according to the manifest, of the labels that will change. */
   readonly before: WantedLabels;
-  /** For each service that a group change affects, a description of the effect. */
+  /** How the change of scheduling groups affects each service, keyed by service name. */
   readonly services: Readonly<Record<string, string>>;
   /** The manifest entry that holds the node's labels, with the change applied. */
   readonly admission: ManifestEntry & { readonly ref: NonNullable<ManifestEntry['ref']> };
-  /** Identifies the plan for approval. */
+  /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
 
-/** @throws {ZonewrightError} `Conflict` if the zone is not active, or the machine is not an admitted worker node */
+/**
+ * Plans setting or removing labels on one worker node.
+ *
+ * @throws {ZonewrightError} `Conflict` if the zone is not active, or the machine is not a fully joined worker node
+ */
 export function planLabels(
   manifest: ZoneManifest,
   { recorded }: { readonly recorded: Placements },
@@ -83,7 +87,10 @@ export function planLabels(
   return { ...plan, hash: sha256Hex(canonicalJson({ label: plan })) };
 }
 
-/** A service is not moved until its next change. These texts are hashed: reword them only in `displayText`. */
+/**
+ * Describes how a change of a node's scheduling groups affects each service. No service moves before its next rollout.
+ * The texts are hashed with the plan, so reword them only in `displayText`.
+ */
 function affectedServices(
   recorded: Placements,
   machine: string,
@@ -103,7 +110,7 @@ function affectedServices(
   return Object.fromEntries(effects) as Record<string, string>;
 }
 
-/** @param before the node's current values of these labels */
+/** Builds the step that changes a node's labels. `before` has their current values, which a rollback restores. */
 export const labelStep = (
   { domain, machine, node, instanceId, labels }: LabelPlan,
   before: WantedLabels,

@@ -97,7 +97,9 @@ export function planMigration(
   };
 }
 
-/** Whether the zone lacks cluster DNS and the RBAC roles for users, which directors of release 0.1.0 did not install. */
+/**
+ * Whether the zone lacks cluster DNS and the RBAC roles for users, which directors of release 0.1.0 did not install.
+ */
 const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
   bootstrapped === undefined &&
   made.some(

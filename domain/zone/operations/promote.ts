@@ -115,7 +115,10 @@ export function planPromotion(
   return { ...plan, hash: sha256Hex(canonicalJson({ promote: plan })) };
 }
 
-/** Builds the record that points a DNS name at the zone: a CNAME, or an A record at the apex, where CNAME is not allowed. */
+/**
+ * Builds the record that points a DNS name at the zone: a CNAME, or an A record at the apex, where CNAME is not
+ * allowed.
+ */
 function recordTo(manifest: ZoneManifest, name: string): TrafficRecord {
   const { ttlSeconds } = manifest.spec.dns;
   const { name: border, publicIps } = zoneEndpoints(manifest);

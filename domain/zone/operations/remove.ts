@@ -51,7 +51,8 @@ export const REMOVAL_COMMIT_REASON = 'its machine is being terminated, which can
  *
  * @param parts all manifest entries of the machine
  * @param going the entries to delete; default: all of them
- * @throws {ZonewrightError} `Conflict` if the zone is not active, has no such instance, or would lose a role's last machine
+ * @throws {ZonewrightError} `Conflict` if the zone is not active, has no such instance, or would lose a role's last
+ *   machine
  */
 export function planRemove(
   about: ZoneOverview,

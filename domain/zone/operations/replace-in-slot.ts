@@ -8,7 +8,9 @@ import type { RenderUserData } from '../steps/machine-steps.ts';
 import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 
-/** Resource kinds that are recreated when a machine is replaced. Its Elastic IP, data volume and etcd member are reused. */
+/**
+ * Resource kinds that are recreated when a machine is replaced. Its Elastic IP, data volume and etcd member are reused.
+ */
 const REPLACED_KINDS: readonly Kind[] = [
   'instance',
   'machine-certificates',
@@ -33,8 +35,8 @@ export const hasSlotResources = (parts: readonly ManifestEntry[]): boolean =>
   parts.some(({ kind, ref }) => ['data-volume', 'elastic-ip'].includes(kind) && ref !== undefined);
 
 /**
- * Plans the replacement of a machine by one with the same name and IP address. The old machine is removed first, because
- * both need that address. A new director takes over the etcd data and is the same etcd member.
+ * Plans the replacement of a machine by one with the same name and IP address. The old machine is removed first,
+ * because both need that address. A new director takes over the etcd data and is the same etcd member.
  *
  * @param parts all manifest entries of the machine, whose instance might already be gone
  * @param like the node pool and labels to give a new worker node

@@ -15,7 +15,9 @@ import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
-  /** Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one. */
+  /**
+   * Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one.
+   */
   readonly joining?: string | undefined;
   /** Index of the new machine's node pool in `spec.workers`. Required if several pools have its instance type. */
   readonly pool?: number | undefined;
@@ -27,7 +29,9 @@ export interface ReplacePlan {
   readonly remove: RemovePlan;
   /** Set if the new machine takes over the old one's name and IP address. */
   readonly inSlot?: InSlotPlan['inSlot'];
-  /** Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over. */
+  /**
+   * Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over.
+   */
   readonly goesFirst?: true;
   /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
@@ -101,7 +105,10 @@ function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joini
   throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
 }
 
-/** Returns the index of the node pool that matches the machine's type, data volume and `pods` setting, if exactly one does. */
+/**
+ * Returns the index of the node pool that matches the machine's type, data volume and `pods` setting, if exactly one
+ * does.
+ */
 function poolOf(
   manifest: ZoneManifest,
   machine: string,

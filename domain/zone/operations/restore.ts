@@ -46,8 +46,8 @@ export interface RestorePlan {
 const REVISION_MARGIN = 1_000_000_000;
 
 /**
- * Returns how much to bump etcd's revision in a restore. Kubernetes clients watch from revisions that they have seen, so
- * etcd must never reuse one (https://github.com/etcd-io/etcd/issues/16028). An earlier restore can have raised the
+ * Returns how much to bump etcd's revision in a restore. Kubernetes clients watch from revisions that they have seen,
+ * so etcd must never reuse one (https://github.com/etcd-io/etcd/issues/16028). An earlier restore can have raised the
  * revision without any backup recording that. The new revision is therefore also at least the current time in
  * microseconds, which is safe because etcd never writes a million revisions per second.
  *
@@ -181,7 +181,8 @@ function directorSteps(
 }
 
 /**
- * Returns the snapshot of a backup to restore from. A partly proven backup is accepted, because it might be the only one.
+ * Returns the snapshot of a backup to restore from. A partly proven backup is accepted, because it might be the only
+ * one.
  *
  * @throws {ZonewrightError} `InvalidInput` unless the backup belongs to this zone and has passed a test restore
  */

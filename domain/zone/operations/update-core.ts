@@ -125,7 +125,9 @@ class MovePlanner {
     return { machine, instanceId: instanceOf(this.manifest, machine), force: false };
   }
 
-  /** Adds a planned machine to the simulated manifest. Later joins only need a dummy entry for its certificates step. */
+  /**
+   * Adds a planned machine to the simulated manifest. Later joins only need a dummy entry for its certificates step.
+   */
   #has({ machine, environment }: JoinPlan): void {
     const step = certificatesStep(machine.name);
     const owner = { environment, operation: '', step, incarnation: 1, name: machine.name };

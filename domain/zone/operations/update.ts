@@ -113,7 +113,9 @@ interface Pair {
   readonly pool?: number | undefined;
 }
 
-/** Pairs each node to remove with a pool that needs one. Prefers its own pool, so the replacement inherits its labels. */
+/**
+ * Pairs each node to remove with a pool that needs one. Prefers its own pool, so the replacement inherits its labels.
+ */
 function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
   const open = [...lacking];
   return leaving.map((old) => {
@@ -137,8 +139,8 @@ function removal(manifest: ZoneManifest, machine: string, joining: readonly stri
 }
 
 /**
- * Plans label and group changes on existing nodes. Only the differences between the old and the new spec are applied, so
- * labels that users added to a node are kept.
+ * Plans label and group changes on existing nodes. Only the differences between the old and the new spec are applied,
+ * so labels that users added to a node are kept.
  *
  * @returns the label plans, and the manifest after they have been applied
  */
@@ -319,7 +321,8 @@ export const updateOutline = ({
   tags,
   rules: rules.length,
   labels: labels.length,
-  // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is replaced.
+  // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is
+  // replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),
   adds: { from: moves.findIndex(onlyAdds), to: moves.findLastIndex(onlyAdds) + 1 },
   moves: moves.map(({ join, remove }) => ({

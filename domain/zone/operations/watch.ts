@@ -59,7 +59,9 @@ export interface ReplacementDecision {
 
 interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
   readonly off: readonly MachineOff[];
-  /** True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition. */
+  /**
+   * True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition.
+   */
   readonly isBlind?: boolean;
 }
 
@@ -109,7 +111,10 @@ export function decideReplacement(
   };
 }
 
-/** The input of a ZoneWatch workflow. It is saved as `watches/<zone>.json` in the zone store, in case Temporal loses its data. */
+/**
+ * The input of a ZoneWatch workflow. It is saved as `watches/<zone>.json` in the zone store, in case Temporal loses its
+ * data.
+ */
 export const storedWatchSchema = z.object({
   ...watchRulesSchema.shape,
   zone: z.string().min(1),

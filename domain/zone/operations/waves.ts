@@ -1,6 +1,6 @@
 /**
- * The worker nodes of a large zone join in batches ("waves"). This limits the size of the workflow history, and how many
- * nodes are rolled back after a failure.
+ * The worker nodes of a large zone join in batches ("waves"). This limits the size of the workflow history, and how
+ * many nodes are rolled back after a failure.
  */
 import { chunksOf } from '../../pagination.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
@@ -30,7 +30,9 @@ export const joinsLater = ({ role, slot }: MachinePlan): boolean =>
 const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.filter(({ step }) => step.startsWith(machineStepPrefix(name)));
 
-/** Returns the steps of a new zone's machines. A worker node that joins after the zone is active also gets a Node step. */
+/**
+ * Returns the steps of a new zone's machines. A worker node that joins after the zone is active also gets a Node step.
+ */
 export const withJoins = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   layout.machines.flatMap((machine) =>
     joinsLater(machine) ? withNodeStep(layout, machine, stepsOf(machine, steps)) : stepsOf(machine, steps),

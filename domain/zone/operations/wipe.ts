@@ -34,7 +34,9 @@ export const planWipe = (zone: string, found: readonly TaggedResource[]): WipePl
   return { count: found.length, shown: found.slice(0, SHOWN), hash };
 };
 
-/** @throws {ZonewrightError} `Conflict` if the zone still has a manifest, or the environment's DNS records point at it */
+/**
+ * @throws {ZonewrightError} `Conflict` if the zone still has a manifest, or the environment's DNS records point at it
+ */
 export function mustBeWipeable(
   zone: string,
   manifest: Pick<ZoneManifest, 'state'> | undefined,

@@ -1,4 +1,7 @@
-/** The `network.acl` section of the zone file: the network ACL of the public subnets, which all internet traffic crosses. */
+/**
+ * The `network.acl` section of the zone file: the network ACL of the public subnets, which all internet traffic
+ * crosses.
+ */
 import { z } from 'zod';
 import { anyRange, wholeNumber } from './fields.ts';
 
@@ -42,7 +45,10 @@ export const aclSchema = z
       'Network ACL of the public subnets. The first matching rule applies, also to response traffic. Traffic within the zone and traffic that matches no rule is allowed. Default: no restrictions.',
   });
 
-/** Returns the complete ACL for one direction: allow the zone's `own` CIDR blocks, then the user's rules, then allow all. */
+/**
+ * Returns the complete ACL for one direction: allow the zone's `own` CIDR blocks, then the user's rules, then allow
+ * all.
+ */
 export function aclEntries(
   given: z.output<typeof entries>,
   own: readonly string[],

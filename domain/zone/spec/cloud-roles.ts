@@ -15,7 +15,10 @@ interface Statement {
 export const CLOUD_ROLES = ['cloud-controller', 'ebs-csi'] as const;
 export type CloudRole = (typeof CLOUD_ROLES)[number];
 
-/** The Kubernetes cluster tag key. Its value is `owned` on resources that controllers create, and `shared` on those they use. */
+/**
+ * The Kubernetes cluster tag key. Its value is `owned` on resources that controllers create, and `shared` on those they
+ * use.
+ */
 export const clusterTag = (domain: string): string => `kubernetes.io/cluster/${domain}`;
 
 const ec2 = (...actions: string[]) => actions.map((action) => `ec2:${action}`);

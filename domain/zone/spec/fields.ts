@@ -61,7 +61,7 @@ const LABEL_KEY = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z
 const LABEL_VALUE = /^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$/;
 const RESERVED = /^([a-z0-9.-]+\.)?(kubernetes\.io|k8s\.io|zonewright\.dev)\//;
 
-const reserved = 'a label key outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
+const reserved = 'outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
 
 /** The schema of a node label key. It rejects keys with a reserved prefix, unless `except` returns true for them. */
 export const labelKey = (except: (key: string) => boolean = () => false, but = '') =>
@@ -126,7 +126,9 @@ export const proxy = z.strictObject({
     .meta({ description: 'Domains and CIDR blocks that bypass the proxy. Default: none.' }),
 });
 
-/** The schema of a Kubernetes version. It checks only the format, so that existing zones can keep unsupported versions. */
+/**
+ * The schema of a Kubernetes version. It checks only the format, so that existing zones can keep unsupported versions.
+ */
 export const kubernetesVersion = z
   .string({ error: 'a version, e.g. "1.36.3"' })
   .regex(/^\d+\.\d+\.(0|[1-9]\d*)$/, { error: 'a version in three parts without "v", e.g. "1.36.3"' });

@@ -21,6 +21,8 @@ export const groupsIn = (labels: Labels): string[] => namesBelow(GROUP_LABEL_PRE
 export const placementLabel = (service: string): string => `${SERVICE}${service}`;
 export const servicesIn = (labels: Labels): string[] => namesBelow(SERVICE, labels);
 
-/** Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there. */
+/**
+ * Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there.
+ */
 export const NO_PODS = 'zonewright.dev/no-pods';
 export const runsPods = (labels: Labels = {}): boolean => !(NO_PODS in labels);

@@ -34,5 +34,7 @@ export const signInSchema = z
 
 /** Name of the secret that holds the zone's OAuth client secret. */
 export const signInSecret = (zone: string): string => `${zone}-sign-in`;
-/** Name of the secret with the token for registering OAuth clients for services, if the OpenID provider requires one. */
+/**
+ * Name of the secret with the token for registering OAuth clients for services, if the OpenID provider requires one.
+ */
 export const registrationSecret = (zone: string): string => `${zone}-registration`;

@@ -219,7 +219,10 @@ function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementC
 /** The spec of a new zone; see `examples/zone.yaml`. Parsing is idempotent. */
 export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_INVALID);
 
-/** The spec of an existing zone. It accepts any Kubernetes version, so zones on unsupported versions can still be managed. */
+/**
+ * The spec of an existing zone. It accepts any Kubernetes version, so zones on unsupported versions can still be
+ * managed.
+ */
 export const existingZoneSpecSchema = fields
   .extend({ kubernetes: kubernetes.extend({ version: kubernetesVersion }) })
   .superRefine(checkAcrossFields, EVEN_IF_INVALID);

@@ -8,7 +8,8 @@ export type Tags = Readonly<Record<string, string>>;
 /** Maximum number of user-defined tags. AWS allows 50 per resource, and zonewright needs some of those. */
 const MAX_TAGS = 20;
 
-// Characters that all AWS services accept: https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
+// Characters that all AWS services accept:
+// https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
 const key = text(
   /^[\w .:/=+@-]{1,128}$/,
   'the key of a tag: at most 128 ASCII letters, digits, spaces and "_.:/=+@-"',

@@ -1,11 +1,14 @@
 /**
- * The activities that the Temporal worker on a border serves, by release. A border runs the code of its image, which can be
- * years older than the control plane. test/domain/border-needs.test.ts compares this table with the real workers.
+ * The activities that the Temporal worker on a border serves, by release. A border runs the code of its image, which
+ * can be years older than the control plane. test/domain/border-needs.test.ts compares this table with the real
+ * workers.
  */
 
 const names = (text: string): string[] => text.trim().split(/\s+/);
 
-/** Returns the four activity names (create, delete, describe, ready) of each resource kind in a space-separated list. */
+/**
+ * Returns the four activity names (create, delete, describe, ready) of each resource kind in a space-separated list.
+ */
 export const handlers = (kinds: string): string[] =>
   names(kinds).flatMap((kind) => ['create', 'delete', 'describe', 'ready'].map((verb) => `${kind}.${verb}`));
 
@@ -49,7 +52,10 @@ const CHANGES: readonly Change[] = [
 export const isOlder = (release: string, than: string): boolean =>
   release.localeCompare(than, 'en', { numeric: true }) < 0;
 
-/** Returns the sorted activity names that a border of this release serves. An unknown newer release gets the latest list. */
+/**
+ * Returns the sorted activity names that a border of this release serves. An unknown newer release gets the latest
+ * list.
+ */
 export function borderActivities(release: string): string[] {
   const served = new Set<string>();
   for (const change of CHANGES.filter((each) => !isOlder(release, each.release))) {

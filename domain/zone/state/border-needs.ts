@@ -14,11 +14,16 @@ export interface BorderNeeds {
   readonly activities?: readonly string[];
   /** Activities that the operation tries, and skips if the border lacks them. */
   readonly optional?: readonly string[];
-  /** True if the operation changes the zone through the border, which must then check that the operation holds the lock. */
+  /**
+   * True if the operation changes the zone through the border, which must then check that the operation holds the lock.
+   */
   readonly fenced?: true;
 }
 
-/** The first release whose borders check the zone lock. Those of 0.1.0 look for the lease under another name and skip it. */
+/**
+ * The first release whose borders check the zone lock. Those of 0.1.0 look for the lease under another name and skip
+ * it.
+ */
 const CHECKS_FENCE_SINCE = '0.2.0';
 
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
@@ -92,7 +97,8 @@ export function refusedOperations(border: MachineRelease): string[] {
 }
 
 /**
- * Throws if any border of the zone is too old for the operation. All borders poll the same task queue, so all must qualify.
+ * Throws if any border of the zone is too old for the operation. All borders poll the same task queue, so all must
+ * qualify.
  *
  * @param readBorders looks up the borders' releases in AWS. It is called only if the manifest is inconclusive.
  * @throws {ZonewrightError} `Conflict`, naming the command that upgrades the borders

@@ -52,7 +52,9 @@ export function layerHealth(layer: Layer, problems: readonly string[] | undefine
 export const healthKey = ({ layers, silent }: ClusterHealth): string =>
   JSON.stringify([layers.map(({ state }) => state), WITNESSES.map((one) => silent[one]?.toSorted() ?? [])]);
 
-/** Returns the first problem of the first unhealthy layer as `<layer>: <problem>`, or `undefined` for a healthy zone. */
+/**
+ * Returns the first problem of the first unhealthy layer as `<layer>: <problem>`, or `undefined` for a healthy zone.
+ */
 export function firstProblem({ layers }: ClusterHealth): string | undefined {
   const first = layers.find(({ state }) => state === 'unhealthy');
   return first && `${first.layer}: ${first.problems[0]}`;

@@ -9,8 +9,8 @@ import type { ZonePlan } from '../operations/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
 
 /**
- * One resource of a zone and its owner, with enough detail to describe and delete it without the plan. The entry is written
- * before the resource is created, so the resource can be found even if the operation is terminated.
+ * One resource of a zone and its owner, with enough detail to describe and delete it without the plan. The entry is
+ * written before the resource is created, so the resource can be found even if the operation is terminated.
  */
 const entrySchema = z.object({
   step: z.string().min(1),
@@ -35,8 +35,8 @@ export const ZONE_STATES = ['creating', 'active', 'destroying', 'destroyed'] as 
 export type ZoneState = (typeof ZONE_STATES)[number];
 
 /**
- * The zone manifest, `zones/<zone>/manifest.json`, which lists all resources of a zone. Only the operation that holds the
- * zone lock writes it. New fields can be added, but existing ones must keep their meaning.
+ * The zone manifest, `zones/<zone>/manifest.json`, which lists all resources of a zone. Only the operation that holds
+ * the zone lock writes it. New fields can be added, but existing ones must keep their meaning.
  */
 export const zoneManifestSchema = z.object({
   format: z.literal(1),
@@ -215,8 +215,8 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
 }
 
 /**
- * Whether a resource needs no delete call when its whole zone is destroyed. Routes are deleted with their table, private
- * DNS records with their hosted zone, and in-cluster objects with the machines, which may already be dead.
+ * Whether a resource needs no delete call when its whole zone is destroyed. Routes are deleted with their table,
+ * private DNS records with their hosted zone, and in-cluster objects with the machines, which may already be dead.
  */
 export const isDeletedImplicitly = ({
   kind,

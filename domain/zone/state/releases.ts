@@ -23,7 +23,10 @@ export interface MachineRelease {
   readonly imageId: string | null;
   /** The zonewright version that the machine runs, e.g. `0.2.0`. */
   readonly release: string;
-  /** How the release was determined: from the machine's own report, from its image's tags, or inferred from the manifest. */
+  /**
+   * How the release was determined: from the machine's own report, from its image's tags, or inferred from the
+   * manifest.
+   */
   readonly source: 'report' | 'image' | 'manifest';
   /** The zonewright agents that run on the machine. Null if neither the machine nor its image lists them. */
   readonly agents: readonly string[] | null;
@@ -40,7 +43,8 @@ export interface ReleaseSources {
 
 /**
  * Returns the zonewright release that baked an image, or `undefined` if the image has no zonewright tags (a copy, or an
- * image of another account). Older releases are inferred: 0.2.0 tagged only the list of agents, and 0.1.0 not even that.
+ * image of another account). Older releases are inferred: 0.2.0 tagged only the list of agents, and 0.1.0 not even
+ * that.
  */
 export function imageRelease(tags: Tags): string | undefined {
   if (tags[RELEASE_TAG] !== undefined) return tags[RELEASE_TAG];
@@ -133,7 +137,8 @@ async function releaseOf(
 ): Promise<MachineRelease> {
   const { machine, role, imageId } = listed;
   const tagged = imageRelease(tags);
-  // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large zone.
+  // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large
+  // zone.
   const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
   const report = wantsReport ? await readReport(listed, sources) : undefined;
   const release = report?.release ?? tagged ?? releaseInManifest(listed.instance);
@@ -148,7 +153,9 @@ async function releaseOf(
   };
 }
 
-/** Whether an agent runs on machines of a role. An agent that this release does not know is assumed to run on all roles. */
+/**
+ * Whether an agent runs on machines of a role. An agent that this release does not know is assumed to run on all roles.
+ */
 function runsOn(role: string, agent: string): boolean {
   const on: readonly string[] | 'every boot' = (AGENTS as Agents)[agent]?.on ?? 'every boot';
   return on === 'every boot' || on.includes(role);

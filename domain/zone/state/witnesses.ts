@@ -14,7 +14,9 @@ import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 
 /** State of a machine that EC2 reports as running but that does not respond. */
 export const SILENT = 'silent';
-/** State of a director that is in the manifest but has no instance. Its name is then used in place of an instance id. */
+/**
+ * State of a director that is in the manifest but has no instance. Its name is then used in place of an instance id.
+ */
 export const NO_MACHINE = 'without a machine';
 
 const off = {
@@ -38,7 +40,9 @@ export interface MachineStates {
   readonly createdAt?: string;
   readonly machines: number;
   readonly off: readonly Omit<MachineOff, 'since'>[];
-  /** Machine names, keyed by instance id. Temporal workers of earlier releases omit this, `directors` and `impaired`. */
+  /**
+   * Machine names, keyed by instance id. Temporal workers of earlier releases omit this, `directors` and `impaired`.
+   */
   readonly names?: Readonly<Record<string, string>>;
   readonly directors?: readonly Director[];
   /** Running instances that fail the EC2 status checks. */
@@ -54,7 +58,9 @@ export function directorsOf(manifest: ZoneManifest): Director[] {
   });
 }
 
-/** Returns one key per instance already known to be down or impaired, so that the next EC2 poll reports only changes. */
+/**
+ * Returns one key per instance already known to be down or impaired, so that the next EC2 poll reports only changes.
+ */
 export const knownProblemKeys = ({ off, impaired = [] }: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
   [...off.map(({ instanceId }) => instanceId), ...impaired.map((id) => `?${id}`)].toSorted();
 
@@ -80,7 +86,9 @@ export function findDownMachines(
   ]);
 }
 
-/** Whether a machine counts as down. If it is running, two sources must report it, since one might itself be cut off. */
+/**
+ * Whether a machine counts as down. If it is running, two sources must report it, since one might itself be cut off.
+ */
 export const isConfirmedDown = ({ state, witnesses = [] }: MachineStates['off'][number]): boolean =>
   state !== SILENT || witnesses.length >= 2;
 

@@ -75,7 +75,9 @@ const ownPrefix = ({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'][nu
   ],
 });
 
-/** Lets the border's Temporal worker read the zone's fencing token, to check before each mutation who holds the lock. */
+/**
+ * Lets the border's Temporal worker read the zone's fencing token, to check before each mutation who holds the lock.
+ */
 const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][number] => ({
   Effect: 'Allow',
   Action: ['s3:GetObject'],
@@ -83,8 +85,8 @@ const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][
 });
 
 /**
- * Lets the border's Temporal worker upload and read etcd snapshots, to take and verify backups. It cannot list or delete
- * backups or write their records, so it has no control over which backups count as verified or are retained.
+ * Lets the border's Temporal worker upload and read etcd snapshots, to take and verify backups. It cannot list or
+ * delete backups or write their records, so it has no control over which backups count as verified or are retained.
  */
 const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'] => {
   const folder = `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${backupsPrefix(zone, facts.storePrefix)}`;
@@ -137,7 +139,9 @@ const servicesCaAccess = (layout: ZoneLayout): PlanOf<'role'>['statements'] => [
   },
 ];
 
-/** Lets the kubelet pull from the ECR repositories in `containerImages.from`, or by default from all in this account. */
+/**
+ * Lets the kubelet pull from the ECR repositories in `containerImages.from`, or by default from all in this account.
+ */
 function ecrAccess({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   const arn = (region: string, account: string, repository: string) =>
     `arn:${partitionOf(spec.region)}:ecr:${region}:${account}:repository/${repository}*`;

@@ -32,7 +32,9 @@ export function withBorder(names: Names, { name, publicIp }: BorderAddress): Nam
   };
 }
 
-/** Removes a border from the DNS records, unless it is the last one: resolvers cache negative answers for a long time. */
+/**
+ * Removes a border from the DNS records, unless it is the last one: resolvers cache negative answers for a long time.
+ */
 export function withoutBorder(names: Names, { name, publicIp }: BorderAddress): Names {
   const records = names.records
     .filter((record) => record.name !== name)
@@ -42,7 +44,10 @@ export function withoutBorder(names: Names, { name, publicIp }: BorderAddress): 
 
 type Balancer = PlanOf<'load-balancer'>;
 
-/** Adds a border to the load balancer's targets or removes it. The last target is never removed: no other could take over. */
+/**
+ * Adds a border to the load balancer's targets or removes it. The last target is never removed: no other could take
+ * over.
+ */
 export function withTarget(balancer: Balancer, privateIp: string, takesRequests: boolean): Balancer {
   const targets = takesRequests
     ? [...new Set([...balancer.targets, privateIp])]
@@ -50,7 +55,9 @@ export function withTarget(balancer: Balancer, privateIp: string, takesRequests:
   return targets.length === 0 ? balancer : { ...balancer, targets };
 }
 
-/** Returns the in-place update that sets the border load balancer's ports from the spec. Empty if they already match. */
+/**
+ * Returns the in-place update that sets the border load balancer's ports from the spec. Empty if they already match.
+ */
 export function balancerPortAmendments(made: readonly ManifestEntry[], spec: ZoneSpec): Amendment[] {
   const part = made.find(({ step }) => step === balancerStep('border'));
   const amendment =

@@ -49,7 +49,9 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
     after: [PUBLIC_ROUTE, rulesStep(`${role}-balancer`)],
   }));
 
-/** Returns a load balancer's targets: the current borders, or all director addresses, whether or not they are in use. */
+/**
+ * Returns a load balancer's targets: the current borders, or all director addresses, whether or not they are in use.
+ */
 const targetsOf = (layout: ZoneLayout, role: BalancedRole) =>
   role === 'border'
     ? { targets: machinesOf(layout, role).map(({ privateIp }) => privateIp), showsClients: true }

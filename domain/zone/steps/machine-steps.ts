@@ -28,7 +28,10 @@ export const instanceStep = (machine: string): StepName<'instance'> => `machines
 export const certificatesStep = (machine: string): StepName<'machine-certificates'> =>
   `machines/${machine}/certificates`;
 export const admissionStep = (machine: string): StepName<'node-admission'> => `machines/${machine}/admission`;
-/** Id of the step that tracks a machine's Kubernetes Node. Initial nodes have none, as their rollback deletes the whole zone. */
+/**
+ * Id of the step that tracks a machine's Kubernetes Node. Initial nodes have none, as their rollback deletes the whole
+ * zone.
+ */
 export const nodeStep = (machine: string): StepName<'node'> => `machines/${machine}/node`;
 export const discoveryStep = (machine: string): StepName<'discovery-member'> =>
   `machines/${machine}/discovery`;
@@ -84,7 +87,9 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
   };
 }
 
-/** Returns the ids of the route steps that give a machine internet access at boot, directly or through a NAT gateway. */
+/**
+ * Returns the ids of the route steps that give a machine internet access at boot, directly or through a NAT gateway.
+ */
 const egressRoutes = ({ role, subnet }: MachinePlan): string[] =>
   role === 'border' ? [PUBLIC_ROUTE] : [privateRoute(subnet.replace('private-', '')), PUBLIC_ROUTE];
 
@@ -150,7 +155,9 @@ const podRoutes = (layout: ZoneLayout, machine: MachinePlan): PlannedStep[] => {
   }));
 };
 
-/** Plans a machine's access to the service discovery etcd, where worker nodes register pods and borders look them up. */
+/**
+ * Plans a machine's access to the service discovery etcd, where worker nodes register pods and borders look them up.
+ */
 const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   step: discoveryStep(machine.name),
   kind: 'discovery-member',

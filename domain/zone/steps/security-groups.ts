@@ -90,7 +90,9 @@ function borderRules(layout: ZoneLayout): Rules {
   };
 }
 
-/** Egress from a border to the OpenID provider, the ACME server and Temporal, if they use ports other than 80 and 443. */
+/**
+ * Egress from a border to the OpenID provider, the ACME server and Temporal, if they use ports other than 80 and 443.
+ */
 function customPortEgress({ spec, facts }: ZoneLayout): Rule[] {
   const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
   const asked = new Map([
@@ -141,7 +143,8 @@ function workerRules(layout: ZoneLayout): Rules {
     ingress: [
       tcp(KUBELET, groupPeer('director'), 'kubelet: exec and logs'),
       allTraffic(groupPeer('director'), 'pods, from API servers'),
-      // Allow all ports, because a rule cannot tell traffic for pods from traffic for their node. This covers kubelet and SSH.
+      // Allow all ports, because a rule cannot tell traffic for pods from traffic for their node. This covers kubelet
+      // and SSH.
       allTraffic(groupPeer('border'), 'pods, from the router'),
       allTraffic(groupPeer('worker'), 'pods, from nodes'),
       allTraffic(pods(layout), 'pods, from pods'),

@@ -10,8 +10,8 @@ export const etcdVolumeStep = (machine: string): StepName<'data-volume'> => `mac
 export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/data-volume`;
 
 /**
- * Plans the resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that volume
- * and its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
+ * Plans the resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that
+ * volume and its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
  */
 export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
   const { name, role, subnet, privateIp, availabilityZone, etcdVolume, dataVolume } = machine;
