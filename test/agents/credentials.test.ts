@@ -1,4 +1,4 @@
-/** Tests service credentials on a machine with real keys, CSRs and TLS. The test supplies the pods and signs the CSRs. */
+/** Tests service credentials with real keys, CSRs and TLS. The test supplies the pods and signs the CSRs. */
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';

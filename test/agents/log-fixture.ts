@@ -1,4 +1,4 @@
-/** Runs the zone's log store and gateway on loopback with their units' commands, and machines with their own journal. */
+/** Runs the log store and gateway on loopback with their units' commands, and machines with their own journal. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Tests service secrets on a machine with real keys, sealing and files. The test supplies the pods and the responses. */
+/** Tests service secrets with real keys, sealing and files. The test supplies the pods and the responses. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

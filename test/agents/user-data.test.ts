@@ -1,4 +1,4 @@
-/** Tests the fallback when cloud-init has written no configuration. `test/zone/mishaps.test.ts` tests it on machines. */
+/** Tests the fallback when cloud-init wrote no configuration. On real machines: `test/zone/mishaps.test.ts`. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { readUserData } from '../../agents/host/metadata.ts';
