@@ -11,7 +11,7 @@ export const CODE_ROOT: string = join(import.meta.dirname, '..');
 
 const EXTENSION = extname(import.meta.filename);
 
-/** @param source a module's path in the checkout, such as `workers/main.ts`; an absolute path is returned unchanged */
+/** Returns the absolute path of a module, given its path in the checkout, such as `workers/main.ts`, or an absolute one. */
 export function modulePath(source: string): string {
   return isAbsolute(source) ? source : join(CODE_ROOT, source.replace(/\.ts$/, EXTENSION));
 }
@@ -57,7 +57,7 @@ export function installedDependencies(): string[] {
   return [...versions].toSorted();
 }
 
-/** Names a file without saying where it is installed: `workflows/index.js`, or `zod@4.6.7/index.js` in a dependency. */
+/** Returns a file's name independent of the install location: `workflows/index.js`, or `zod@4.6.7/index.js`. */
 export function portableName(file: string): string {
   const own = file.startsWith(`${CODE_ROOT}/`) ? file.slice(CODE_ROOT.length + 1) : undefined;
   if (own !== undefined && !own.split('/').includes('node_modules')) return own;

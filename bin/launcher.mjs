@@ -11,7 +11,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-/** A checkout runs its TypeScript even when it has a `dist/`, which may be out of date. */
+/** True in a source checkout, which runs its TypeScript directly and ignores a possibly outdated `dist/`. */
 export const IS_CHECKOUT = existsSync(join(ROOT, 'bin/installation.ts'));
 
 const SUPPORTED = 'Node 22 from 22.19, or Node 24.2 or later';
@@ -31,7 +31,8 @@ export async function runLauncher(main) {
 }
 
 /**
- * The same as `cacheRoot` of toolchain/cache-folder.ts, which Node 20 cannot import. A test compares the two.
+ * Returns zonewright's cache folder. This duplicates `cacheRoot` in toolchain/cache-folder.ts, which Node 20 cannot
+ * import. A test compares the two.
  *
  * @param {NodeJS.ProcessEnv} env
  * @param {string} platform
@@ -45,7 +46,7 @@ export function cacheRoot(env = process.env, platform = process.platform) {
 }
 
 /**
- * Node 23, 24.0 and 24.1 lack `import.meta.main`.
+ * True if zonewright runs on this Node version. Node 23, 24.0 and 24.1 are excluded: they lack `import.meta.main`.
  *
  * @param {string} version such as `v24.21.0`
  * @returns {boolean}
@@ -86,7 +87,7 @@ export async function findNode() {
   return cachedNode();
 }
 
-/** @returns {Promise<string>} the Node that an earlier start obtained, or a newly obtained one */
+/** @returns {Promise<string>} the path of a supported Node in the cache, which is installed there on first use */
 async function cachedNode() {
   const record = join(cacheRoot(), `launcher-node-${process.platform}-${process.arch}`);
   const remembered = existsSync(record) ? readFileSync(record, 'utf8').trim() : '';
@@ -113,8 +114,8 @@ async function cachedNode() {
 }
 
 /**
- * Makes `node` mean the given Node in child processes. PATH is left alone if it already does, so that the other programs in
- * that folder do not hide the user's.
+ * Prepends the given Node's folder to PATH for child processes. If `node` already resolves to it, PATH is left alone,
+ * so that other programs in that folder do not shadow the user's.
  *
  * @param {string} node
  */
@@ -135,7 +136,7 @@ function putOnPath(node) {
  */
 function runInChild(node, file, args) {
   const child = spawn(node, [file, ...args], { stdio: 'inherit' });
-  // A terminal sends its signals to the child as well; passed on, they would count twice.
+  // A terminal sends these signals to the child too, so forwarding them would deliver them twice.
   const fromTerminal = process.stdin.isTTY ? ['SIGINT', 'SIGQUIT'] : [];
   for (const signal of ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP']) {
     process.on(signal, () => fromTerminal.includes(signal) || child.kill(signal));
@@ -150,7 +151,7 @@ function runInChild(node, file, args) {
 }
 
 /**
- * Runs a module on the given Node, in this process if that is the running one.
+ * Runs a module on the given Node: in this process if it already runs on that Node, otherwise in a child process.
  *
  * @param {string} node
  * @param {string} source the module's path in the checkout

@@ -35,9 +35,9 @@ export function matchesLockFile({ dev }) {
   });
 }
 
-/** Announces and runs `npm ci`. */
+/** Runs `npm ci` in the checkout, and reports its start and end on stderr. */
 export function installPackages() {
-  // npm ci begins by emptying the folder, which would be another checkout's.
+  // npm ci first empties node_modules, which through a symbolic link would delete another checkout's packages.
   if (lstatSync(MODULES, { throwIfNoEntry: false })?.isSymbolicLink()) {
     throw new LaunchError(
       `Cannot install npm packages: "${MODULES}" is a symbolic link; remove it, or run npm ci in the checkout it points to`,
@@ -45,7 +45,7 @@ export function installPackages() {
   }
   process.stderr.write('installing npm packages …\n');
   const began = Date.now();
-  // The npm command that started this script passes its own settings on, such as --global, --omit and --dry-run.
+  // Override settings inherited from the npm command that started this script, such as --global, --omit and --dry-run.
   const local = ['--global=false', '--location=project', '--dry-run=false', '--include=dev'];
   const npm = spawnSync('npm', ['ci', ...local, '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: ROOT,

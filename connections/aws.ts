@@ -1,4 +1,4 @@
-/** AWS clients for the CLI and the Slack bot. They mostly read; operations make the changes. */
+/** AWS clients for the CLI and the Slack bot, which mostly only read from AWS. Changes are made by Temporal workers. */
 import { createRequire } from 'node:module';
 import type { EC2Client } from '@aws-sdk/client-ec2';
 import type { IAMClient } from '@aws-sdk/client-iam';
@@ -84,7 +84,7 @@ export async function withAws<T>(
 export const loadEc2 = () =>
   createRequire(import.meta.url)('@aws-sdk/client-ec2') as typeof import('@aws-sdk/client-ec2');
 
-/** The IAM and KMS packages also load on first use, because few commands need them. */
+/** Loads the IAM SDK package on first use, because few commands need it. */
 export const loadIam = () =>
   createRequire(import.meta.url)('@aws-sdk/client-iam') as typeof import('@aws-sdk/client-iam');
 export const loadKms = () =>

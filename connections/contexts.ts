@@ -40,7 +40,7 @@ export const configHome = (): string =>
 const contextsFolder = (): string => join(configHome(), 'contexts');
 const EXTENSION = /\.ya?ml$/;
 
-/** The file of the context with this name, whether or not it exists. `.yaml` wins over `.yml`. */
+/** Returns the path of a context's file, whether or not it exists. If both exist, `.yaml` is preferred to `.yml`. */
 export function contextPath(name: string): string {
   const [yaml, yml] = [join(contextsFolder(), `${name}.yaml`), join(contextsFolder(), `${name}.yml`)];
   return !existsSync(yaml) && existsSync(yml) ? yml : yaml;
@@ -102,7 +102,7 @@ export function loadContext(name: string | undefined = currentContextName()): Zo
 function sandboxContext(): ZonewrightContext {
   if (!sandboxIsUp()) {
     throw new ClientError(EXIT.usage, 'Cannot use context "sandbox": no sandbox is up', {
-      expectation: 'run "zonewright sandbox up" first',
+      expectation: 'a running sandbox; run "zonewright sandbox up" first',
     });
   }
   return readContext(SANDBOX, sandboxFile());

@@ -14,7 +14,7 @@ export interface WorkerVersion {
   /** Hash of the workflow code. */
   readonly version: string;
   readonly state: VersionState;
-  /** When the first worker of this version connected. */
+  /** When the first Temporal worker of this version connected. */
   readonly createdAt: string;
   /** When this version first became current; absent if it never did. */
   readonly activeSince?: string;
@@ -36,10 +36,10 @@ const STATES: Readonly<Record<number, VersionState>> = {
 };
 
 const NOT_FOUND = 5;
-/** The deployment was changed concurrently, or the version has no workers. */
+/** The gRPC status code returned if the worker deployment was changed concurrently, or the version has no workers. */
 const FAILED_PRECONDITION = 9;
 
-/** Right after a change the server can briefly report that the deployment does not exist, so read again after this. */
+/** Delay before reading a missing worker deployment again: right after a change, Temporal can briefly report none. */
 const RECHECK_MS = 300;
 
 export async function workerVersions(client: Client): Promise<WorkerVersions> {
@@ -73,7 +73,7 @@ async function describe(client: Client): Promise<WorkerVersions> {
   }
 }
 
-/** Makes new operations start on a version. Returns false if the conflict token `seen` is stale or it has no workers. */
+/** Sets the current worker version. Returns false if `conflictToken` is stale or the version has no workers. */
 export async function setCurrentVersion(
   client: Client,
   version: string,

@@ -151,7 +151,7 @@ function queryOverTcp({ address, port }: Server, query: Packet): Promise<DnsMess
 }
 
 function buildQuery({ name, type, recursive }: Question): Packet {
-  // dns-packet does not check this, and would send a malformed query.
+  // dns-packet does not check label lengths, and would send a malformed query.
   if (name.split('.').some((label) => label.length === 0 || label.length > 63))
     throw new RangeError(`Cannot look up "${name}": expected labels of 1 to 63 characters`);
   return {
@@ -162,7 +162,7 @@ function buildQuery({ name, type, recursive }: Question): Packet {
   };
 }
 
-/** Returns the error for a malformed message instead of throwing it, because the callers are socket listeners. */
+/** Decodes a DNS response. If it is malformed, the error is returned, not thrown, because callers are socket listeners. */
 function decodeResponse(bytes: Buffer): DnsMessage | Error {
   try {
     const {
@@ -188,7 +188,7 @@ function decodeResponse(bytes: Buffer): DnsMessage | Error {
   }
 }
 
-/** Converts one record. Returns nothing for types that no caller uses. */
+/** Converts a dns-packet answer to a list of one record, or to an empty list for a record type that no caller uses. */
 function toRecords(answer: Answer): DnsAnswerRecord[] {
   const record = (type: RecordType, ttl: number | undefined, value: string): DnsAnswerRecord[] => [
     { name: normalizeName(answer.name), type: RECORD_TYPES[type], ttl: ttl ?? 0, value },

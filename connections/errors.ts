@@ -1,8 +1,8 @@
 /** The error that clients report to the user: a one-line message, what was expected, and an exit code. */
 
 /**
- * 0: done. 1: failed (the operation reports what it left behind). 2: bad usage or input; nothing was started.
- * 3: refused (conflict, failed check, or not permitted). 4: still waiting.
+ * The CLI's exit codes. 0: done. 1: failed (the operation reports what it left behind). 2: bad usage or input; nothing
+ * was started. 3: refused (conflict, failed check, or not permitted). 4: the operation is still waiting.
  */
 export const EXIT = { done: 0, failed: 1, usage: 2, refused: 3, waiting: 4 } as const;
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];

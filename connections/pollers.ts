@@ -7,7 +7,7 @@ import { ClientError, EXIT } from './errors.ts';
 export const TASK_QUEUE_TYPES = { workflows: 1, activities: 2 } as const;
 /** Temporal's `VERSIONING_BEHAVIOR_PINNED`. */
 const PINNED = 1;
-/** A long poll lasts up to a minute, and the server records only its start. */
+/** A worker counts as polling if it was seen this recently. A long poll lasts a minute, and only its start is recorded. */
 const RECENT_MS = 75_000;
 
 /** True if a worker (of this version, if given) has polled the task queue within the last minute. */
@@ -32,7 +32,7 @@ export async function isPolled(
 
 /** Temporal's state for a task that no worker has started yet. */
 const SCHEDULED = 1;
-/** A live poller starts a task within this time. A killed worker is still listed as a poller for a while. */
+/** Time within which a live worker starts a task. Checked because Temporal lists a killed worker as a poller for a while. */
 export const TASK_PICKUP_MS = 3_000;
 
 type Described = Pick<WorkflowExecutionDescription, 'taskQueue' | 'raw'>;
@@ -67,7 +67,7 @@ const pinnedVersionOf = ({
   return Number(behavior) === PINNED ? (deploymentVersion?.buildId ?? undefined) : undefined;
 };
 
-/** False if an operation is pinned to a version whose workers are gone. A query would wait for its whole timeout. */
+/** False if the operation is pinned to a worker version that has no workers, in which case a query would only time out. */
 export async function canBeQueried(client: Client, { taskQueue, raw }: Described): Promise<boolean> {
   const version = pinnedVersionOf(raw);
   return version === undefined || isPolled(client, taskQueue, 'workflows', version);

@@ -6,7 +6,7 @@ import { Agent as BaseAgent, type AgentConnectOpts } from 'agent-base';
 import type { Dispatcher } from 'undici';
 import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 
-/** Loaded on first use: most commands run without a proxy, and it would slow their start. */
+/** Loads undici on first use, because most commands run without a proxy and loading it would slow their start. */
 const undici = () => createRequire(import.meta.url)('undici') as typeof import('undici');
 
 let dispatcher: Dispatcher | undefined;
@@ -27,7 +27,7 @@ export function proxyDispatcher(): Dispatcher | undefined {
 export function outboundFetch(url: string | URL, init: RequestInit = {}): Promise<Response> {
   const through = proxyDispatcher();
   if (through === undefined) return fetch(url, init);
-  // Node's built-in fetch has another version of undici, and does not accept this one's dispatchers.
+  // Use the undici package's fetch: Node's built-in one bundles another version, which rejects this dispatcher.
   return (undici().fetch as unknown as typeof fetch)(url, { ...init, dispatcher: through as never });
 }
 
@@ -38,7 +38,7 @@ export class OutboundAgent extends BaseAgent {
 
   /** @param options passed to the underlying agents */
   constructor(options: AgentOptions = {}) {
-    // The base class adds these to each request, which is how TLS options reach the server behind a tunnel.
+    // The base class adds these options to each request, which is how TLS options reach a server behind a proxy tunnel.
     super(options);
     this.#options = { keepAlive: true, ...options };
   }
@@ -50,7 +50,7 @@ export class OutboundAgent extends BaseAgent {
       `${scheme}://${/^[^[].*:|^:/.test(host) ? `[${host}]` : host}:${port}`,
       process.env,
     );
-    // Large S3 uploads send "Expect: 100-continue", and the agent for plain HTTP would send their headers twice.
+    // Tunnel "Expect: 100-continue" requests (large S3 uploads): the plain HTTP proxy agent would send their headers twice.
     const tunnels = secureEndpoint || request.hasHeader('expect');
     const key = `${scheme} ${tunnels} ${proxy}`;
     const agent = this.#agents.get(key) ?? this.#create(secureEndpoint, tunnels, proxy);
@@ -61,7 +61,7 @@ export class OutboundAgent extends BaseAgent {
   async #create(isSecure: boolean, tunnels: boolean, proxy: string | undefined): Promise<HttpAgent> {
     if (proxy === undefined) return new (isSecure ? HttpsAgent : HttpAgent)(this.#options);
     if (tunnels) return new (await import('https-proxy-agent')).HttpsProxyAgent(proxy, this.#options);
-    // On a reused connection this agent would leave the host out of the request line.
+    // Keep-alive is off because, on a reused connection, HttpProxyAgent leaves the host out of the request line.
     return new (await import('http-proxy-agent')).HttpProxyAgent(proxy, {
       ...this.#options,
       keepAlive: false,
@@ -76,7 +76,7 @@ export class OutboundAgent extends BaseAgent {
 
 export interface AwsProxySettings {
   readonly requestHandler?: { readonly httpAgent: HttpAgent; readonly httpsAgent: HttpAgent };
-  /** The SDK passes this to the clients with which it gets credentials from IAM Identity Center. */
+  /** Settings that the AWS SDK passes to its internal clients, which get credentials from IAM Identity Center. */
   readonly clientConfig?: Pick<AwsProxySettings, 'requestHandler'>;
 }
 
@@ -90,6 +90,6 @@ export function awsProxySettings(): AwsProxySettings {
     const agent = new OutboundAgent({ maxSockets: AWS_SOCKETS });
     return { httpAgent: agent, httpsAgent: agent };
   };
-  // Two agents, because the SDK destroys its client for credentials after use.
+  // Use separate agents, because the SDK destroys its internal credentials client, and that client's agent, after use.
   return { requestHandler: handler(), clientConfig: { requestHandler: handler() } };
 }

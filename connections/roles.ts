@@ -28,7 +28,7 @@ export function awsConnectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: Worker
 async function assumeRole(own: Connection, RoleArn: string) {
   const sts = new STSClient({ ...own, ...awsProxySettings() });
   try {
-    // An instance profile may supply this very role, and AWS refuses a role that assumes itself.
+    // The process might already run in this role through an instance profile, and AWS refuses a role that assumes itself.
     const { Arn: caller = '' } = await sts.send(new GetCallerIdentityCommand({}));
     if (isSessionOf(caller, RoleArn)) return await sts.config.credentials();
     const { Credentials } = await sts.send(

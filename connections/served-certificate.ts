@@ -6,7 +6,8 @@ export const hostOf = (address: string): string =>
   address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 
 /**
- * The certificate is not verified, because an expired one must be readable too. Nothing is sent after the handshake.
+ * Returns the certificate that a TLS server presents, without verifying it, so that an expired one can be read too.
+ * Nothing is sent after the handshake.
  *
  * @param address `host:port`
  */

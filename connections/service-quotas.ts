@@ -8,7 +8,7 @@ export interface QuotaName {
   readonly QuotaCode: string;
 }
 
-/** Loaded on first use: few commands check quotas. */
+/** Loads the Service Quotas SDK package on first use, because few commands check quotas. */
 const loadServiceQuotas = (): typeof import('@aws-sdk/client-service-quotas') =>
   createRequire(import.meta.url)('@aws-sdk/client-service-quotas');
 

@@ -12,7 +12,7 @@ import { isTracingEnabled } from './traced.ts';
 
 /** Timeout for the TCP connection. */
 const CONNECT_TIMEOUT_MS = 5_000;
-/** Timeout for the first call. A server that has just started is slow. */
+/** Timeout for the first gRPC call. It is long because a Temporal server that has just started responds slowly. */
 const FIRST_CALL_TIMEOUT_MS = 20_000;
 
 /** gRPC interceptors that retry calls until the connection is closed. */
@@ -34,7 +34,7 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
       ...connectionOptions(context),
       connectTimeout: FIRST_CALL_TIMEOUT_MS,
       interceptors: GRPC_INTERCEPTORS,
-      // Direct, as for workers. grpc-js would send even loopback connections to `https_proxy`.
+      // Connect without a proxy, as workers do. grpc-js would otherwise send even loopback connections to `https_proxy`.
       channelArgs: { 'grpc.enable_http_proxy': 0 },
     });
     const workflow = isTracingEnabled() ? [(await import('./tracing.ts')).tracingClientInterceptor] : [];
@@ -53,7 +53,7 @@ export function unreachableTemporal({ name, temporal }: ZonewrightContext, cause
   });
 }
 
-/** Fails immediately if the port is closed. gRPC would keep retrying until its timeout. */
+/** Opens a TCP connection to fail at once if the port is closed. gRPC alone would keep retrying until its timeout. */
 function probe(address: string): Promise<void> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[|\]$/g, '');

@@ -19,7 +19,7 @@ import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { TRACE_HEADER } from '../domain/tracing.ts';
 import { OutboundAgent } from './proxy.ts';
 
-/** Generates random ids, unless `known` is set: a workflow run's span id is in use before that span is exported. */
+/** Trace and span id generator. Ids are random unless `known` presets the next span id, as for a workflow run's span. */
 const ids = {
   known: undefined as string | undefined,
   generateTraceId: (): string => randomBytes(16).toString('hex'),
@@ -37,7 +37,7 @@ const ids = {
  * @returns a function that flushes pending spans and shuts tracing down
  */
 export async function startTracing(service: string): Promise<() => Promise<void>> {
-  // Imported here: it takes as long to load as the rest of a command, and most users never trace.
+  // Import the SDK lazily: it takes as long to load as the rest of a command, and most users never enable tracing.
   const { NodeSDK } = await import('@opentelemetry/sdk-node');
   const traceExporter = hasProxy(process.env) ? await exporterBehindProxy(process.env) : undefined;
   const sdk = new NodeSDK({
@@ -52,7 +52,10 @@ export async function startTracing(service: string): Promise<() => Promise<void>
   return () => sdk.shutdown().catch(() => undefined);
 }
 
-/** The SDK's own exporters would send loopback traffic to the proxy, and some ignore it. `undefined` leaves the choice to the SDK. */
+/**
+ * Returns a trace exporter that follows the proxy variables, or `undefined` to let the SDK choose one. The SDK's own
+ * exporters either ignore the proxy or send even loopback traffic to it.
+ */
 async function exporterBehindProxy(env: NodeJS.ProcessEnv): Promise<OTLPTraceExporter | undefined> {
   const otlp = (name: string): string | undefined =>
     env[`OTEL_EXPORTER_OTLP_TRACES_${name}`] || env[`OTEL_EXPORTER_OTLP_${name}`];
@@ -69,7 +72,7 @@ async function exporterBehindProxy(env: NodeJS.ProcessEnv): Promise<OTLPTraceExp
   const { OTLPTraceExporter } = await (otlp('PROTOCOL') === 'http/json'
     ? import('@opentelemetry/exporter-trace-otlp-http')
     : import('@opentelemetry/exporter-trace-otlp-proto'));
-  // With a custom agent, the exporter no longer reads these variables.
+  // With a custom HTTP agent, the exporter no longer reads the TLS certificate variables, so read them here.
   const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
     const path = otlp(name);
     return path ? readFileSync(path) : undefined;

@@ -10,12 +10,12 @@ const WORKFLOW_TASK_COMPLETED = 7;
 const EXCLUDE_SIGNALS_AND_UPDATES = [1, 2];
 const NOT_FOUND = 5;
 
-/** Temporal refuses a new version when a deployment has 100. */
+/** Number of worker versions to keep. Temporal refuses a new version once a deployment has 100. */
 const KEPT_VERSIONS = 50;
 
 /**
- * Makes a version current. Lock managers and watches move to the current version, and older code cannot replay what
- * newer code recorded. So after a rollback they are reset to the start of their run.
+ * Makes a worker version the current one. On a rollback, the ZoneKeeper and ZoneWatch workflows are reset to the start of
+ * their run, because they auto-upgrade to the current version and older code cannot replay what newer code recorded.
  *
  * @param versions the versions as read before the change
  * @returns false if the versions have changed since, or no worker of this version runs
@@ -34,8 +34,8 @@ export async function promoteVersion(
 }
 
 /**
- * A reset loses nothing: the lock is in the zone store, waiting operations repeat their request to the lock manager,
- * and a node replacement that a watch has started continues on its own.
+ * Resets all running ZoneKeeper and ZoneWatch workflows. This loses nothing: the lock is in the zone store, waiting
+ * operations repeat their lock request, and a node replacement that ZoneWatch has started continues on its own.
  */
 async function restartKeepersAndWatches(client: Client): Promise<void> {
   const query = `WorkflowType IN ('${KEEPER_TYPE}', '${WATCH_TYPE}') AND ExecutionStatus = 'Running'`;
@@ -50,7 +50,7 @@ async function restartKeepersAndWatches(client: Client): Promise<void> {
 
 async function restartRun(client: Client, workflowId: string): Promise<void> {
   const { namespace } = client.options;
-  // The list lags behind: the workflow may have ended or continued as new.
+  // Temporal's workflow list is eventually consistent: the workflow might have ended or continued as new.
   const { status, runId } = await client.workflow.getHandle(workflowId).describe();
   if (status.name !== 'RUNNING') return;
   const { events } = await client.workflow.getHandle(workflowId, runId).fetchHistory();
@@ -67,8 +67,8 @@ async function restartRun(client: Client, workflowId: string): Promise<void> {
 }
 
 /**
- * Deletes drained and unused versions beyond the newest `keep`. Temporal refuses to delete one whose workers still poll; that
- * one is left for the next time.
+ * Deletes drained and unused worker versions, except the newest `keep`. A version whose workers are still polling
+ * cannot be deleted, and is left for the next call.
  *
  * @returns the versions that were deleted
  */

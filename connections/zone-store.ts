@@ -18,7 +18,7 @@ type S3 = Pick<AwsClients, 's3'>;
 export const readText = async (aws: S3, bucket: string, key: string): Promise<string | undefined> =>
   (await readTextWithEtag(aws, bucket, key))?.text;
 
-/** Like `readText`, but also returns the ETag for a later conditional write. */
+/** Reads an object as text, with its ETag for a later conditional write; `undefined` if the object does not exist. */
 export async function readTextWithEtag(
   { s3 }: S3,
   bucket: string,

@@ -4,7 +4,7 @@ import { type Agent, type Agents, unitName } from '../domain/machines/agent.ts';
 
 const NETWORK = 'network-online.target';
 
-/** Each agent's unit file, by unit name. */
+/** Renders the systemd unit file of each agent, keyed by unit name. */
 export const agentUnits = (agents: Agents): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(agents).map(([name, agent]) => [unitName(name, agent), unitText(agent)]));
 
@@ -31,7 +31,7 @@ function unitText(agent: Agent): string {
     '[Service]',
     ...(type === undefined ? [] : [`Type=${type}`]),
     ...(user === undefined ? [] : [`User=${user.name}`]),
-    // Only root and the Temporal worker, which writes backups, may get the instance role's credentials.
+    // Block the metadata service, and so the instance role, except for root and the Temporal worker, which writes backups.
     ...(user === undefined || user.name === 'zonewright' ? [] : ['IPAddressDeny=169.254.169.254']),
     ...service,
     '',

@@ -6,12 +6,12 @@ import { compactPython, onceAfterCloudInit, renderCloudConfig } from './user-dat
 
 export interface BakeParameters {
   readonly bakeId: string;
-  /** Distinguishes the builders of one bake (default: the builder's instance id). */
+  /** Distinguishes the builder instances of one image build (default: the builder's instance id). */
   readonly attempt?: string;
   readonly region: string;
   readonly bucket: string;
   readonly digest: string;
-  /** SHA-256 of the archive's bytes. */
+  /** SHA-256 of the recipe archive. */
   readonly archiveSha256: string;
 }
 

@@ -8,7 +8,7 @@ import { INSTALL_PY } from './python/install.ts';
 import { JOIN_HOST_PY } from './python/join-host.ts';
 import { SESSION_PY } from './python/session.ts';
 
-/** Name of the recipe archive, which is in the same folder as the script. */
+/** File name of the recipe archive, which the join script expects in its own folder. */
 export const RECIPE_ARCHIVE_NAME = 'recipe.tar.gz';
 
 export interface JoinScript {
@@ -19,7 +19,7 @@ export interface JoinScript {
   readonly token: string;
   readonly expiresAt: string;
   readonly archiveSha256: string;
-  /** EC2's name for the architecture. */
+  /** The host's CPU architecture as EC2 names it, such as `arm64`. */
   readonly architecture: string;
 }
 
@@ -44,7 +44,7 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
     '#!/usr/bin/python3',
     `# Joins this host to ${config.domain} as ${config.role}-${config.slot}: once, until ${expiresAt}. "join leave" takes it out.`,
     'import json, os',
-    // JSON never has three quotes in a row.
+    // A Python triple-quoted string is safe here, because this JSON never has three quotes in a row.
     `PARAMS = json.loads(r"""${JSON.stringify(parameters, undefined, 1)}""")`,
     SESSION_PY,
     INSTALL_PY,
@@ -53,8 +53,8 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
 }
 
 /**
- * HTTP proxy settings for the installation, apt and containerd, as in Promenade. The zone's own addresses bypass the
- * proxy.
+ * Returns the HTTP proxy settings for the install script, apt and containerd. The zone's own addresses bypass the
+ * proxy, as they do in Airship's Promenade.
  */
 function proxySettings({ cidr, proxy }: JoinScript['hosts'], { cluster, host }: MachineConfigInput) {
   if (proxy === undefined) return { environment: {}, files: {} };

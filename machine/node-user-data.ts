@@ -7,7 +7,7 @@ import { parse } from '../domain/input/parse.ts';
 import { renderCloudConfig } from './user-data.ts';
 
 /**
- * User data of a zone's machine. It contains only the machine config, and no secret. The image's join unit does the rest.
+ * Renders the user data of a zone's machine: only the machine config, and no secret. The image's join unit reads it.
  *
  * @throws {InvalidInput} if the config is invalid, so that no machine is launched with it
  */

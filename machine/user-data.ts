@@ -1,7 +1,7 @@
 import { stringify } from 'yaml';
 import { InvalidInput } from '../domain/errors.ts';
 
-/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
+/** EC2's size limit for user data: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
 export const USER_DATA_LIMIT_BYTES = 16_384;
 
 export interface CloudConfig {
@@ -47,8 +47,8 @@ export function compactPython(...parts: readonly string[]): string {
 }
 
 /**
- * Runs a program once, in its own systemd unit after cloud-init has finished, so that it can clean up cloud-init's state
- * and power off. All its files are under `/run`, so none ends up in an image.
+ * Returns a cloud-config that runs a Python program once, in a systemd unit after cloud-init has finished, so that the
+ * program can clean up cloud-init's state and power off. Its files are under `/run`, so none ends up in an image.
  */
 export function onceAfterCloudInit(name: string, program: string, parameters: unknown): CloudConfig {
   const unit = [

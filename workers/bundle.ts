@@ -7,12 +7,12 @@ import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../bin/
 import { cacheRoot, writableCacheFolder } from '../toolchain/cache-folder.ts';
 import { withPortableModuleNames } from './module-names.ts';
 
-/** Required in every bundle: without this interceptor, a query can leave an operation permanently stuck. */
+/** Path of the workflow interceptor that every bundle needs. Without it, a query can leave an operation stuck for good. */
 export const QUERY_GUARD = modulePath('workflows/runtime/query-guard.ts');
 const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
-/** Bundles are cached outside the checkout, under the hash of their sources. */
+/** The folder that caches workflow bundles. It is outside the checkout; each bundle is named by the hash of its sources. */
 const cacheFolder = (): string => join(cacheRoot(), 'bundles');
 
 function contentHash(interceptors: readonly string[]): string {

@@ -7,8 +7,9 @@ import { noteDeprecated } from '../connections/deprecation.ts';
 import type { Host } from './host.ts';
 
 /**
- * Adds `keeper` to an `aws` worker of a 0.1.0 installation. `--host` alone cannot identify one, because later installations
- * run `aws` without `keeper` on purpose, in a role that may not write locks. `temporal.fromMachines` can: 0.2.0 refused it.
+ * Adds `keeper` (the lock manager's task queue) to the hosts of an `aws` worker that was set up for release 0.1.0. Such a
+ * setup is recognized by `temporal.fromMachines`, which 0.2.0 rejected. `--host` alone is not enough: later setups omit
+ * `keeper` on purpose, because their `aws` role is not allowed to write locks.
  */
 export function withImpliedKeeper(
   hosts: readonly Host[],
@@ -23,7 +24,7 @@ export function withImpliedKeeper(
   }
   if (hosts.includes('workflows') && hosts.includes('pki'))
     noteDeprecated(
-      '"--host workflows,aws,pki" no longer covers everything: no operation gets a zone unless a worker hosts "keeper"',
+      '"--host workflows,aws,pki" no longer covers every task queue: no operation can lock a zone unless a worker hosts "keeper"',
     );
   return hosts;
 }

@@ -15,15 +15,15 @@ import { readStored } from '../domain/store/formats.ts';
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
 
 /**
- * Longer than the signer's polling interval. The signer can miss a request made in the same second as its last
- * answer.
+ * Time after which an unanswered request for secrets is repeated. It exceeds the signer's polling interval. The signer
+ * can miss a request that is made in the same second as its last answer.
  */
 const ASK_AGAIN_MS = 30_000;
-/** After this long the values are fetched again, so that a rotated secret takes effect. */
+/** How long secret values are cached. They are then fetched again, so that a rotated secret takes effect. */
 const CACHE_MS = MINUTE;
 
 interface Request {
-  /** Only in memory, and new for each request: an answer that opens with it cannot be an older one. */
+  /** Private key that decrypts the reply. It stays in memory and is new for each request, so older replies cannot match. */
   readonly key: Promise<string>;
   askedAt: number;
   answeredAt?: number;
@@ -67,7 +67,7 @@ async function answerFor(store: Store, id: string, key: string): Promise<SecretV
   try {
     return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequestId(id), key)));
   } catch {
-    // It answers an earlier request.
+    // The stored reply cannot be decrypted with this key, so it belongs to an earlier request.
     return [];
   }
 }

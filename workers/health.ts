@@ -1,7 +1,7 @@
 /**
- * `node workers/health.ts <workflows|aws|pki>`: exit code 0 when a worker on this computer polls the queue,
- * 1 when none does. With `zone-proxy`: 0 when the proxy on this computer serves a certificate that has not expired.
- * The health check of a container.
+ * Container health check. `node workers/health.ts <workflows|aws|pki>` exits with 0 if a Temporal worker on this host
+ * polls that task queue, and with 1 otherwise. With `zone-proxy`, it exits with 0 if the proxy on this host serves a
+ * certificate that has not expired.
  */
 import { hostname } from 'node:os';
 import { QUEUES } from '../domain/queues.ts';
@@ -14,7 +14,7 @@ const RECENT_MS = 120_000;
 const HANDSHAKE_MS = 3_000;
 const PROXY = 'zone-proxy';
 
-/** A worker's default identity is `<pid>@<host>`. */
+/** True if a worker on this host recently polled the task queue. Workers are matched by their identity, `<pid>@<host>`. */
 async function isPolling(host: keyof typeof QUEUES): Promise<boolean> {
   const client = await connectTemporal(loadContext());
   try {

@@ -28,15 +28,15 @@ export type Host = (typeof HOSTS)[number];
 
 /** Settings of a worker, from its environment. */
 export const workerSettings = {
-  /** How long a resource may still appear after a request with an unknown outcome. */
+  /** How long to allow for a resource to appear after an AWS request whose outcome is unknown. */
   consistencyWindowMs: Number(process.env['ZONEWRIGHT_CONSISTENCY_WINDOW_MS'] ?? 60_000),
   /** Polling interval for AWS during waits. */
   pollMs: Number(process.env['ZONEWRIGHT_POLL_MS'] ?? 2_000),
-  /** A request that takes longer has an unknown outcome. */
+  /** Timeout of one AWS request. The outcome of a request that times out is treated as unknown. */
   requestTimeoutMs: Number(process.env['ZONEWRIGHT_REQUEST_TIMEOUT_MS'] ?? 30_000),
   /**
-   * The longest request timeout of any worker, including those in zones. A lost lock is not granted again for this
-   * long.
+   * The longest request timeout of any worker, including those in zones. After an operation loses the zone lock, the lock
+   * is not granted again for this long, so that its in-flight requests have finished.
    */
   longestRequestMs: Number(process.env['ZONEWRIGHT_LONGEST_REQUEST_MS'] ?? LONGEST_REQUEST_MS),
 };
@@ -52,13 +52,13 @@ export interface WorkerProcess {
   readonly options?: Partial<WorkerOptions>;
   /** The workflow bundle (default: built from this installation). */
   readonly bundle?: { readonly codePath: string };
-  /** Make this version current even if it is older than the current one. For setups that run one release at a time. */
+  /** Make this worker version Temporal's current one even if it is older. For setups that run one release at a time. */
   readonly takesOver?: boolean;
   /** `address:port` for this process's Prometheus metrics (default: no metrics). */
   readonly metrics?: string | undefined;
 }
 
-/** AWS clients for a host, using that host's own role if the context names one. */
+/** Creates the AWS clients for one task queue's worker, using a separate IAM role if the context names one for it. */
 const clientsOf = (
   context: ZonewrightContext,
   host: Exclude<Host, 'workflows'>,
@@ -114,7 +114,7 @@ async function optionsOf(
     ...options,
     activities: wrap ? wrap(activities) : activities,
     interceptors: { activity: [stepLogInterceptor, ...tracing.activity] },
-    // Each zone's watch can occupy one slot permanently with its long poll.
+    // Each zone's ZoneWatch workflow can permanently occupy one activity slot with its long poll.
     maxConcurrentActivityTaskExecutions: 20 + ZONES,
   };
 }
@@ -123,7 +123,7 @@ async function connectNatively(context: ZonewrightContext): Promise<NativeConnec
   try {
     return await NativeConnection.connect(connectionOptions(context));
   } catch (error) {
-    // The native error is a dump of Rust structures. The client fails for the same reason and says it readably.
+    // The native error is a dump of Rust structures, so connect with the JavaScript client to get a readable one.
     await (await connectTemporal(context)).connection.close();
     throw unreachableTemporal(context, error);
   }

@@ -19,7 +19,7 @@ export interface LogLine {
   readonly error?: string;
 }
 
-/** Writes a line to stderr. @param at when it happened */
+/** Writes a log line to stderr, with `at` as its timestamp. */
 export function writeLog({ level, message, ...about }: LogLine, at = new Date()): void {
   const time = at.toISOString();
   if (!process.stderr.isTTY) {
@@ -51,7 +51,7 @@ interface SdkMetadata {
 /** Writes an entry from the Temporal SDK's logger. */
 export function writeSdkLog({ level, message, timestampNanos, meta = {} }: LogEntry): void {
   const metadata = meta as SdkMetadata;
-  // Drop the worker's own chatter: what it does not host, and every state change.
+  // Drop the SDK worker's routine messages, such as state changes and notes about having no workflows or activities.
   if (metadata.sdkComponent === 'worker' && metadata.workflowId === undefined && level !== 'ERROR') return;
   const about = {
     operation: metadata.workflowId,

@@ -1,7 +1,7 @@
 /**
- * The signer's background loops. Machines put signing requests in the zone store to renew their certificates well before
- * expiry, and to get the certificates and secrets of services newly placed on them. This needs no operation, because it
- * does not change what a machine is. The machine's identity and its services are checked again for each request.
+ * Background loops of the `pki` worker, which signs certificates. Machines put signing requests in the zone store to renew
+ * their certificates, and to get the certificates and secrets of services newly placed on them. No operation is needed,
+ * since a machine's identity does not change. That identity and the machine's services are verified for each request.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clients } from '../activities/cloud/aws/clients.ts';
@@ -30,8 +30,8 @@ import { writeLog } from './log.ts';
 type Signer = Pick<Clients, 'ec2' | 's3' | 'kms'>;
 
 /**
- * Polling interval. A service's first instance on a node waits for it. Each poll lists all objects under `machines/`,
- * which costs about 60 cents a month per thousand objects. Requests come in bursts, so polling speeds up after one.
+ * Interval between polls for signing requests; a service's first instance on a node waits this long. Each poll lists
+ * `machines/`, at about 60 cents a month per thousand objects. Requests come in bursts, so polling speeds up after one.
  */
 const PAUSE_MS = 20_000;
 const BUSY_PAUSE_MS = 2_000;
@@ -45,7 +45,7 @@ export interface Renewals {
   readonly problems: readonly string[];
 }
 
-/** Signs requests until `signal` aborts. A refused request is logged once and does not block the others. */
+/** Signs machines' certificate requests until `signal` aborts. A refused request is logged once and blocks no others. */
 export async function runRenewalLoop(clients: Signer, bucket: string, signal: AbortSignal): Promise<void> {
   const logRefused = problemLogger('cannot renew certificates');
   let busyUntil = 0;
@@ -125,7 +125,10 @@ async function renew(
   const { manifest } = await mustReadManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
   const entry = manifest.made.find(({ kind, ref }) => kind === 'machine-certificates' && ref?.id === key);
   if (object === undefined || entry === undefined)
-    throw new ZonewrightError('ForeignResource', `it is not in the manifest of zone "${zone}"`);
+    throw new ZonewrightError(
+      'ForeignResource',
+      `the certificates file is not in the manifest of zone "${zone}"`,
+    );
   const plan = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   const { operation = '' } = manifest;
   await verifyMachineIdentity(clients, plan, { ...entry.owner, zone: manifest.zone, operation }, signal);

@@ -24,7 +24,10 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   const hosts = values.host.split(',');
   if (!hosts.every(isHost)) {
-    throw new ClientError(EXIT.usage, `cannot host "${values.host}": expected some of ${HOSTS.join(', ')}`);
+    throw new ClientError(
+      EXIT.usage,
+      `invalid --host "${values.host}": expected one or more of ${HOSTS.join(', ')}`,
+    );
   }
   if (values.record !== undefined) process.env['ZONEWRIGHT_RECORD'] = values.record;
   const metrics = values.metrics ?? (process.env['ZONEWRIGHT_METRICS'] || undefined);

@@ -11,7 +11,7 @@ import { ZoneCaCache } from './zone-proxy/authorities.ts';
 import { readIdentity } from './zone-proxy/identity.ts';
 import { openZoneProxy } from './zone-proxy/server.ts';
 
-/** A new zone's border takes longer than this to boot. */
+/** How often the proxy reloads its certificate and the zones' CAs. A new zone's border takes longer than this to boot. */
 const REFRESH_MS = 10_000;
 
 /**
@@ -69,7 +69,7 @@ async function repeat(task: () => Promise<void>): Promise<never> {
   }
 }
 
-/** Wraps a task so that a failure is logged, once for as long as it stays the same. */
+/** Wraps a task so that its failures are logged as warnings instead of thrown. A repeated error is logged only once. */
 function warningOnce(message: string, task: () => Promise<void>): () => Promise<void> {
   let lastError = '';
   return async () => {

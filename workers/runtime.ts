@@ -7,6 +7,8 @@ import { writeSdkLog } from './log.ts';
 const BUCKETS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
 /**
+ * Installs the process-wide Temporal runtime.
+ *
  * @param metrics `address:port` for the SDK's and zonewright's Prometheus metrics (default: no metrics)
  * @throws {Error} if that address cannot be bound
  */

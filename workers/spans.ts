@@ -1,4 +1,4 @@
-/** OpenTelemetry spans for workflow runs, activities and AWS requests. Loaded only if `isTraced()`. */
+/** OpenTelemetry spans for workflow runs, activities and AWS requests. Loaded only if tracing is enabled. */
 import { SpanKind, trace, type Context } from '@opentelemetry/api';
 import { ApplicationFailure, type Headers } from '@temporalio/common';
 import type { ActivityInterceptorsFactory, InjectedSinks } from '@temporalio/worker';
@@ -28,7 +28,7 @@ export const traceWorker = async (): Promise<WorkerTracing> => ({
   stop: await startTracing('zonewright-worker'),
 });
 
-/** A run's span is created when the run ends. Its id derives from the run id, so earlier spans already refer to it. */
+/** Creates a workflow run's span when the run ends. The span id derives from the run id, so child spans can precede it. */
 const sinks: InjectedSinks<TraceSinks> = {
   traces: {
     ended: {
@@ -66,7 +66,7 @@ const inOwnSpan: ActivityInterceptorsFactory = ({ info }) => ({
   },
 });
 
-/** A benign error is a polling retry, not a failure. */
+/** True if an activity's error should mark its span as failed. `BENIGN` errors are polling retries, not failures. */
 const isFailure = (error: unknown): boolean =>
   !(error instanceof ApplicationFailure && error.category === 'BENIGN');
 

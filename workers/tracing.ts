@@ -2,7 +2,7 @@
 import { isTracingEnabled } from '../connections/traced.ts';
 import type { WorkerTracing } from './spans.ts';
 
-/** A client can trace an operation whose workers do not, so the sink must exist even then. */
+/** No-op tracing. The sink must exist even with tracing off, because a client can still send a trace context. */
 const UNTRACED: WorkerTracing = {
   sinks: { traces: { ended: { fn: () => undefined } } },
   activity: [],

@@ -24,8 +24,8 @@ export const deploymentOptions = (version: string): WorkerDeploymentOptions => (
 });
 
 /**
- * Whether a starting worker's version should become the current one. That is true only for a new release, and only once:
- * not for an older release, nor for one that was rolled back.
+ * True if a starting worker's version should become Temporal's current version: it is not older than the current one,
+ * and has never been current. So restarting a worker of an older or rolled-back release changes nothing.
  */
 export function shouldBecomeCurrent(version: string, versions: readonly WorkerVersion[]): boolean {
   const own = versions.find((one) => one.version === version);
@@ -39,10 +39,10 @@ const POLL_MS = 200;
 /**
  * Waits until Temporal lists the version, and makes it the current one if it should be.
  *
- * @param takesOver make it current in any case; for setups that run one release at a time
+ * @param takesOver make the version current even if it is older; for setups that run one release at a time
  */
 export async function registerVersion(client: Client, version: string, takesOver = false): Promise<void> {
-  // First, because at its limit Temporal would never list the new version.
+  // Delete old versions first: once a deployment reaches its version limit, Temporal never lists a new one.
   await deleteOldVersions(client);
   for (;;) {
     const known = await workerVersions(client);
@@ -59,7 +59,7 @@ export async function registerVersion(client: Client, version: string, takesOver
 /** How often to check that Temporal still has a current version. */
 const RECHECK_MS = 10_000;
 
-/** Registers the version again if Temporal has lost its state and has no current version. */
+/** Runs until `ended` aborts, and registers this worker version again whenever Temporal has no current version. */
 export async function keepVersionRegistered(
   client: Client,
   version: string,

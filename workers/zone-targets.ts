@@ -9,7 +9,7 @@ import { reasonOf } from '../domain/failures/failure.ts';
 const TIMEOUT_MS = 10_000;
 
 /**
- * Answers 503 if the targets cannot be listed. Prometheus then keeps its previous list.
+ * Serves the scrape targets over HTTP. If they cannot be listed, it responds with 503, and Prometheus keeps its old list.
  *
  * @param address e.g. `127.0.0.1:9467`
  */

@@ -33,7 +33,7 @@ const { cluster, domain } = config;
 const caFile = (id: AuthorityId): string => authorityProfile(id, domain).path;
 const workSource = readAgentSettings(config, ZONE_WORKER_SETTINGS);
 
-/** The border's role may only read the fence, and read and write its own zone's backups. */
+/** S3 client with the border's IAM role, which can only read the fencing token and access its own zone's backups. */
 const s3 = withMutationCheck(
   new S3Client({
     region: config.region,
@@ -119,7 +119,10 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
   await connection.close();
 }
 
-/** Skips the SDK's last call to Temporal, which would delay a border's shutdown by 30 s if Temporal is unreachable. */
+/**
+ * Exits the process as soon as the worker has stopped. This skips the SDK's last call to Temporal, which would delay a
+ * border's shutdown by 30 s if Temporal is unreachable.
+ */
 function exitOnceStopped(worker: Worker): void {
   setInterval(() => worker.getState() === 'STOPPED' && process.exit(), 1_000).unref();
 }

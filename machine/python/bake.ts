@@ -1,7 +1,7 @@
 import { CLEANED_PATHS } from '../../domain/image/cleanup-paths.ts';
 import { INSTALL_PY } from './install.ts';
 
-/** The Python program of an image builder. Must follow `SESSION_PY`. */
+/** Python source that installs a recipe on an image builder. It must be concatenated after `SESSION_PY`. */
 export const BAKE_PY = String.raw`
 # Makes a builder into what its recipe says, cleans it and powers it off.
 ${INSTALL_PY}

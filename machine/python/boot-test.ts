@@ -1,4 +1,4 @@
-/** The Python program of a boot test. Must follow `SESSION_PY`. */
+/** Python source that tests an instance booted from a new image. It must be concatenated after `SESSION_PY`. */
 export const BOOT_TEST_PY = String.raw`
 # Tries a machine booted from a new image: what its recipe promises, and that nothing of the builder is left.
 import pathlib

@@ -1,6 +1,6 @@
 import { INSTALL_FOLDER } from '../../domain/image/cleanup-paths.ts';
 
-/** Python code that installs a recipe on a builder or a host. Must follow `SESSION_PY`. */
+/** Python source that installs a recipe on an image builder or a host. It must be concatenated after `SESSION_PY`. */
 export const INSTALL_PY = String.raw`
 import glob, pathlib, shutil, tarfile
 

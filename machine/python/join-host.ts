@@ -1,4 +1,4 @@
-/** The Python program that joins a host outside EC2. Must follow `INSTALL_PY` and the definition of `PARAMS`. */
+/** Python source that joins a non-EC2 host. It must be concatenated after `INSTALL_PY` and a definition of `PARAMS`. */
 export const JOIN_HOST_PY = String.raw`
 import hashlib, http.client, json, platform, secrets, socket, ssl, time
 

@@ -1,4 +1,4 @@
-/** Python code that runs a job, streams its log, writes its result and powers off. Must follow `STORE_PY`. */
+/** Python source that runs a job, uploads its log and result, and powers off. Concatenate it after `STORE_PY`. */
 export const SESSION_PY = String.raw`
 # A run on a machine that tells what it does as it goes and leaves one result, whatever happens.
 import subprocess, sys, threading, traceback

@@ -31,7 +31,10 @@ test('the worker command passes its flags on, and reports errors as JSON on requ
   });
   assert.equal(code, 2);
   const { error } = JSON.parse(stdout) as { error: { message: string } };
-  assert.equal(error.message, 'cannot host "aws,dns": expected some of workflows, aws, pki, keeper');
+  assert.equal(
+    error.message,
+    'invalid --host "aws,dns": expected one or more of workflows, aws, pki, keeper',
+  );
 });
 
 test('the worker script refuses an unknown flag in one line', (t) => {

@@ -107,7 +107,7 @@ test('commands in the sandbox context report that no sandbox is up', async (t) =
   ];
   for (const args of commands) {
     const expected =
-      /^error: Cannot use context "sandbox": no sandbox is up\n {2}expected: run "zonewright sandbox up" first$/m;
+      /^error: Cannot use context "sandbox": no sandbox is up\n {2}expected: a running sandbox; run "zonewright sandbox up" first$/m;
     assertRefused(await zonewright(args, { env: context }), expected);
   }
 });

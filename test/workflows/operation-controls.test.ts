@@ -124,7 +124,10 @@ describe('controls', { concurrency: 6 }, () => {
     const vpc = run.cloud.hold('vpc.create vpc');
     await vpc.began;
     await control(run, 'abort');
-    assert.equal(await refusal(control(run, 'abort')), 'Cannot abort: it is being aborted already');
+    assert.equal(
+      await refusal(control(run, 'abort')),
+      'Cannot abort: the operation is already being aborted',
+    );
     assert.match(await refusal(control(run, 'pause')), /while it is rolling back/);
     const { state, headline, youCan, decisions } = await explain(run);
     assert.deepEqual([state, headline, youCan], ['undoing', 'aborted: undoing what was done', []]);
@@ -199,7 +202,7 @@ describe('controls', { concurrency: 6 }, () => {
     const run = await frame.start('ToyZone');
     const vpc = run.cloud.hold('vpc.create vpc');
     await vpc.began;
-    assert.equal(await refusal(control(run, 'resume')), 'Cannot resume: it is not paused');
+    assert.equal(await refusal(control(run, 'resume')), 'Cannot resume: the operation is not paused');
     for (const name of ['pause', 'resume', 'abort']) {
       assert.match(await refusal(control(run, name, { actor: '' })), /expected {actor, reason}/);
       assert.match(await refusal(control(run, name, { force: true })), /expected {actor, reason}/);

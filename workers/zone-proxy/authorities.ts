@@ -3,7 +3,7 @@ import { readObject } from '../../activities/cloud/store/objects.ts';
 import { listFolders } from '../../connections/zone-store.ts';
 import type { ZoneCaCertificates } from './door.ts';
 
-/** How many known zones are read again in each refresh. */
+/** Number of already cached zones whose CA certificate is read again in each refresh. */
 const REREAD_COUNT = 20;
 
 /**
@@ -13,7 +13,7 @@ const REREAD_COUNT = 20;
 export class ZoneCaCache {
   readonly #s3: S3Client;
   readonly #bucket: string;
-  /** Certificates by zone, least recently read first. `undefined` if the zone has no CA. */
+  /** CA certificates keyed by zone name, least recently read first. The value is `undefined` if the zone has no CA. */
   #known = new Map<string, string | undefined>();
 
   constructor(s3: S3Client, bucket: string) {

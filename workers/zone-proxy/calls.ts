@@ -1,4 +1,4 @@
-/** The Temporal calls that a zone's worker may make: only those needed to serve its own zone's task queue. */
+/** The Temporal API calls that the proxy allows a zone's worker: only those needed to serve that zone's task queue. */
 import protos from '@temporalio/proto';
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { zoneQueue } from '../../domain/queues.ts';
@@ -9,9 +9,9 @@ const service = protos.temporal.api.workflowservice.v1;
 export interface Caller {
   readonly zone: string;
   readonly namespace: string;
-  /** HMAC key for task tokens. Only the proxies know it, so a valid seal shows that a proxy issued the token. */
+  /** HMAC key that signs task tokens. Only the proxies know it, so a valid signature shows that one issued the token. */
   readonly secret: Buffer;
-  /** The secrets that a token may be sealed with: `secret`, and those of the proxy's other keys. */
+  /** All HMAC keys whose task token signatures are accepted: `secret`, and those derived from other proxy keys. */
   readonly accepted: readonly Buffer[];
 }
 

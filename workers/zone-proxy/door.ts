@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
 import { OPERATORS_GROUP } from '../../domain/machines/zone-worker.ts';
 
-/** The `kubernetes` CA certificates, by zone. */
+/** Each zone's Kubernetes CA certificate as PEM, keyed by zone name. */
 export type ZoneCaCertificates = ReadonlyMap<string, string>;
 
 export interface ServerIdentity {
@@ -20,7 +20,7 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
   #identity: ServerIdentity;
   readonly #identityListeners = new Set<experimental.IdentityCertificateUpdateListener>();
   readonly #listeners = new Set<experimental.CaCertificateUpdateListener>();
-  /** Zones by the subject of their CA. */
+  /** Zone names, keyed by the subject of the zone's CA certificate. */
   #zones: ReadonlyMap<string, string> = new Map();
   #known: experimental.CaCertificateUpdate | null = null;
 
@@ -34,8 +34,8 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
   }
 
   /**
-   * Trusts exactly these CAs. If there are none, it trusts the proxy's own certificate, which has signed nothing: with an
-   * empty trust store, gRPC would not even present the server certificate.
+   * Replaces the CAs trusted for client certificates. If there are none, the proxy's own certificate, which has signed
+   * nothing, is trusted instead: with an empty trust store, gRPC would not even present the server certificate.
    */
   admit(authorities: ZoneCaCertificates): void {
     const own = [...authorities].filter(([zone, pem]) => isCaOfZone(zone, new X509Certificate(pem)));
@@ -46,13 +46,13 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
     for (const listener of this.#listeners) listener(this.#known);
   }
 
-  /** New connections get this certificate; open connections are not affected. */
+  /** Replaces the server certificate for new connections. Open connections are not affected. */
   present(identity: ServerIdentity): void {
     this.#identity = identity;
     for (const listener of this.#identityListeners) listener(identity);
   }
 
-  /** The zone of a border's certificate, which TLS has already verified. `undefined` for any other certificate. */
+  /** Returns the zone that a border's TLS-verified client certificate belongs to; `undefined` for other certificates. */
   zoneOf(certificate: PeerCertificate | undefined): string | undefined {
     if (certificate === undefined || certificate.subject.O !== OPERATORS_GROUP) return undefined;
     return this.#zones.get(new X509Certificate(certificate.raw).issuer);
@@ -74,6 +74,6 @@ export class ZoneCertificateProvider implements experimental.CertificateProvider
   }
 }
 
-/** Checks the CA's subject, so that a CA copied into another zone's folder gives no access to that zone. */
+/** True if the CA's subject names this zone. A CA copied into another zone's folder must not give access to that zone. */
 const isCaOfZone = (zone: string, { subject }: X509Certificate): boolean =>
   subject.startsWith(`O=${zone}.`) && subject.endsWith('\nCN=kubernetes-ca');

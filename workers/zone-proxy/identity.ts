@@ -4,20 +4,20 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { ServerIdentity } from './door.ts';
 
-/** @throws {Error} if the files are not a matching pair, as happens while they are being replaced */
+/** Reads the proxy's TLS certificate and key. Throws if they do not match, as happens while they are being replaced. */
 export function readIdentity(files: { readonly certFile: string; readonly keyFile: string }): ServerIdentity {
   const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
     throw new Error(`"${files.keyFile}" is not the key of "${files.certFile}"`);
-  // Also parses the rest of the chain.
+  // Throws if any certificate in the chain is invalid; the check above reads only the first.
   createSecureContext({ cert, key });
   return { certificate: cert, privateKey: key };
 }
 
-/** Time for the other replicas to load a new key, so that they accept tokens that are sealed with it. */
+/** Delay before a new key signs task tokens, so that the other proxy replicas have loaded it and accept those tokens. */
 const GRACE_MS = 60_000;
 
-/** Secrets that seal task tokens. Those of earlier keys stay valid, so that running activities can still report. */
+/** HMAC secrets that sign task tokens. Earlier secrets stay valid, so that running activities can still report results. */
 export class TokenSecrets {
   #known: readonly { readonly secret: Buffer; readonly useFrom: number }[] = [];
 
@@ -30,7 +30,7 @@ export class TokenSecrets {
     if (this.#known[0]?.secret.equals(secret) !== true) this.#known = [{ secret, useFrom }, ...this.#known];
   }
 
-  /** The secret for new tokens. The first key's is usable from the start, so there always is one. */
+  /** The newest secret that is ready to sign task tokens. There always is one: the first secret is ready at once. */
   get current(): Buffer {
     return this.#known.find(({ useFrom }) => useFrom <= Date.now())!.secret;
   }

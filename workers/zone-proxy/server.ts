@@ -13,7 +13,7 @@ import { ZoneCertificateProvider, type ZoneCaCertificates, type ServerIdentity }
 import { TokenSecrets } from './identity.ts';
 
 export interface ZoneProxyOptions {
-  /** `host:port` */
+  /** The address to listen on, as `host:port`. */
   readonly listen: string;
   readonly identity: ServerIdentity;
   /** The gRPC client that is connected to Temporal. */
@@ -39,8 +39,8 @@ const FORWARDED_HEADERS = [
   'supported-features',
 ];
 /**
- * A border that loses power closes no connection. Without keepalives its polls would swallow tasks for another
- * minute.
+ * gRPC keepalive settings that detect a border that has lost power and so closed no connection. Without them, its open
+ * polls would keep receiving and losing tasks for another minute.
  */
 const KEEPALIVE = { 'grpc.keepalive_time_ms': 5_000, 'grpc.keepalive_timeout_ms': 15_000 };
 const passThrough = (bytes: Buffer): Buffer => bytes;
@@ -112,7 +112,7 @@ function forward(
       (error: ServiceError | null, bytes?: Buffer) =>
         error ? answer(error) : answer(null, response(bytes ?? Buffer.alloc(0), caller)),
     );
-    // Cancel the poll upstream too. A task delivered to a closed call would be lost until it times out.
+    // If the border cancels its call, cancel the call to Temporal too. A task delivered to it would be lost until timeout.
     call.on('cancelled', () => passed.cancel());
   };
 }

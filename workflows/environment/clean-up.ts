@@ -17,9 +17,9 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
-/** Operations handled per run, to keep the history short. The next run handles the rest. */
+/** Maximum number of interrupted operations that one CleanUp run handles, to keep its history short. */
 const MAX_OPERATIONS = 50;
-/** How often to repeat the deletion, because in-flight requests can create resources after it. */
+/** Maximum number of deletion passes. One is not enough: in-flight AWS requests can create resources after it. */
 const MAX_ROUNDS = 4;
 /** Limit on the leftovers listed in the result, to keep the payload small. */
 const MAX_LISTED = 100;
@@ -27,7 +27,7 @@ const MAX_LISTED = 100;
 export interface CleanUpResult {
   /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
   readonly cutOff: readonly Pick<InterruptedOperation, 'operation' | 'outcome' | 'zone'>[];
-  /** Their remaining resources. Resources of a zone are deleted with the zone or the node instead. */
+  /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */
   readonly left: readonly RemainingResource[];
   readonly removed: number;
 }
@@ -56,7 +56,10 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
     return { cutOff: shown, left: left.slice(0, MAX_LISTED), removed };
   });
 
-/** A zone's resources are in its manifest, so `zone destroy` and `node remove` clean those up. */
+/**
+ * True if the interrupted operation took no zone lock, or Temporal no longer knows it. Other operations list their
+ * resources in a zone manifest, so `zone destroy` and `node remove` delete them.
+ */
 const worksOnNoZone = ({ type, outcome }: InterruptedOperation): boolean =>
   outcome === 'unknown' || (type in operations && operations[type as OperationType].conflicts === 'nothing');
 

@@ -39,7 +39,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const backup = operation.id;
     const origin = await requireActiveZone(operation, bucket, zone);
     const snapshot = await takeBackup(operation, origin, bucket, limitMs / 2);
-    // The user may retry the proof. A rollback deletes the backup.
+    // If the verification fails, the user can retry it, or roll back, which deletes the backup.
     const { verdict, checks } = await operation.askOnFailure('proof', () =>
       operation.asStep(
         'proof',
@@ -59,7 +59,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     };
   });
 
-/** Takes a backup named after the operation. It is not proven yet, and is deleted if the operation rolls back. */
+/** Takes an etcd backup named after the operation, without verifying it. A rollback deletes the backup. */
 export async function takeBackup(
   operation: Operation,
   origin: BackupOrigin,
@@ -107,7 +107,7 @@ const claimStep = (operation: Operation, origin: BackupOrigin, bucket: string): 
 
 const RETENTION_MS = 5 * 60_000;
 
-/** Exempts the backup from rollback, because retention may now delete older backups in its favour. */
+/** Exempts the new backup from rollback. Called before retention deletes older backups that the new one replaces. */
 export const keepBackup = (operation: Operation): void =>
   operation.commit(`backup ${operation.id} is proven`, 'etcd-backup');
 

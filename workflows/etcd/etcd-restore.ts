@@ -91,7 +91,10 @@ const withoutTemporaryKinds = (ledger: StepRecorder): StepRecorder => ({
   },
 });
 
-/** The steps to run. Skips stopping a director that is already stopped, so that a rollback does not start it. */
+/**
+ * Returns the plan's steps with the final etcd revision bump. If the old director is already stopped, the step that
+ * stops it is left out, so that a rollback does not start it.
+ */
 async function stepsToRun(
   operation: Operation,
   { steps: planned, old }: RestorePlan,
@@ -112,7 +115,7 @@ async function stepsToRun(
 
 const COMMIT_REASON = 'the old director is being terminated';
 
-/** The copy holds all of etcd's data, and is not needed once the new member has started. */
+/** Deletes the snapshot copy that the new director restored from. It holds all of etcd's data and is no longer needed. */
 async function deleteSnapshotCopy(operation: Operation): Promise<void> {
   const stuck = await operation.undoNow('snapshot-copy');
   if (stuck.length > 0)
@@ -192,6 +195,6 @@ async function etcdOutage(operation: Operation, zone: string): Promise<string | 
   }
 }
 
-/** Writes a marker key that no restorable backup contains. Its absence later shows that etcd was really replaced. */
+/** Writes a marker key to the old etcd. No backup contains it, so its absence later shows that etcd was replaced. */
 const writeMarker = (operation: Operation, zone: string) =>
   operation.mutate['etcd.mark']({ mark: operation.id }, 'writing a marker to the current etcd', zone);

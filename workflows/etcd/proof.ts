@@ -50,7 +50,7 @@ export async function runProof(
     zone,
   });
   await operation.mutate['backup.proven']({ bucket, folder, proof }, 'recording the result of the proof');
-  // A border of 0.1.0 says "proven" even if it could not compare everything.
+  // A border that runs release 0.1.0 reports "proven" even if it skipped some checks.
   if (proof.verdict === 'proven' && proof.checks.some(({ outcome }) => outcome === 'not compared'))
     return { ...proof, verdict: 'partly proven' };
   if (proof.verdict !== 'not proven') return proof;

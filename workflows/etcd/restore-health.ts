@@ -61,9 +61,9 @@ interface Worker {
 }
 
 /**
- * A restored etcd knows the nodes of the time of its backup. Nodes removed since are deleted, which releases their pods.
- * Workers that joined since are rebooted, because a kubelet registers only at startup. Stopped machines are not waited
- * for: in a large zone there is nearly always one.
+ * Brings the Node objects in a restored etcd, which date from the backup, in line with the zone's current worker nodes.
+ * Nodes removed since the backup are deleted, which releases their pods. Workers that joined since are rebooted,
+ * because a kubelet registers only at startup. Stopped machines are not waited for: a large zone nearly always has one.
  */
 async function reconcileWorkers(operation: Operation, place: Place): Promise<void> {
   const { zone } = place;
@@ -121,8 +121,8 @@ async function register(
 }
 
 /**
- * Applies the admission (labels, taint removal) that the manifest records for each worker, if any. This includes nodes
- * that etcd knows: they may have just registered, been joining during the backup, or been relabelled since.
+ * Sets each worker node's labels and removes its startup taint, as recorded in the zone manifest. Nodes that the restored
+ * etcd already has need this too: they might have just registered, been joining during the backup, or been relabelled.
  */
 async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
   const steps = workers.map(({ machine }) => admissionStep(machine));

@@ -37,7 +37,7 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     return { imageId: requireOutput(refsWithImage, IMAGE), bakeId: id, adopted: false };
   });
 
-/** Runs a builder until it reports success and powers off. A retry launches a new builder. */
+/** Launches a builder instance and waits until it reports success and powers off. A retry launches a new instance. */
 const build = (operation: Operation, input: InputOf<'BakeAmi'>, plan: BakePlan, refs: Refs): Promise<Refs> =>
   operation.askOnFailure('bake', async (retries) => {
     const built = await applyPlan(operation, plan.builder, {

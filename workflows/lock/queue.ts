@@ -18,7 +18,7 @@ import { answerSignal } from '../runtime/messages.ts';
 /** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
 const MAX_REQUESTS = 50;
 
-/** The queue as passed to the lock manager's next run: in batches that each fit in a payload. */
+/** The lock queue as passed to the lock manager's next run, split into batches that each fit in a Temporal payload. */
 export const lockQueueSchema = z.array(z.array(requestSchema));
 
 /** Operations waiting for the lock, in order of arrival. */
@@ -45,7 +45,7 @@ export class LockQueue {
     return inQueueOrder([...this.#requests.values()]);
   }
 
-  /** True while an answer signal is being sent. */
+  /** True while the reply to a lock request is being signalled to an operation. */
   get isSignalling(): boolean {
     return this.#notifier.busy;
   }
@@ -63,15 +63,15 @@ export class LockQueue {
   }
 
   /**
-   * The requests for the next `keeper.settle`. Child operations go first, because the lock holder waits for them, and so
-   * do adoptions.
+   * Returns the lock requests to decide on next. Requests of child operations go first, because the current lock holder
+   * is waiting for them. Requests to adopt a zone also go first.
    */
   front(): AdmissionRequest[] {
     const rank = (request: AdmissionRequest) => (request.under === undefined && !isAdoption(request) ? 1 : 0);
     return this.requests.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_REQUESTS);
   }
 
-  /** Answers each request. A request stays in the queue until its final answer has been sent. */
+  /** Signals the lock decision to each waiting operation. A request stays queued until its grant or refusal is sent. */
   answer({ requests }: SettleLockInput, { fence, heldBy, turns = [], admitted }: SettleLockResult): void {
     const notified = (operation: string) => () => {
       this.#requests.delete(operation);
@@ -113,7 +113,7 @@ class Notifier {
     this.#notified = new Set(notified);
   }
 
-  /** True while a signal is being sent. Continuing as new at that moment would lose it. */
+  /** True while a reply signal is being sent. If the lock manager continued as new now, the signal would be lost. */
   get busy(): boolean {
     return this.#sending.size > 0;
   }
@@ -131,7 +131,10 @@ class Notifier {
     this.#send(request, { operation: request.operation, kind: 'refused', by }, notified);
   }
 
-  /** Only the front of the queue is signalled about each new holder. The others poll, so a long queue costs no more. */
+  /**
+   * Tells an operation that its lock request is queued. Only the first in the queue is signalled again when the lock
+   * holder changes. The other operations poll, so a long queue causes no extra signals.
+   */
   inLine(request: AdmissionRequest, by: LockBlocker): void {
     const { operation } = request;
     const before = this.#blockedBy.get(operation);
@@ -148,7 +151,7 @@ class Notifier {
     this.#sending.add(key);
     getExternalWorkflowHandle(workflowId)
       .signal(answerSignal, answer)
-      // The operation has closed in the meantime. The next `keeper.settle` notices that.
+      // The requesting operation has already closed. The next `keeper.settle` activity drops its request.
       .catch((error: unknown) => {
         if (!(error instanceof TemporalFailure)) throw error;
         log.warn('Cannot signal the answer to a lock request', { operation, answer: answer.kind, error });

@@ -41,7 +41,7 @@ const keeperInput = z.object({
   zone: z.string().min(1),
   /** Continue as new when the history has this many events. */
   maxEvents: z.number().int().min(20).default(400),
-  /** State carried over from the previous run. The queue is passed in further arguments. */
+  /** `ending` and `last` are carried over from the previous run. The lock queue is passed as further arguments. */
   ending: z.array(z.string()).default([]),
   last: z.boolean().default(false),
 });
@@ -54,7 +54,7 @@ const MONTH_MS = 30 * 24 * 3_600_000;
 export const zoneKeeper = async (raw: unknown, ...queue: unknown[]): Promise<void> =>
   new LockManager(keeperInput.parse(raw), lockQueueSchema.parse(queue).flat()).run();
 
-/** The workflow never ends, so it moves to each new release. Every change to its commands needs `patched()`. */
+/** ZoneKeeper is long-lived, so it auto-upgrades to each new release. Every change to its commands needs `patched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneKeeper);
 
 class LockManager {
@@ -65,10 +65,10 @@ class LockManager {
   #last: boolean;
   #settled: SettleLockResult | undefined;
   #error = '';
-  /** True if something has happened since the last `keeper.settle`, and at the start of a run. */
+  /** True if the lock must be re-evaluated: at the start of a run, and after any event since the last decision. */
   #due = true;
   #watching = false;
-  /** Set while a former holder's in-flight requests may still arrive: when it lost the lock, and until when to wait. */
+  /** The wait for a former lock holder's in-flight requests, if any: when it lost the lock, and when the wait ends. */
   #quietPeriod: { readonly since: string; readonly untilMs: number } | undefined;
 
   constructor(input: KeeperInput, queue: readonly AdmissionRequest[]) {
@@ -93,7 +93,7 @@ class LockManager {
     }
   }
 
-  /** Returns when there is something to do. */
+  /** Waits until the lock must be re-evaluated, or until the workflow should continue as new or end. */
   async #wake(): Promise<void> {
     const isReady = () =>
       this.#due || (this.#canContinueAsNew && (isHistoryLong(this.#input.maxEvents) || this.#isOver));
@@ -102,7 +102,7 @@ class LockManager {
     if (!isWoken) this.#due = true;
   }
 
-  /** False while a signal is being sent or in-flight requests are waited for: a new run would start those over. */
+  /** True unless a signal is being sent or a former holder's requests are being waited out. A new run would restart both. */
   get #canContinueAsNew(): boolean {
     return !this.#queue.isSignalling && this.#quietPeriod === undefined;
   }

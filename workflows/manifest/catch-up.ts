@@ -15,7 +15,7 @@ interface Step<K extends EtcdOnlyKind> extends Omit<ResourceBatch<K>, 'owner'> {
   readonly summary: string;
 }
 
-/** Adds resources to, or removes them from, an etcd that has missed changes. It is one step however many there are. */
+/** Adds resources to, or removes them from, an etcd that has missed changes. All of them count as one operation step. */
 export async function reconcileInEtcd<K extends EtcdOnlyKind>(
   operation: Operation,
   zone: string,

@@ -1,4 +1,4 @@
-/** Adds machines to an active zone. Shared by all operations that do so. */
+/** Joins machines to an active zone. Shared by all operations that add machines. */
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput, type Refs } from '../../domain/plan.ts';
@@ -9,13 +9,13 @@ import type { Operation } from '../runtime/operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { manifestEditor } from './manifest.ts';
 
-/** Continue as new before a wave of joins if the history has this many events. */
+/** History length, in events, at which an operation continues as new before it joins the next batch of workers. */
 export const MAX_EVENTS_BEFORE_WAVE = 300;
 
 /**
  * Joins several workers concurrently. None becomes schedulable until a test pod has answered on all of them.
  *
- * @param hash hash of the plan that contains the wave
+ * @param hash hash of the plan that this batch of workers belongs to
  * @param refs existing resources of the zone that the steps refer to
  */
 export async function joinWave(
@@ -33,7 +33,7 @@ export async function joinWave(
   operation.commit(`${machines.map(({ name }) => name).join(', ')} have joined`);
 }
 
-/** The order of every join: run all steps except admissions, run the health check, then make the nodes schedulable. */
+/** Joins machines in three phases: creates their resources, runs the health check, then makes the nodes schedulable. */
 export async function joinWithHealthCheck<T>(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
@@ -51,7 +51,7 @@ export async function joinWithHealthCheck<T>(
   return passed;
 }
 
-/** Checked before launching a machine, because its join could not be confirmed without the API server. */
+/** Waits until the API server is ready. Called before launching a machine, whose join cannot be confirmed without it. */
 export const waitForApiServer = (operation: Operation, zone: string) =>
   operation.waitFor['apiserver.ready'](
     {},

@@ -20,7 +20,7 @@ import {
 } from '../runtime/steps.ts';
 
 export interface ManifestWriter extends StepRecorder {
-  /** Creates the manifest, before any resource. */
+  /** Creates the zone manifest. Must be called before any resource is created. */
   open(): Promise<void>;
   /** Writes the zone's final state. */
   close(state: ZoneState): Promise<void>;
@@ -32,7 +32,7 @@ export interface ManifestEditor extends StepRecorder {
   hold(): Promise<void>;
   /** Records the zone's new spec and image. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
-  /** Records the image for future machines, and how future borders reach Temporal. */
+  /** Records the image that new machines will boot, and how new borders will connect to Temporal. */
   migrate(migrated: MigrationResult): Promise<void>;
   /** Removes deleted resources from the manifest. */
   forget(steps: readonly string[]): Promise<void>;
@@ -112,7 +112,7 @@ export function manifestEditor(
   };
 }
 
-/** Limit on the entries in one write. Each takes about a kilobyte. */
+/** Maximum number of entries in one manifest write. Each entry takes about a kilobyte. */
 const MAX_ENTRIES = 20;
 
 /** Patch id. In older runs each step starts a manifest write of its own. */
@@ -130,9 +130,7 @@ function openLedger(
   const noted = new Set(refsFromEarlierRuns(operation).keys());
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
-  /**
-   * The write shared by all steps that start now. With a write each, they would also wait for steps that start later.
-   */
+  /** The queued manifest write, shared by all steps that start now. Separate writes would make them wait for later steps. */
   let next: Promise<void> | undefined;
   const write = async (state?: ZoneState) => {
     // Batched, so that no payload grows with the number of concurrent steps.

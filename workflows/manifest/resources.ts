@@ -4,7 +4,10 @@ import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifes
 import type { Operation } from '../runtime/operation.ts';
 import type { UndoEntry } from '../runtime/undo.ts';
 
-/** The undo entry that deletes a resource. If its creation never returned, the resource may still appear later. */
+/**
+ * Builds the undo entry that deletes a resource listed in the manifest. If the create call never returned, the entry
+ * is marked `unanswered`, because the resource might still appear.
+ */
 export function undoEntryFor(
   { kind, owner, plan, ref }: ManifestEntry,
   layer: number,
@@ -17,7 +20,7 @@ export function undoEntryFor(
 /** Manifest entries per activity result. Each takes about a kilobyte. */
 const BATCH = 20;
 
-/** Reads the manifest entries of these steps in batches, since there may be one for every machine. */
+/** Reads the manifest entries of the given steps. It reads in batches, since there can be one step per machine. */
 export async function readManifestEntries(
   operation: Operation,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
@@ -32,7 +35,7 @@ export async function readManifestEntries(
   return parts;
 }
 
-/** Deletes the signing requests and reports that a machine uploaded. They are in the folder of its certificates. */
+/** Deletes the certificate signing requests and reports that a machine uploaded to its folder in the zone store. */
 export async function deleteMachineFiles(
   operation: Operation,
   zone: string,

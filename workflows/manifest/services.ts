@@ -10,7 +10,7 @@ interface Place {
 /** Services per activity. The result for one service can take two kilobytes. */
 const BATCH = 10;
 
-/** Calls `read` on batches of names, so that no payload grows with the zone, and merges the results. */
+/** Calls `read` on batches of service names and merges the results, so that no Temporal payload grows with the zone. */
 export async function readInBatches<T>(
   names: readonly string[],
   read: (services: readonly string[]) => Promise<Readonly<Record<string, T>>>,
@@ -19,7 +19,7 @@ export async function readInBatches<T>(
   return Object.assign({}, ...results) as Readonly<Record<string, T>>;
 }
 
-/** Reads these services from the zone's services record. */
+/** Reads the named services from the zone store's record of deployed services. */
 export const readRecordedServices = (
   operation: Operation,
   { bucket, zone }: Place,

@@ -25,7 +25,7 @@ export interface Border {
   readonly bucket: string;
   readonly zone: string;
   readonly domain: string;
-  /** `border-1` */
+  /** The border's machine name, such as `border-1`. */
   readonly machine: string;
 }
 
@@ -52,7 +52,11 @@ export async function addBorderToTraffic(
   await redirectTraffic(operation, manifest, border, 'to');
 }
 
-/** @param isAlive the border still serves clients that have cached its address, so wait for the DNS TTL to expire */
+/**
+ * Removes a border from the zone's public DNS records and load balancer.
+ *
+ * @param isAlive true if the border still serves clients that cached its address; then this also waits out the DNS TTL
+ */
 export async function removeBorderFromTraffic(
   operation: Operation,
   manifest: StepRecorder,
@@ -70,7 +74,7 @@ export async function removeBorderFromTraffic(
   );
 }
 
-/** @returns the new DNS records, or `undefined` if they did not change */
+/** Adds or removes a border in the load balancer and public DNS. Returns the new records, or `undefined` if unchanged. */
 async function redirectTraffic(
   operation: Operation,
   manifest: StepRecorder,
@@ -107,7 +111,7 @@ async function redirectTraffic(
   return names;
 }
 
-/** A border whose registration has to wait, because discovery runs on the directors and they were down. */
+/** A new border that cannot be registered in service discovery yet, because the directors, which host it, are down. */
 interface Deferred {
   /** The step that would register the new machine. */
   readonly step: PlannedStep;
@@ -117,8 +121,8 @@ interface Deferred {
 }
 
 /**
- * Changes only the manifest: its entry names the new machine, so that a restore registers that one. The replaced machine is kept
- * under `former`, in case the directors come back with their data.
+ * Records a new border's service discovery membership in the manifest only, so that a later etcd restore registers it.
+ * The replaced machine is listed under `former`, to be deregistered if the directors come back with their data.
  */
 export async function deferRegistration(
   operation: Operation,
@@ -139,7 +143,7 @@ export async function deferRegistration(
   await manifest.written();
 }
 
-/** Removes from discovery the machines that were replaced while the directors were down. */
+/** Removes from service discovery the borders that were replaced while the directors were down. */
 export const deregisterFormer = (operation: Operation, zone: string, entry: ManifestEntry): Promise<void> =>
   reconcileInEtcd(operation, zone, 'forget', {
     step: `${entry.step}/former`,

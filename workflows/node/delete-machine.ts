@@ -26,7 +26,7 @@ export async function deleteMachineResources(
   if (stuck.length > 0) throw leftoverFailure(operation, stuck, []);
 }
 
-/** An entry for the Node object of one of the zone's initial machines, which the manifest does not list. */
+/** Builds a manifest entry for a machine's Node object if there is none, as for machines created with the zone. */
 function nodeEntry(
   { machine, node, instanceId }: RemovePlan,
   parts: readonly ManifestEntry[],

@@ -12,7 +12,7 @@ import { waitOrAskToTerminate } from './terminate-fallback.ts';
 const membersOf = ({ steps }: JoinPlan) =>
   steps.flatMap((step) => (step.kind === 'etcd-member' ? [step.plan as PlanOf<'etcd-member'>] : []));
 
-/** Checked before a director is created: all etcd members are healthy, and none is still joining. */
+/** Throws unless all etcd members are healthy and none is still joining. Called before a director is created. */
 export async function checkEtcdAcceptsMember(operation: Operation, plan: JoinPlan): Promise<void> {
   for (const { cluster, name, peerUrl } of membersOf(plan)) {
     await operation.read['etcd.admits'](

@@ -12,11 +12,12 @@ type DrainedNode = RemovePlan & Known & { readonly uid: string };
 type DrainRequest = Omit<DrainInput, 'known'>;
 
 /**
- * `dead`: the machine stopped, so its pods will not terminate. `left`: the user chose to terminate it with its pods.
+ * How a node drain ended. `empty`: all pods are gone. `dead`: the machine stopped, so its pods cannot terminate.
+ * `left`: pods remain, and the user chose to terminate the machine anyway.
  */
 export type DrainOutcome = 'empty' | 'dead' | 'left';
 
-/** Time that newly evicted pods get before the user is asked. */
+/** Minimum time that just-evicted pods get to terminate after the drain deadline, before they are checked again. */
 const RECHECK_MS = 10_000;
 
 /**
@@ -62,7 +63,10 @@ export async function drainNode(
   }
 }
 
-/** Offers `skip-budgets` only if an eviction is blocked: deleting a pod that is already terminating does not help. */
+/**
+ * Asks the user what to do about pods that block a drain. `skip-budgets` is offered only if an eviction is blocked,
+ * because deleting a pod that is already terminating does not help.
+ */
 function askAboutBlockedPods(
   operation: Operation,
   machine: string,
@@ -122,7 +126,7 @@ const waitText = (machine: string, blocked: readonly BlockedPod[]): string =>
     ? `the pods of ${machine} to leave`
     : `the pods of ${machine} to leave: ${blockedText(blocked)}`;
 
-/** Turns the drain deadline into `late`. Other failures have already been put to the user, and are rethrown. */
+/** Returns the drain's result, or `late` if it timed out. Rethrows other failures: the user was already asked about them. */
 async function orLate(draining: Promise<DrainResult>): Promise<DrainResult | 'late'> {
   try {
     return await draining;

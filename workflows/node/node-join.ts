@@ -35,7 +35,7 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
     return joinMachine(operation, input, plan);
   });
 
-/** Runs an approved join. Also used for the successor of a replaced machine. */
+/** Joins one machine to the zone according to an approved plan. Used by NodeJoin and for replacement machines. */
 export async function joinMachine(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },

@@ -1,11 +1,11 @@
 /**
  * NodeReplace: replaces one machine of an active zone.
  *
- * 1. If the zone watch found the machine unresponsive, confirm that and stop the machine. No undo.
+ * 1. If the ZoneWatch workflow found the machine unresponsive, confirm that and stop the machine. No undo.
  * 2. Join the new machine, as NodeJoin does. Once it has joined it is kept, because pods move to it.
  * 3. Remove the old machine, as NodeRemove does. Until it is terminated, an abort returns it to service.
  *
- * The old machine goes first if the plan says so, or if the new one takes over its slot: see `replaceInSlot`.
+ * The old machine is removed first if the plan requires it, or if the new one reuses its name and address.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
@@ -65,7 +65,7 @@ function replacementText({ join, remove, inSlot, goesFirst }: ReplacePlan, { see
   return (goesFirst ? both.toReversed() : both).join(', then ');
 }
 
-/** Asks EC2 and a border again, because the operation may have waited a long time for the lock. */
+/** Checks with EC2 and a border that the machine is still down, since the wait for the zone lock can be long. */
 async function isStillUnresponsive(
   operation: Operation,
   { zone, bucket, instanceId }: InputOf<'NodeReplace'>,
@@ -94,7 +94,7 @@ async function stopMachine(
   await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what: `${machine} to stop` });
 }
 
-/** @throws {ApplicationFailure} `Declined` if the machine may only be replaced while it is down, and it is running */
+/** Throws `Declined` if the machine is running, but the request was to replace it only while it is down. */
 function refuseIfRunning({ onlyOff, machine }: InputOf<'NodeReplace'>, { alive }: FoundMachine): void {
   if (onlyOff && alive) throw declined(`${machine} is running again, so it is not replaced`);
 }

@@ -59,7 +59,7 @@ export async function describeMachine(
   return { parts, alive, seen: await describeNode(operation, plan) };
 }
 
-/** Runs an approved removal. */
+/** Drains and deletes one machine according to an approved plan, and removes it from the zone manifest. */
 export async function removeMachine(
   operation: Operation,
   input: RemoveInput,
@@ -102,9 +102,7 @@ export async function removeMachine(
   };
 }
 
-/**
- * Describes the node and its pods. `undefined` if the zone does not respond and the user removes the machine anyway.
- */
+/** Describes the node and its pods. Returns `undefined` if the zone does not respond and the user continues anyway. */
 async function describeNode(operation: Operation, plan: RemovePlan): Promise<NodeDescription | undefined> {
   const { node, instanceId, machine, zone } = plan;
   if (node === undefined) return undefined;
@@ -121,7 +119,7 @@ async function describeNode(operation: Operation, plan: RemovePlan): Promise<Nod
   return seen;
 }
 
-/** The removal as worded in the approval question. Pods that will block the drain come first. */
+/** Describes a machine's removal for the approval prompt, starting with the pods that will block the drain. */
 export function removalText({ machine, domain }: RemovePlan, seen: NodeDescription | undefined): string {
   if (seen === undefined) return `remove ${machine} from ${domain}`;
   const blocked = seen.blocked.length > 0 ? ` (${blockedText(seen.blocked)})` : '';
@@ -150,7 +148,7 @@ async function emptyNode(
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
 
-/** Pods without a controller are not recreated, so deleting them needs `force` or the user's confirmation. */
+/** Asks the user to confirm deleting pods that no controller will recreate, unless the removal is forced. */
 async function confirmPodLoss(
   operation: Operation,
   { force, machine }: RemovePlan,
@@ -170,7 +168,7 @@ async function confirmPodLoss(
     throw declined(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
 }
 
-/** Number of routed instances, by service. */
+/** Number of instances that receive traffic, keyed by service name. */
 export type InstanceCounts = Readonly<Record<string, number>>;
 
 interface Place {
@@ -213,7 +211,7 @@ async function waitForRecovery(operation: Operation, place: Place, counts: Insta
   );
 }
 
-/** After the machine is deleted, which frees its last pods: says which services have still not recovered, if any. */
+/** Waits briefly for services to recover after the machine is deleted. Returns the reason if some have not. */
 async function recoveryProblem(
   operation: Operation,
   place: Place,

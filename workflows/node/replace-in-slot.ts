@@ -19,11 +19,11 @@ import { joinMachine } from './node-join.ts';
 import { removeMachine, type FoundMachine, type RemoveInput } from './remove-machine.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 
-/** What the new machine inherits from the slot, as text. */
+/** Describes for the user what a replacement machine inherits from the old one: addresses, or address and data. */
 export const inheritedText = ({ role }: RemovePlan): string =>
   role === 'border' ? 'its addresses' : 'its address and its data';
 
-/** Refuses to take down a director that etcd needs for its quorum. One that is already down changes nothing. */
+/** Fails if the machine is a running director that etcd needs for its quorum. A stopped director is not checked. */
 export async function checkQuorumIfDirector(
   operation: Operation,
   remove: RemovePlan,
@@ -33,13 +33,14 @@ export async function checkQuorumIfDirector(
 }
 
 /**
- * Only a border can write to discovery, and the new machine may be the zone's only border, so these steps come last.
+ * True for a step that registers a machine in service discovery. Such steps run last, because only a border can write
+ * to service discovery, and the new machine might be the zone's only border.
  */
 const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind === 'discovery-member';
 
 /**
- * Replaces the machine in a slot. The old machine is deleted first, which is the commit point. If the new one cannot be
- * created, the slot stays empty until the next attempt.
+ * Replaces a machine with one that takes over its slot (its name and address). The old machine is deleted first, which
+ * is the commit point. If the new one cannot be created, the slot stays empty until the replacement is run again.
  */
 export async function replaceInSlot(
   operation: Operation,
@@ -80,7 +81,7 @@ export async function replaceInSlot(
     instanceId: requireOutput(made, instanceStep(machine)),
     privateIp: join.machine.privateIp,
   };
-  // A rollback would leave the slot empty, so the new machine is kept whatever fails from here on.
+  // A rollback would leave neither the old nor the new machine, so the new one is kept whatever fails from here on.
   const commitReason = `${machine} has a new machine`;
   operation.commit(commitReason);
   if (role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);

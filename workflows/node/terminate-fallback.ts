@@ -39,7 +39,7 @@ export async function waitOrAskToTerminate(
       return true;
     } catch (error) {
       if (failureType(error) !== 'GaveUp') throw error;
-      // Further lines are diagnostic output.
+      // The first line is the reason; the remaining lines are diagnostic output.
       const [because = ''] = reasonOf(error).split('\n');
       const choice = await askWhetherToTerminate(operation, machine, because);
       if (choice === 'abort') throw declined(`${machine} was not removed: ${because}`);

@@ -14,7 +14,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { onQueue } from './queues.ts';
 
-/** Mutations that can be waited for: each attempt does whatever is still missing, then checks the result. */
+/** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
 const MUTATING_WAITS = [
   'cluster.released',
   'etcd.health',
@@ -38,7 +38,8 @@ type InputOf<Activity> = Activity extends (input: infer I) => unknown ? I : neve
 type ResultOf<Activity> = Activity extends (input: never) => Promise<infer R> ? R : never;
 
 /**
- * One function for each activity, taking the activity's input and then `Args`. Remapping keys would break navigation.
+ * Maps each activity to a function that takes the activity's input and then `Args`. The keys must not be remapped
+ * with `as`, which would break "go to definition".
  */
 type Calls<Activities, Args extends unknown[]> = {
   readonly [N in keyof Activities]: (
@@ -56,8 +57,8 @@ export type ReadResult<N extends keyof QueryActivities> = ResultOf<QueryActiviti
 export type MutationInput<N extends keyof MutationActivities> = InputOf<MutationActivities[N]>;
 
 /**
- * Makes `proxy[name](input, ...args)` call `call(name, input, ...args)`. It adds no promise, so replays are
- * unaffected.
+ * Creates a proxy that forwards `proxy[name](input, ...args)` to `call(name, input, ...args)`. It adds no promise of
+ * its own, so workflow replay is unaffected.
  */
 export function activityProxy<Activities, Args extends unknown[]>(
   call: (name: string, input: unknown, ...args: Args) => Promise<unknown>,
@@ -80,7 +81,7 @@ export function scheduleByName(
   return scheduleActivity(name, [input], onQueue(zone === undefined ? QUEUES.aws : zoneQueue(zone), options));
 }
 
-/** Like `scheduleByName`, and adds the operation's lease to the input. */
+/** Schedules an activity by name, with the operation's lease added to its input. */
 export function scheduleWithLease(
   name: string,
   input: unknown,

@@ -26,11 +26,11 @@ const MONTH_MS = 30 * 24 * 3_600_000;
 export interface Admission {
   /** The fencing token, once the lock is granted. */
   readonly fence: Fence | undefined;
-  /** Returns when the lock is granted, or at once if the operation needs none. */
+  /** Acquires the zone lock. Returns at once if the operation needs no lock. */
   admit(): Promise<void>;
   /** Takes over the lock from the operation's previous run, if that held one. */
   restore(fence: Fence | undefined): void;
-  /** Tells the lock manager that the operation is about to close. The next one is admitted once it has. */
+  /** Tells the lock manager that this operation is about to close. The lock passes to the next operation once it has. */
   release(): Promise<void>;
 }
 
@@ -39,8 +39,8 @@ type FinalAnswer =
   | { readonly kind: 'failed'; readonly error: unknown };
 
 /**
- * The lock is requested by an activity and granted by a signal, so that neither workflow blocks on the other, and either
- * may be temporarily unavailable.
+ * Creates an operation's client for the zone lock. The lock is requested by an activity and granted by a signal, so
+ * the operation and the lock manager never block on each other, and either can be temporarily unavailable.
  */
 export function createAdmission(operation: Operation): Admission {
   let asked = false;
@@ -110,7 +110,7 @@ export function createAdmission(operation: Operation): Admission {
   };
 }
 
-/** @throws {ApplicationFailure} `Conflict` if the lock was refused */
+/** Returns the fencing token from the lock manager's reply. Throws `Conflict` if the lock was refused. */
 function fenceIn(end: FinalAnswer, zone: string) {
   if (end.kind === 'granted') return end.fence;
   if (end.kind === 'failed') throw end.error;
@@ -122,7 +122,7 @@ function fenceIn(end: FinalAnswer, zone: string) {
   );
 }
 
-/** The text of the wait. It has no time, because every wait already shows its own start. */
+/** Describes what a queued operation is waiting for. It omits the time, because the status shows when a wait began. */
 const heldBy = (zone: string, { workflowId, ahead }: LockBlocker): string =>
   `${zone}: held by ${workflowId}${ahead > 0 ? `, ${ahead} ahead in the queue` : ''}`;
 
@@ -133,7 +133,10 @@ function requestOf(operation: Operation): AdmissionRequest | undefined {
   if (conflicts === 'nothing') return undefined;
   const { zone, whenHeld } = operation.input;
   if (zone === undefined)
-    throw ApplicationFailure.nonRetryable(`Cannot admit "${type}": its input names no zone`, 'InvalidInput');
+    throw ApplicationFailure.nonRetryable(
+      `Cannot take the zone lock for "${type}": its input names no zone`,
+      'InvalidInput',
+    );
   return {
     operation: operation.id,
     workflowId,

@@ -10,7 +10,10 @@ const approved = new WeakSet<RunControl>();
 /** Patch id. Older runs hold the zone lock while they wait for the approval. */
 const ASKS_BEFORE_LOCK = 'asks-before-admission';
 
-/** A child operation is covered by its parent's approval. For a zone watch, that is the approval of `selfReplace`. */
+/**
+ * True if this is a child operation that its parent's approval covers. For children of the ZoneWatch workflow, the
+ * approval is the zone's `selfReplace` setting.
+ */
 const isApprovedWithParent = ({ input }: RunControl): boolean =>
   workflowInfo().parent !== undefined && input.doubt === undefined;
 
@@ -25,7 +28,7 @@ export async function approveBeforeLocking(
     await runUnlockedPass(operation, body);
 }
 
-/** Marks a continued run as approved: its previous run had already made changes. */
+/** Marks an operation as approved without asking. Used after continue-as-new, since the previous run was approved. */
 export const markApproved = (operation: RunControl): void => void approved.add(operation);
 
 /**
@@ -45,10 +48,10 @@ export async function beforeMutation(operation: RunControl): Promise<void> {
 }
 
 /**
- * Gets exactly this plan approved. The input may already carry the approval (`--yes` sends the hash of the plan that was
- * shown). Otherwise the user is asked, and no answer counts as a rejection.
+ * Obtains approval for the plan with this hash. The input might already carry it (`--yes` sends the hash of the plan
+ * that was shown). Otherwise the user is asked, and an unanswered question counts as a rejection.
  *
- * @throws {ApplicationFailure} `Declined`, also if the approved plan differs from this one
+ * @throws {ApplicationFailure} `Declined` if the plan is rejected, or if a different plan was approved
  */
 export async function approve(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (approved.has(operation)) return;
@@ -57,7 +60,7 @@ export async function approve(operation: RunControl, planHash: string, what: str
   approved.add(operation);
 }
 
-/** Ties a question's id to this plan and run, so that an answer meant for another plan or run cannot match it. */
+/** Returns a hash of the plan and run for use in a question's id, so that an answer cannot apply to another plan or run. */
 export const questionKey = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 

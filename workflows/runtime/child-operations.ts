@@ -14,7 +14,7 @@ import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
 import type { FailedUndo } from './questions.ts';
 
-/** Registers the child operation that undoes `step` if this operation fails later. */
+/** Registers a second child operation that undoes the given one if the parent operation fails later. */
 export const registerChildUndo = (
   { undos }: Operation,
   { what: step }: ChildOperation,
@@ -22,7 +22,8 @@ export const registerChildUndo = (
 ): void => undos.addChildUndo({ step, by });
 
 /**
- * Runs a child operation as a step. The child asks about its own failures first; this operation asks if it gives up.
+ * Runs a child operation as a step of its parent. The child asks the user about its own failures; if the child fails
+ * for good, the parent asks too.
  */
 export async function runChildOperation(operation: Operation, child: ChildOperation): Promise<void> {
   const { what } = child;
@@ -31,7 +32,8 @@ export async function runChildOperation(operation: Operation, child: ChildOperat
 }
 
 /**
- * Undoes the child operations, last first. If one undo fails, the earlier children stay, since it may depend on them.
+ * Undoes the child operations in reverse order. It stops at the first undo that fails, because the child that remains
+ * might depend on the earlier ones.
  */
 export async function undoChildOperations(operation: Operation): Promise<FailedUndo[]> {
   const { status, undos } = operation;
@@ -44,7 +46,7 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
       status.step(step, { state: 'undone' });
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      // The DNS records were changed by another operation. DestroyZone still refuses a zone that they point at.
+      // Another operation has changed the DNS records, so skip this undo. DestroyZone refuses a zone that DNS points at.
       if (by.type === 'PromoteZone' && failureType(error) === 'Conflict') continue;
       const because = reasonOf(error);
       for (const left of parts.slice(at)) status.step(left.step, { state: 'left', error: because });
@@ -54,7 +56,7 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
   return [];
 }
 
-/** Refuses to destroy a zone that may have stored data since it started serving. */
+/** Throws if the zone has persistent volumes or does not respond, so that a rollback never destroys data. */
 async function refuseIfHoldsData(zone: string): Promise<void> {
   const made = await readClusterResources(zone);
   if (made !== undefined && made.kept === undefined) return;

@@ -19,10 +19,10 @@ import type { Operation } from './operation.ts';
 import { SHORT_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
 
-/** Continue as new at this many history events. One unit of work adds a few hundred. */
+/** History length, in events, at which an operation continues as new. Work between two checks adds a few hundred. */
 const MAX_EVENTS = 1_000;
 
-/** True if the run should continue as new. @param most the number of history events from which it should */
+/** True if the workflow history has at least `most` events, or Temporal suggests continuing as new. */
 export function isHistoryLong(most = MAX_EVENTS): boolean {
   const { historyLength, continueAsNewSuggested } = workflowInfo();
   return historyLength >= most || continueAsNewSuggested;
@@ -65,7 +65,7 @@ export async function continueAsNewIfLong(
   await continueAsNew({ ...input, earlier: { runs, pages, sha256: sha256Hex(text), startedAt } });
 }
 
-/** Restores the previous run's state. This cannot be cancelled, because a rollback needs that state. */
+/** Restores the state saved before continue-as-new. Reading it is not cancellable, because a rollback needs it. */
 export async function restorePreviousRun(
   operation: Operation,
   admission: Admission,
@@ -95,12 +95,12 @@ async function readSavedState(operation: Operation, { runs, pages, sha256 }: Ear
     return JSON.parse(text) as SavedState;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    // Failing the workflow would lose its undos. A plain error retries the task and keeps the lock, as a bug does.
+    // Failing the workflow would lose its undo stack. A plain Error only fails the workflow task, which is retried.
     throw new Error(`Cannot continue: the saved state of run ${runs} cannot be read`, { cause: error });
   }
 }
 
-/** Up to this many steps are listed individually. */
+/** Maximum number of finished steps that an operation's status lists before they are collapsed into one. */
 const MAX_LISTED_STEPS = 300;
 
 /**

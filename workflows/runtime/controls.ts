@@ -16,19 +16,19 @@ import {
 
 const refuse = (message: string) => ApplicationFailure.nonRetryable(message, 'Declined');
 
-/** For validators, which do not run during a replay. */
+/** Throws if an update's arguments exceed the input limits. Call it only in update validators, which replay skips. */
 function mustBeWithinLimits(args: ControlArgs): void {
   const issue = inputLimitIssue(args);
   if (issue !== undefined) throw refuse(`Invalid ${issue.path}: expected ${issue.expected}`);
 }
 
-/** Tells a user whose answer comes too late who has already decided. */
+/** Returns text that names who already answered the question and how, or an empty string if it was not answered. */
 function earlierAnswerText({ decisions }: OperationStatus, question: string): string {
   const decision = decisions.findLast((one) => one.question === question);
   return decision === undefined ? '' : `${formatActor(decision)} has already decided "${decision.choice}", `;
 }
 
-/** Headline of an operation that was aborted. */
+/** The status line that an aborted operation shows during its rollback. */
 export const ABORTED_HEADLINE = 'aborted: undoing what was done';
 
 /** Who aborted the operation and why, e.g. ` (bob: superseded by …)`. Empty if no reason was given. */
@@ -82,7 +82,7 @@ export function installControls(status: OperationStatus, abort: () => void): voi
     {
       validator: (args) => {
         mustBeControl(args);
-        if (!status.paused) throw refuse('Cannot resume: it is not paused');
+        if (!status.paused) throw refuse('Cannot resume: the operation is not paused');
       },
     },
   );
@@ -97,7 +97,7 @@ export function installControls(status: OperationStatus, abort: () => void): voi
     },
     {
       validator: (args) => {
-        if (aborting && !ended()) throw refuse('Cannot abort: it is being aborted already');
+        if (aborting && !ended()) throw refuse('Cannot abort: the operation is already being aborted');
         mustBeControl(args);
         if (status.noReturn !== undefined) throw refuse(`Cannot abort: ${status.noReturn}`);
       },

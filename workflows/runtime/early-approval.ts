@@ -5,15 +5,15 @@
 
 interface UnlockedPass {
   isOver: boolean;
-  /** Hash of the plan that was approved in the unlocked pass. */
+  /** Hash of the plan that the user approved before the zone lock was taken. */
   approved?: string;
 }
 const passes = new WeakMap<object, UnlockedPass>();
 
-/** Thrown to end the unlocked pass: the plan is approved, or the next action needs the lock. */
+/** Thrown to stop running the operation's body without the zone lock: the plan is approved, or the lock is needed. */
 class EndOfPass extends Error {}
 
-/** @param body the operation's body; it is stopped at its approval, before it changes anything */
+/** Runs the operation's body without the zone lock, and stops it at its approval, before it changes anything. */
 export async function runUnlockedPass(operation: object, body: () => Promise<unknown>): Promise<void> {
   const pass: UnlockedPass = { isOver: false };
   passes.set(operation, pass);
@@ -26,14 +26,14 @@ export async function runUnlockedPass(operation: object, body: () => Promise<unk
   }
 }
 
-/** True once the unlocked pass is over. The zone may have changed since then. */
+/** True if the operation's body has already run once without the zone lock. The zone might have changed since. */
 export const hasRunUnlockedPass = (operation: object): boolean => passes.get(operation)?.isOver === true;
 
-/** Hash of the plan that was approved in the unlocked pass. */
+/** Returns the hash of the plan that the user approved before the zone lock was taken, if any. */
 export const planApprovedUnlocked = (operation: object): string | undefined =>
   passes.get(operation)?.approved;
 
-/** During the unlocked pass, records the approved plan and ends the pass. Otherwise does nothing. */
+/** If the operation's body is running without the zone lock, records the approved plan and throws to stop the body. */
 export function endUnlockedPass(operation: object, planHash: string): void {
   const pass = passes.get(operation);
   if (pass === undefined || pass.isOver) return;
@@ -42,8 +42,8 @@ export function endUnlockedPass(operation: object, planHash: string): void {
 }
 
 /**
- * Ends the unlocked pass, if there is one, so that the operation gets here again with the lock. Call it before any
- * question other than the approval, and before a write that could race with another operation.
+ * If the operation's body is running without the zone lock, throws so that it runs again with the lock. Call it before
+ * any question other than the approval, and before a write that could race with another operation.
  */
 export function requireLock(operation: object): void {
   if (passes.get(operation)?.isOver === false) throw new EndOfPass();

@@ -14,7 +14,10 @@ import type { FailedUndo } from './questions.ts';
 import { RECORD_OPTIONS } from './retries.ts';
 import { sweepForLeftovers, runUndosOrAsk, type UndoEntry } from './undo.ts';
 
-/** Deletes temporary resources and writes the record. If a deletion fails, the operation fails without a rollback. */
+/**
+ * Ends a successful operation: deletes its temporary resources and writes its record. If a deletion fails, the
+ * operation fails without a rollback.
+ */
 export async function finishSucceeded<R>(operation: Operation, result: R): Promise<R> {
   const { status, undos } = operation;
   const temporary = undos.entries.filter((entry) => entry.temporary);
@@ -41,19 +44,19 @@ export async function finishSucceeded<R>(operation: Operation, result: R): Promi
   return result;
 }
 
-/** The scope of the sweep. For an operation on a zone, only that zone's part of the store is searched. */
+/** Where to search for leftover resources. For an operation on a zone, other zones' files in the store are skipped. */
 const scopeOf = ({ id, input: { zone } }: Operation): SweepScope => ({
   operation: id,
   ...(zone === undefined ? {} : { zone }),
 });
 
-/** The kinds that a sweep can find. Resources inside a cluster have no AWS tags. */
+/** The kinds of resource that the operation created, except in-cluster ones, which a search by AWS tag cannot find. */
 const kindsOf = ({ undos }: Operation): Kind[] =>
   [...new Set(undos.entries.map(({ kind }) => kind))].filter(
     (kind) => !(ZONE_KINDS as readonly Kind[]).includes(kind),
   );
 
-/** Ids that the sweep must leave: created resources that are not being undone, and those of other owners. */
+/** Ids of resources that the cleanup must not delete: those that are not being undone, and those of other owners. */
 function keptIds({ status, undos }: Operation, undone: readonly UndoEntry[]): ReadonlySet<string> {
   const gone = new Set(undone.map(({ input }) => input.owner.step));
   const made = status.progress().steps.flatMap(({ step, made: id }) => (gone.has(step) ? [] : (id ?? [])));
@@ -107,7 +110,7 @@ export async function finishFailed(operation: Operation, error: TemporalFailure)
   });
 }
 
-/** Logs a failure to write a record, so that it hides neither the operation's own failure nor the other writes. */
+/** Runs a callback that records an outcome, and only logs its failure, so that the operation's own error is reported. */
 async function logFailure(callback: () => Promise<void>): Promise<void> {
   try {
     await callback();
@@ -117,7 +120,7 @@ async function logFailure(callback: () => Promise<void>): Promise<void> {
   }
 }
 
-/** Tells the user what happened to the resources that the operation created. */
+/** Describes for the user what the rollback did with the resources that the operation created. */
 function rollbackText({ status, undos }: Operation, kept: boolean): string {
   const { stays, entries } = undos;
   if (status.noReturn !== undefined)

@@ -13,8 +13,8 @@ import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.t
 export const KEPT_FAILURE_TYPE = 'Kept';
 
 /**
- * Ids from a `ForeignResource` failure: resources that have our tags or name but are not ours. A sweep must leave
- * them.
+ * Returns the resource ids in a `ForeignResource` failure. These resources have zonewright's tags or name but another
+ * owner, so cleanup must not delete them.
  */
 export function foreignIds(error: unknown): readonly string[] {
   if (error instanceof ApplicationFailure && error.type === 'ForeignResource') {
@@ -28,7 +28,7 @@ export function foreignIds(error: unknown): readonly string[] {
 export function failureType(error: unknown): string {
   if (error instanceof ApplicationFailure && error.type && error.type !== KEPT_FAILURE_TYPE) {
     if (error.type === UNREGISTERED_ACTIVITY) return 'GateFailed';
-    // `NotYet` only surfaces when the retries have run out of time.
+    // Polling activities throw `NotYet` to be retried, so a workflow sees it only after the wait has timed out.
     return error.type === 'NotYet' ? 'GaveUp' : error.type;
   }
   if (error instanceof CancelledFailure) return 'Aborted';
@@ -36,7 +36,7 @@ export function failureType(error: unknown): string {
   return error instanceof TimeoutFailure ? 'CloudUnavailable' : 'GateFailed';
 }
 
-/** Turns an activity's overall timeout into `GaveUp`. Returns any other error unchanged. */
+/** Converts an activity's schedule-to-close timeout into a `GaveUp` failure. Returns any other error unchanged. */
 export function gaveUpAfter(ms: number, what: string, error: unknown): unknown {
   if (!(error instanceof ActivityFailure)) return error;
   // The deadline can pass between two attempts or during one.

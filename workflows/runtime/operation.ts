@@ -30,7 +30,7 @@ export interface WaitOptions {
   readonly toAdd?: Wait['toAdd'];
   /** Deadline of the wait (default: 30 minutes, enough for a machine's health check). */
   readonly giveUpMs?: number;
-  /** What happens at the deadline, as shown to the user (default: the usual question about a failure). */
+  /** Text that tells the user what happens at the deadline (default: that they are asked what to do). */
   readonly then?: string;
   /** After this long the operation's state becomes `blocked`, which notifies users (default: 5 minutes). */
   readonly progressMs?: number;
@@ -44,7 +44,7 @@ export interface WaitOptions {
 
 export interface NonCancellableOptions {
   readonly zone?: string | undefined;
-  /** How long to retry (default: a day, or an hour on a zone's task queue, whose border may be down). */
+  /** How long to retry (default: one day, but one hour on a zone's task queue, because its border might be down). */
   readonly giveUpMs?: number;
 }
 
@@ -53,13 +53,13 @@ export interface RollbackOutcome {
   readonly kept: boolean;
   /** Steps whose undo was attempted. */
   readonly undone: readonly string[];
-  /** The steps among them whose undo failed. */
+  /** Steps whose undo was attempted and failed. */
   readonly stuck: readonly string[];
 }
 
 export type FailureCallback = (end: RollbackOutcome) => Promise<void>;
 
-/** `zone` selects that zone's task queue (default: the `aws` queue). `summary` is shown in the Temporal UI. */
+/** Arguments after an activity's input: its summary in the Temporal UI, and the zone to run it in (default: none). */
 type CallArgs = [summary: string, zone?: string];
 
 /**
@@ -67,7 +67,7 @@ type CallArgs = [summary: string, zone?: string];
  * `operation.read['service.look']({ service }, summary, zone)`. Steps that have an undo go through `applyPlan` instead.
  */
 export class Operation extends RunControl {
-  /** The id in resource tags. It includes the first run's id, so that it differs when a workflow id is reused. */
+  /** The operation id that resources are tagged with. It includes the first run id, because workflow ids are reused. */
   readonly id: string;
   readonly #fenceOf: () => Fence | undefined;
   readonly #failureCallbacks: FailureCallback[] = [];
@@ -75,10 +75,10 @@ export class Operation extends RunControl {
   /** The state that the previous run passed on when it continued as new, if there was one. */
   carriedState: unknown;
 
-  /** Runs a read-only activity. Honours a pause first, and applies the failure policy if the activity fails. */
+  /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadCalls<CallArgs> = activityProxy(this.#read.bind(this));
 
-  /** Like `read`, for a mutation that has no undo. It requires an approved plan, and carries the operation's lease. */
+  /** Runs a mutating activity that has no undo, under the operation's lease. Throws if no plan has been approved. */
   readonly mutate: MutationCalls<CallArgs> = activityProxy(this.#mutate.bind(this));
 
   /**
@@ -88,7 +88,7 @@ export class Operation extends RunControl {
   readonly mutateNonCancellable: MutationCalls<[summary: string, options?: NonCancellableOptions]> =
     activityProxy(this.#mutateNonCancellable.bind(this));
 
-  /** Retries an activity until its condition holds. At the deadline it applies the failure policy. */
+  /** Retries an activity until the condition that it checks holds. A timeout triggers the operation's failure policy. */
   readonly waitFor: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitFor.bind(this));
 
   /** Like `waitFor`, but throws instead of asking the user: `GaveUp` at the deadline, any other failure as it is. */
@@ -135,7 +135,7 @@ export class Operation extends RunControl {
     this.#failureCallbacks.push(callback);
   }
 
-  // The proxies above check names, inputs and results, so these methods are untyped.
+  // The methods below are untyped because they are called only through the typed activity proxies above.
 
   async #read(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await this.waitIfPaused();
@@ -223,7 +223,7 @@ export class Operation extends RunControl {
     this.undos.commit(what, kind);
   }
 
-  /** Undoes the steps of one kind now. Their undos stay registered, so a later rollback retries any that failed. */
+  /** Undoes the steps that created one kind of resource. Their undos stay registered, so a rollback retries them. */
   undoNow(kind: Kind): Promise<readonly FailedUndo[]> {
     return runUndos(
       this.undos.entries.filter((entry) => entry.kind === kind),
@@ -243,7 +243,7 @@ export class Operation extends RunControl {
     this.status.pastReturn(what);
     const result = await CancellationScope.nonCancellable(body);
     this.status.pastReturn(undefined);
-    // A cancellation from the Temporal UI cannot be refused like an abort. It takes effect here.
+    // Unlike an abort, a workflow cancellation cannot be refused. One that arrived during `body` takes effect here.
     if (CancellationScope.current().consideredCancelled) this.end(new CancelledFailure('Aborted'));
     return result;
   }

@@ -17,17 +17,17 @@ export const makePlan = <T extends PlannedOperation>(
   input: PlannerInput<T>,
 ): Promise<PlannerResult<T>> => makeAndRead(operation, type, input, []);
 
-/** Operation types whose plan has an outline. */
+/** Operation types whose plan has an outline: a short summary that the workflow can load instead of the whole plan. */
 type Outlined = 'ApplyServices' | 'CreateZone' | 'UpdateZone';
 
-/** Like `makePlan`, for a plan too large for a history: returns only its outline. `readPlanItem` reads the rest. */
+/** Makes and stores a plan too large for a workflow history, and returns only its summary. See `readPlanItem`. */
 export const makePlanOutline = <T extends Outlined>(
   operation: Operation,
   type: T,
   input: PlannerInput<T>,
 ): Promise<NonNullable<PlannerResult<T>['outline']>> => makeAndRead(operation, type, input, ['outline']);
 
-/** Reads one item of an outlined plan. */
+/** Reads the item at index `at` of one of the lists in the operation's stored plan. */
 export async function readPlanItem<T extends Outlined, K extends keyof PlannerResult<T> & string>(
   operation: Operation,
   _type: T,

@@ -1,8 +1,9 @@
 /**
- * Works around a Temporal SDK problem (decision 7). For a query that does not arrive on the sticky queue, the SDK applies
- * the events since the last workflow task outside any task, and caches that state. A signal that arrives before the next
- * task is then handled in a different order than in a replay, and the operation is stuck on a nondeterminism error.
+ * Works around a Temporal SDK problem. For a query that does not arrive on the sticky queue, the SDK applies the events
+ * since the last workflow task outside any task, and caches that state. A signal that arrives before the next task is
+ * then handled in a different order than in a replay, and the operation is stuck on a nondeterminism error.
  * This interceptor fails the next task once, so that the SDK drops the cached state and replays the history.
+ * See docs/decisions/0007-discard-state-advanced-by-a-query.md.
  */
 import type { WorkflowInterceptorsFactory } from '@temporalio/workflow';
 
@@ -32,7 +33,7 @@ export const interceptors: WorkflowInterceptorsFactory = () => {
   return { internals: [{ activate }] };
 };
 
-/** An activation that has a query has no other jobs. */
+/** True if the workflow activation is for a query. Such an activation has no other jobs. */
 const isQuery = ({ jobs }: Activation): boolean => jobs?.some((job) => job.queryWorkflow) === true;
 
 /** Start time of the activation's workflow task, which is unique to that task. */

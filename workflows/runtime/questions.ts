@@ -25,12 +25,16 @@ export interface QuestionContext {
   end(reason: TemporalFailure): TemporalFailure;
 }
 
-/** Long enough for a container registry's error, which has about 400 characters with the cause at the end. */
+/** Maximum length of a question. It fits a container registry's error: about 400 characters, with the cause last. */
 const LONGEST_QUESTION = 1_500;
 
 export type QuestionSpec = Pick<Question, 'id' | 'text' | 'choices' | 'default'>;
 
-/** @param deadlineMs time until the default answer applies (default: the operation's `questionDeadlineMs`) */
+/**
+ * Asks the user a question and returns the choice. An operation that a schedule started gets the default at once.
+ *
+ * @param deadlineMs time until the default answer applies (default: the operation's `questionDeadlineMs`)
+ */
 export async function askUser(
   operation: QuestionContext,
   question: QuestionSpec,
@@ -44,7 +48,7 @@ export async function askUser(
   return openQuestion(status, question, Math.min(deadlineMs, LONGEST_MS));
 }
 
-/** Opens the question whatever the operation's state. The default answer applies at the deadline. */
+/** Asks a question even if the operation is already failing, and returns the answer, or the default at the deadline. */
 async function openQuestion(
   status: OperationStatus,
   question: QuestionSpec,
@@ -72,10 +76,10 @@ export interface FailedUndo {
   readonly because: string;
 }
 
-/** Short, because the operation holds the zone lock while the question is open. */
+/** How long the user has to answer about a failed undo. It is short because the operation holds the zone lock meanwhile. */
 const UNDO_QUESTION_MS = HOUR;
 
-/** Asks what to do about failed undos. Returns `leave` if no user may be asked, or none answers. */
+/** Asks the user what to do about failed undos. Returns `leave` if the operation is unattended or gets no answer. */
 export async function askAboutUndo(
   operation: QuestionContext,
   stuck: readonly FailedUndo[],
@@ -100,7 +104,7 @@ export async function askAboutUndo(
   return choice as 'retry' | 'wait' | 'leave';
 }
 
-/** The failure for a question that the user, or its default answer, declined. */
+/** Creates the non-retryable `Declined` failure that ends an operation when a question is answered with a refusal. */
 export const declined = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
@@ -122,16 +126,16 @@ async function askAboutFailure(
   });
 }
 
-/** The message of a timed-out wait already names the wait and its last error. */
+/** Describes a failed step for the user. A timeout's message is used as it is, because it already names the wait. */
 const failureText = (step: string, error: TemporalFailure): string => {
   const message = firstLine(reasonOf(error));
   return failureType(error) === 'GaveUp' ? message : `"${step}" failed: ${message}`;
 };
 
-/** Further lines are diagnostics, such as a machine's console output. The step's error keeps all of them. */
+/** Returns the first line of an error message. Later lines are diagnostics, such as a machine's console output. */
 const firstLine = (message: string): string => message.split('\n')[0] ?? '';
 
-/** Failures that are not put to the user: no answer restores a lost lease or resolves a conflict. */
+/** Failure types that end the operation without a question: a retry cannot restore a lost lease or resolve a conflict. */
 const FATAL_TYPES: readonly string[] = ['Conflict', 'Fenced'] satisfies FailureType[];
 
 /** Applies the failure policy to a failed step. Returns if the step is to be retried; otherwise ends the operation. */

@@ -17,8 +17,8 @@ export function queueOf(kind: Kind, zone: string | undefined): string {
 }
 
 /**
- * Options of an activity on this queue. A border that lacks an activity will still lack it later, so that is not
- * retried.
+ * Returns the activity options with the task queue set. On a zone's queue, an activity that the border's worker does not
+ * implement is not retried, because a retry would fail in the same way.
  */
 export function onQueue(taskQueue: string, given: ActivityOptions): ActivityOptions {
   const options = given.summary === undefined ? given : { ...given, summary: markdownSummary(given.summary) };

@@ -5,7 +5,7 @@ import type { Operation } from './operation.ts';
 import { onQueue, queueOf } from './queues.ts';
 import { pollingOptions } from './retries.ts';
 
-/** Images and NAT gateways are known to take up to an hour on a bad day. */
+/** How long to wait for a new resource to become ready. AMIs and NAT gateways can take up to an hour. */
 const READY_GIVE_UP_MS = 2 * 3_600_000;
 
 /** Waits until a created or updated resource is usable. Returns at once for kinds that have no readiness check. */

@@ -1,14 +1,14 @@
 import { ActivityCancellationType, type ActivityOptions } from '@temporalio/workflow';
 
-/** A step may be undone only after its activity has closed, so cancellation always waits for the activity. */
+/** Cancellation waits for the activity to finish, because a step must not be undone while its activity still runs. */
 const cancellationType = ActivityCancellationType.WAIT_CANCELLATION_COMPLETED;
 
-/** A worker that stalls for twenty seconds keeps its activities. A dead one is detected after this timeout. */
+/** Detects a dead Temporal worker, but is long enough that a twenty-second stall does not time out its activities. */
 const heartbeatTimeout = '30 seconds';
 
 /**
- * For a resource handler, which makes a few cloud calls. It is retried while the cloud is unavailable or not ready, and
- * after ten minutes the operation asks what to do. The requests inside time out before the activity does.
+ * Activity options for a resource handler, which makes a few AWS calls. It is retried for ten minutes while AWS is
+ * unavailable or not ready; then the operation asks the user. Each AWS request times out before the activity does.
  */
 export const HANDLER_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '2 minutes',
@@ -18,7 +18,7 @@ export const HANDLER_OPTIONS: ActivityOptions = {
   cancellationType,
 };
 
-/** For a short read or mutation that takes seconds. */
+/** Activity options for a query or mutation that takes only seconds. */
 export const SHORT_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '60 seconds',
   scheduleToCloseTimeout: '5 minutes',
@@ -35,8 +35,8 @@ const LONG_RETRIES = {
 } as const satisfies ActivityOptions;
 
 /**
- * For an undo. If no worker picks it up within minutes, there is none, as on the queue of a zone whose border is down.
- * After an hour of failures the user is asked, because the operation holds the zone lock meanwhile.
+ * Activity options for an undo. If no worker picks it up within five minutes, the task queue is assumed to have none, as
+ * when a zone's border is down. After an hour of failures the user is asked, because the zone lock is held meanwhile.
  */
 export const UNDO_OPTIONS: ActivityOptions = {
   ...LONG_RETRIES,
@@ -44,12 +44,12 @@ export const UNDO_OPTIONS: ActivityOptions = {
   scheduleToCloseTimeout: '1 hour',
 };
 
-/** For writes of records, manifests and leases. Other operations rely on them, so they are retried for a day. */
+/** Activity options for writing records, manifests and leases. Other operations rely on them, so retries last a day. */
 export const RECORD_OPTIONS: ActivityOptions = { ...LONG_RETRIES, scheduleToCloseTimeout: '24 hours' };
 
 /**
- * For every wait: the activity throws `NotYet` with its next delay, so that polling adds nothing to the history. Other
- * errors back off gradually, so that an overloaded service is not polled every second.
+ * Returns the activity options for polling. The activity throws `NotYet` with its next retry delay, so polling adds no
+ * history events. Other errors back off gradually, so that an overloaded service is not polled every second.
  *
  * @param giveUpMs deadline of the whole wait
  * @param attemptMs timeout of one attempt; an attempt that does lengthy work sends heartbeats

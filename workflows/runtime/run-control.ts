@@ -15,7 +15,7 @@ export class RunControl implements QuestionContext {
   readonly row: OperationDefinition;
   readonly input: OperationInput & OperationTarget;
   readonly status: OperationStatus;
-  /** For the runtime only. Operations use `commit` and `passCommitPoint`. */
+  /** The operation's undo stack. Only the runtime uses it directly; workflows call `commit` and `passCommitPoint`. */
   readonly undos = new UndoStack();
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
@@ -49,7 +49,7 @@ export class RunControl implements QuestionContext {
     return this.#ending;
   }
 
-  /** Ends the operation. The first reason wins, and is returned. */
+  /** Marks the operation as ending with this failure, unless it already has one. Returns the failure that applies. */
   end(reason: TemporalFailure): TemporalFailure {
     this.#ending ??= reason;
     return this.#ending;

@@ -44,7 +44,7 @@ export async function runOperation<S extends InputSchema, R>(
   const admission = createAdmission(operation);
   installControls(status, () => root.cancel());
   root.cancelRequested.catch(() => {
-    // A cancellation from the Temporal UI bypasses the abort validator. Past a commit point the work continues anyway.
+    // Unlike an abort, a workflow cancellation has no validator to refuse it. Past a commit point, it is ignored here.
     if (status.noReturn !== undefined) return;
     operation.end(new CancelledFailure('Aborted'));
     if (status.phase === 'running') status.undoing(ABORTED_HEADLINE);
@@ -80,7 +80,7 @@ export async function runOperation<S extends InputSchema, R>(
       await admission.release();
       return done;
     } catch (error) {
-      // After a bug the lock is kept, so that no other operation runs on half-finished work.
+      // After a bug in workflow code the zone lock is not released, so that no other operation sees half-finished work.
       if (error instanceof TemporalFailure) await admission.release();
       throw error;
     }
@@ -108,7 +108,7 @@ function parseInput<S extends InputSchema>(
 ) {
   const { workflowType } = workflowInfo();
   const what = `the input of ${workflowType}`;
-  // The worker writes these to its log. The SDK drops them during a replay.
+  // The Temporal worker logs these deprecation warnings. The SDK suppresses them during a replay.
   for (const note of inputNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
   try {
     refuseOversized(raw, what);
@@ -122,10 +122,10 @@ function parseInput<S extends InputSchema>(
   }
 }
 
-/** Patch id. Older runs took input of any size. */
+/** Patch id of the input size limits. Runs that started before the patch accept input of any size. */
 const INPUT_LIMITS = 'input-limits';
 
-/** Checks only input from clients. A child or a continued run gets its input from a run that was already accepted. */
+/** Throws if a client's input exceeds the size limits. The input of a child or a continued run is not checked. */
 function refuseOversized(raw: unknown, what: string): void {
   const { parent, continuedFromExecutionRunId } = workflowInfo();
   if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
@@ -133,15 +133,15 @@ function refuseOversized(raw: unknown, what: string): void {
   if (issue !== undefined && patched(INPUT_LIMITS)) throw new InvalidInput(what, [issue]);
 }
 
-/** `earlier` points at saved state that says what to undo, so only continue-as-new may set it. */
+/** Throws if a client set `earlier`. That field points at saved undo state, so only continue-as-new can set it. */
 function refuseForgedState({ earlier }: OperationInput, what: string): void {
   if (earlier === undefined || workflowInfo().continuedFromExecutionRunId !== undefined) return;
   throw new InvalidInput(what, [
-    { path: 'earlier', value: earlier, expected: 'nothing: this is the first run' },
+    { path: 'earlier', value: earlier, expected: 'no value, because only continue-as-new sets this field' },
   ]);
 }
 
-/** Refuses a schedule or a zone watch as the actor if the operation type does not allow it. */
+/** Throws if a schedule or the ZoneWatch workflow started an operation whose type does not allow that. */
 function refuseDisallowedActor(
   { actor }: OperationInput,
   startedBy: OperationDefinition['startedBy'],

@@ -44,7 +44,7 @@ class StatusPublisher {
   }
 
   write(explanation: Explanation): void {
-    // Compared without escaping: which changes write the memo is part of recorded histories.
+    // Compare the unescaped text, as recorded histories did: a change in when the memo is written would break replay.
     const text = explanationText(explanation, String);
     if (text === this.#text) return;
     this.#text = text;
@@ -112,7 +112,7 @@ export class Waits {
     return this.#late > 0;
   }
 
-  /** Shows a wait while `body` runs. `change` updates its text. */
+  /** Shows the wait in the operation's status while `body` runs. `body` gets a callback that updates the wait's text. */
   async during<T>(
     { progressMs, ...wait }: WaitDescription,
     body: (change: (what: string) => void) => Promise<T>,
@@ -216,13 +216,13 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** Refuses aborts with this reason from now on. `undefined` allows them again. */
+  /** Sets the reason for refusing aborts while the operation passes a commit point. `undefined` allows them again. */
   pastReturn(reason: string | undefined): void {
     this.#noReturn = reason;
     this.#publish();
   }
 
-  /** Opens a question; there is one at a time. */
+  /** Shows a question to the user in the operation's status. Only one question can be open at a time. */
   open(question: Question): void {
     this.#question = question;
     this.#publish();
@@ -260,7 +260,7 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** Enters the `undoing` phase, with this headline. */
+  /** Marks the operation as rolling back, and shows `headline` as its status line. */
   undoing(headline: string): void {
     this.#phase = 'undoing';
     this.#undoing = headline;
@@ -285,7 +285,7 @@ export class OperationStatus {
       ...(question ? { question } : {}),
       ...(paused ? { paused } : {}),
       ...(noReturn === undefined ? {} : { noReturn }),
-      youCan: youCan(snapshot),
+      youCan: availableControls(snapshot),
       decisions: this.#decisions,
     };
   }
@@ -323,7 +323,7 @@ export class OperationStatus {
     this.#isStale = true;
   }
 
-  /** Publishes once all changes of an activation are made, so that back-to-back waits cost a single write. */
+  /** Publishes the status whenever it changes, but only once per workflow activation, to limit history events. */
   async #publishChanges(): Promise<void> {
     for (;;) {
       this.#publisher.write(this.explain());
@@ -333,7 +333,7 @@ export class OperationStatus {
   }
 }
 
-/** An operation's phase: running, rolling back, or one of its three ends. */
+/** An operation's phase: running, rolling back, or ended as done, failed or aborted. */
 export type Phase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
 
 export interface StatusSnapshot {
@@ -341,7 +341,7 @@ export interface StatusSnapshot {
   readonly question: Explanation['question'];
   readonly paused: Explanation['paused'];
   readonly noReturn: Explanation['noReturn'];
-  /** The headline during the `undoing` phase. */
+  /** The status line to show while the operation is rolling back. */
   readonly undoing: string;
   readonly waits: readonly Wait[];
   /** True if a wait is overdue. */
@@ -363,8 +363,8 @@ function headlineOf({ phase, question, paused, waits, undoing }: StatusSnapshot)
   return phase;
 }
 
-/** The available controls. A rollback cannot be paused or aborted, but may have an open question. */
-function youCan({ phase, question, paused, noReturn }: StatusSnapshot): string[] {
+/** Lists the commands that a user can send now. A rollback cannot be paused or aborted, but can have an open question. */
+function availableControls({ phase, question, paused, noReturn }: StatusSnapshot): string[] {
   if (hasEnded(phase)) return [];
   const decide = question?.choices.map((choice) => `decide ${choice}`) ?? [];
   if (phase === 'undoing') return decide;

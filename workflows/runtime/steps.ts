@@ -43,11 +43,9 @@ export interface StepRecorder {
 export interface ApplyOptions {
   /** Outputs of earlier steps that this plan uses. */
   readonly refs?: Refs;
-  /** Always undone at the end, also after success. */
+  /** If true, the plan's resources are deleted when the operation ends, even if it succeeds. */
   readonly temporary?: boolean;
-  /**
-   * Part of the resources' identity. Raise it to create new resources instead of finding those of an earlier attempt.
-   */
+  /** Attempt number in the resources' identity. Increment it to create new resources instead of reusing earlier ones. */
   readonly incarnation?: number;
   /** Where to record the steps, for resources that outlive the operation. */
   readonly ledger?: StepRecorder;
@@ -58,11 +56,11 @@ export interface ApplyOptions {
   readonly inRuns?: boolean;
 }
 
-/** Outputs of the `inRuns` steps that earlier runs finished. */
+/** Returns the outputs of the plan steps that finished before the workflow continued as new, keyed by step id. */
 export const refsFromEarlierRuns = ({ carriedState: left }: Operation): Refs =>
   new Map((left as { readonly made: readonly [string, Ref][] } | undefined)?.made);
 
-/** Thrown by a step that is postponed to the next run. */
+/** Thrown by a plan step that is postponed until after continue-as-new. */
 class LeftToNextRun extends Error {}
 
 /**
@@ -123,7 +121,7 @@ async function applySteps(
     if (rejected.length > 0) await continueAsNewIfLong(operation, { made: [...refs] });
     return refs;
   }
-  // A bug takes precedence, because it must not cause a rollback. Next is the failure that ended the operation.
+  // Throw a programming error first, because it must not cause a rollback; otherwise the failure that ended the operation.
   throw reasons.find((reason) => !isFailure(reason)) ?? operation.ending ?? reasons[0];
 }
 
@@ -181,13 +179,13 @@ async function applyStep(
   return ref;
 }
 
-/** After these failures the resource is deleted, and a retry creates a new one. */
+/** Failure types after which the broken resource is deleted, so that a retry of the step creates a new one. */
 const UNRECOVERABLE: readonly string[] = ['MachineFailed', 'Broken'] satisfies FailureType[];
 
-/** A machine that has not joined after this long never will. */
+/** How long a step waits for a machine to join the cluster before it fails. */
 const JOIN_GIVE_UP_MS = 30 * 60_000;
 
-/** Creation and the wait for readiness are separate activities, so that the operation can be aborted between them. */
+/** Creates a resource and waits until it is ready, in two activities so that an abort can take effect between them. */
 async function createAndWait(
   operation: Operation,
   undo: UndoEntry,

@@ -43,7 +43,7 @@ function reportEnd(result: Promise<unknown>, trace: Headers): void {
     () => traces.ended(trace),
     (error: unknown) => {
       if (error instanceof ContinueAsNew) traces.ended(trace);
-      // After a bug the run has not ended: its task is retried.
+      // Any other error is a bug that only fails the workflow task, so the run has not ended.
       else if (error instanceof TemporalFailure) traces.ended(trace, error.message);
     },
   );

@@ -32,10 +32,10 @@ export interface UndoEntry {
   input: HandlerInput;
   /** Higher layers are undone first. Entries of the same layer are undone concurrently. */
   readonly layer: number;
-  /** Undone after success too, like an image builder and its network. */
+  /** If true, the resource is deleted even if the operation succeeds, as an image builder and its network are. */
   readonly temporary: boolean;
   readonly zone: string | undefined;
-  /** True while the create activity has not returned. The resource may then still appear later. */
+  /** True until the create activity has returned. Until then, the resource might still appear after it was looked for. */
   unanswered?: boolean;
 }
 
@@ -72,7 +72,7 @@ export class UndoStack {
     return this.#parts;
   }
 
-  /** What is committed, as shown to the user: "web@4…6 have taken over". */
+  /** Descriptions of the committed changes, as shown to the user: "web@4…6 have taken over". */
   get stays(): readonly string[] {
     return this.#stays;
   }
@@ -87,12 +87,12 @@ export class UndoStack {
     return this.#areSummedUp;
   }
 
-  /** Ids of resources that are shared or belong to others. They are neither undone nor swept. */
+  /** Ids of resources that are shared or have another owner. A rollback neither deletes nor reports them. */
   get others(): ReadonlySet<string> {
     return this.#others;
   }
 
-  /** The lowest layer for a plan that starts now, so that its steps are undone before those of earlier plans. */
+  /** The first undo layer above all registered ones, so that a new plan's steps are undone before those of earlier plans. */
   get nextLayer(): number {
     return this.#entries.reduce((top, { layer }) => Math.max(top, layer), 0) + 1;
   }
@@ -132,13 +132,13 @@ export class UndoStack {
     this.#stays.push(what);
   }
 
-  /** Replaces the descriptions of what is committed with a single one. */
+  /** Replaces the descriptions of all committed changes with one summary. */
   sumUp(what: string): void {
     this.#stays = [what];
     this.#areSummedUp = true;
   }
 
-  /** Tracks a running plan, because a step may be undone only after its activity has closed. */
+  /** Registers a running plan so that a rollback can wait for it. A step must not be undone while its activity runs. */
   trackPlan(plan: Promise<unknown>): void {
     this.#plans.add(plan);
     const ended = () => this.#plans.delete(plan);
@@ -158,8 +158,8 @@ export interface UndoContext {
 }
 
 /**
- * Runs the undos, highest layer first, even if the operation is cancelled. A failed undo does not stop the others, and is
- * returned. A task queue without workers is waited for only once.
+ * Runs the undos, highest layer first, even if the operation is cancelled, and returns the ones that failed. A failure
+ * does not stop the others. Once a task queue is found to have no workers, later undos on it fail at once.
  */
 export async function runUndos(
   entries: readonly UndoEntry[],
@@ -210,12 +210,12 @@ async function undoOne(
 const noWorkerFailure = (taskQueue: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(`no worker is polling task queue "${taskQueue}"`, 'CloudUnavailable');
 
-/** For the answer `wait`: gives workers an hour to come back, for example after their machine is repaired. */
+/** Undo options if the user chooses to wait: Temporal workers get an hour to come back, for example after a repair. */
 const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO_OPTIONS, scheduleToStartTimeout: '1 hour' };
 /** A rollback that takes longer than this shows as `blocked`. */
 const SLOW_MS = 10 * 60_000;
 
-/** Runs the undos, and asks about failed ones until all succeed or the user leaves them. */
+/** Runs the undos, and asks the user about failed ones until all succeed or the user gives up. Returns the failed ones. */
 export async function runUndosOrAsk(
   entries: readonly UndoEntry[],
   operation: UndoContext & QuestionContext,
@@ -232,7 +232,7 @@ export async function runUndosOrAsk(
   }
 }
 
-/** After this many sweeps that find leftovers, they are reported to the user. */
+/** Number of searches for leftover resources after which any that remain are reported to the user. */
 const MAX_SWEEPS = 4;
 
 export interface SweepOptions {
@@ -249,8 +249,8 @@ export interface SweepOptions {
 }
 
 /**
- * Verifies that only kept resources remain in the scope, and returns any others. It needs two clean sweeps, far enough
- * apart for every in-flight request to take effect or time out. Resources that appear late are undone first.
+ * Searches for resources that should have been deleted, and returns those that remain. Two searches in a row must find
+ * nothing, far enough apart for in-flight AWS requests to finish. Resources that appear late are undone first.
  */
 export async function sweepForLeftovers(
   scope: SweepScope,

@@ -44,7 +44,7 @@ export interface ApplyServicesResult {
 type Input = InputOf<'ApplyServices'>;
 type List = 'rolls' | 'adjustments' | 'gone';
 
-/** State carried across continue-as-new. The plan's items are independent of each other. */
+/** Progress through the plan, carried across continue-as-new. Each service in the plan is changed independently. */
 interface Checkpoint {
   readonly outline: ApplyOutline;
   /** Number of finished items. */
@@ -76,7 +76,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
     };
   });
 
-/** The planner reads the services from the zone store. Storing them changes no zone, so it needs no approval. */
+/** Saves services given inline to the zone store, where the planner reads them. This needs no approval: no zone changes. */
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
   const inline = inlineServices(raw);
   if (inline === undefined) return;
@@ -101,7 +101,7 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   });
   for (const [service, found] of Object.entries(running)) refuseAutoscalers(service, found);
   const recorded = await readRecordedServices(operation, input, names);
-  // Correct the record only for locked services. Other operations may be changing the rest.
+  // Correct the record only for services that this operation has locked. Other operations might be changing the others.
   const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
   await correctRecord(servicesRecorder(operation, input, recorded), recorded, Object.fromEntries(held));
   const current = Object.fromEntries(
@@ -123,7 +123,7 @@ function checkLockScope(outline: ApplyOutline, { changes, prune }: Input): void 
   );
 }
 
-/** Applies one item of the plan, starting from the service's current state. */
+/** Rolls, adjusts or removes one service of the plan, starting from the service's current state. */
 async function applyItem(
   operation: Operation,
   input: Input,

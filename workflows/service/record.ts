@@ -22,16 +22,16 @@ type ServiceDetails = Pick<
 
 /** Keeps the zone's `services.json` up to date during a change, and corrects it after a rollback. */
 export interface ServicesRecorder {
-  /** Records the old and new generations at the start of a roll. After a failure, the actual state is recorded. */
+  /** Records a service's old and new generations before a roll. If the roll fails, what actually runs is recorded. */
   beginRoll(plan: RollPlan): Promise<void>;
   /**
    * Records the new placement before an adjustment, so that newly used nodes get the service's credentials and secrets.
    * After a failure, the actual state is recorded.
    */
   beginAdjustment(change: Adjustment): Promise<void>;
-  /** Records the finished change as a new revision. A later failure of the operation no longer affects the entry. */
+  /** Records the finished change as a new revision of the service. It stays even if the operation fails later. */
   finish(plan: Settled): Promise<void>;
-  /** Writes entries as given. `null` removes a service. */
+  /** Writes the given entries to `services.json`, keyed by service name. `null` removes a service. */
   note(services: Readonly<Record<string, ServiceEntry | null>>): Promise<void>;
 }
 
@@ -57,7 +57,7 @@ export function servicesRecorder(
       ]),
     );
     requireLock(operation);
-    // The record must match what runs, even if the operation is paused, aborted or not approved yet.
+    // `services.json` must match what is running, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
       scheduleMutation['services.note']({ bucket, zone, at, services: entries, ...revised }, operation, {
         ...RECORD_OPTIONS,

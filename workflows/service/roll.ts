@@ -30,7 +30,7 @@ import { waitUntilRegistered, waitUntilDrained, serviceWaitOptions, type Service
 export interface RollResult {
   readonly service: string;
   readonly version: string;
-  /** `web@6…10` */
+  /** The range of instances that now run, such as `web@6…10`. */
   readonly instances: string;
   readonly stopped: string;
   /** Routers whose connections were still open at the drain timeout. Usually empty. */
@@ -69,7 +69,7 @@ type Found = ServiceDescription['generations'];
 const registeredCount = (found: Found): number =>
   totalInstances(found.map(({ announced: count }) => ({ count })));
 
-/** Starts all new instances and then stops the old ones, or alternates in moves if there is no room for both. */
+/** Starts all new instances, then stops the old ones. If there is no room for both, alternates starting and stopping. */
 async function replace(
   operation: Operation,
   plan: RollPlan,
@@ -90,7 +90,7 @@ async function replace(
       return;
     }
     const staying = withoutInstances(generations, one.stop);
-    // When stopping in several moves, do not wait for old instances that are unhealthy.
+    // If old instances are stopped in several stages, do not wait for unhealthy ones to register.
     const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
     const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
     cut.push(...(await retireInstances(operation, plan, retirement)));
@@ -130,10 +130,10 @@ export async function startInBatches(
 }
 
 interface StartMove {
-  /** The number of new instances before and after the move. */
+  /** The number of new instances before (`from`) and after (`to`) this stage of the roll. */
   readonly from: number;
   readonly to: number;
-  /** Number of the move, if the roll has several. */
+  /** The 1-based number of this stage, if the roll alternates between starting and stopping instances. */
   readonly move: number | undefined;
 }
 
@@ -164,12 +164,12 @@ async function start(
 interface Retirement {
   /** The instances to stop: whole generations, or the highest-numbered instances of one. */
   readonly going: readonly Generation[];
-  /** How many other instances must be registered before these are deregistered. */
+  /** How many other instances must be registered in service discovery before the retiring ones are deregistered. */
   readonly keep: number;
   readonly drainSeconds: number;
   /** The last known state of all generations. */
   readonly found: ServiceDescription['generations'];
-  /** Number of the move, if the roll has several. */
+  /** The 1-based number of this stage, if the roll alternates between starting and stopping instances. */
   readonly move?: number | undefined;
 }
 
@@ -224,8 +224,8 @@ function withoutInstances(
 }
 
 /**
- * The state of the instances to stop. If only part of a generation stops, its unhealthy instances are assumed to be
- * in that part.
+ * Counts how many of the instances to stop are registered and running. If only part of a generation stops, its unhealthy
+ * instances are assumed to be in that part.
  */
 const statusOf = (
   going: readonly Generation[],
@@ -256,12 +256,12 @@ async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   );
 }
 
-/** The commit point: deletes the stopped generations and keeps the new one. */
+/** Commits a roll: deletes the stopped generations and records the new one. The roll cannot be undone afterwards. */
 async function commit(operation: Operation, plan: RollPlan, recorder: ServicesRecorder): Promise<void> {
   const { zone, service, next, old, budget, moves } = plan;
   await operation.passCommitPoint(`${instancesText(service, next)} have taken over`, async () => {
     const stopped = old.map(({ generation }) => generation);
-    // After a roll in several moves, also clear the annotations that those moves left on the new generation.
+    // A roll in several stages leaves annotations on the new generation, so have those cleared too.
     const stays = moves ? { stays: next.generation } : {};
     const what = { service, stopped, minAvailable: budget.after, ...stays };
     const settled = operation.asStep(`settle ${service}`, () =>
@@ -272,7 +272,8 @@ async function commit(operation: Operation, plan: RollPlan, recorder: ServicesRe
 }
 
 /**
- * Once the canary's instances are up, lets them serve next to the old ones until the user decides or the pause ends.
+ * If `count` is the canary's size, lets the canary instances serve next to the old ones until the user decides whether to
+ * continue or the canary pause ends. Otherwise does nothing.
  */
 async function tryCanary(operation: Operation, plan: RollPlan, count: number): Promise<void> {
   const { service, next, hash, canary } = plan;
@@ -305,10 +306,13 @@ async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<vo
   await operation.askOnFailure(what, () => askIgnoringNaN(gate, ask), 'MachineFailed');
 }
 
-/** Patch id. In older runs a NaN fails the gate. */
+/** Patch id. In runs that started before the patch, a NaN query result fails the metric gate. */
 const IGNORES_NAN = 'gate-ignores-nan';
 
-/** A border of 0.2.0 fails a gate on NaN. It is then given a query from which Prometheus itself drops NaN. */
+/**
+ * Evaluates a metric gate, ignoring NaN results. A border that runs release 0.2.0 fails on NaN, so it is asked again
+ * with a query that makes Prometheus drop NaN values.
+ */
 async function askIgnoringNaN(gate: Gate, ask: (query: string) => Promise<void>): Promise<void> {
   try {
     return await ask(gate.query);

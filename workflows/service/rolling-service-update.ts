@@ -51,7 +51,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     const [current, ...others] = running.generations;
     const isUpToDate =
       others.length === 0 && !input.restart && isEqualJson(zoneState.recorded[service]?.spec, input.spec);
-    // The roll queued before this one was rolled back, to exactly the spec that this one asks for.
+    // Nothing to do if the previous queued roll was rolled back to exactly the spec that this roll requests.
     if (input.queued && current && isUpToDate)
       return {
         service,
@@ -78,7 +78,10 @@ export const withoutStatus = ({
   known,
 });
 
-/** Makes the record match what runs. A plan made from a wrong record is refused, and the next plan is then correct. */
+/**
+ * Updates the zone's `services.json` to match the running services. A plan made from an outdated record is refused, so
+ * this lets the user's next plan succeed.
+ */
 export async function correctRecord(
   recorder: ServicesRecorder,
   recorded: Readonly<Record<string, RecordedService>>,
@@ -92,7 +95,7 @@ export async function correctRecord(
   if (wrong.length > 0) await recorder.note(Object.fromEntries(wrong));
 }
 
-/** The corrected entry: `undefined` if the record is right, `null` if the service no longer exists. */
+/** Returns a service's corrected record entry: `undefined` if it is already right, `null` if the service is gone. */
 function correctionOf(recorded: RecordedService, found: ServiceDescription): ServiceEntry | null | undefined {
   const { definition } = found;
   const generations = generationsOf(found.generations);
@@ -102,7 +105,7 @@ function correctionOf(recorded: RecordedService, found: ServiceDescription): Ser
   return { ...recorded, definition: definition ?? recorded.definition, generations };
 }
 
-/** Autoscalers would start and stop instances while a roll counts them. */
+/** Throws if a HorizontalPodAutoscaler targets the service, because it would change the instance count during a roll. */
 export function refuseAutoscalers(service: string, { autoscalers }: ServiceDescription): void {
   if (autoscalers.length === 0) return;
   throw ApplicationFailure.nonRetryable(

@@ -21,11 +21,11 @@ import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 
 const budgetStep = (service: string) => `services/${service}/budget`;
-/** A roll in several moves has a separate step for each move. */
+/** Appends the stage number to a step id, so that a roll in several stages has a separate step for each. */
 const inMove = (step: string, move: number | undefined) => (move === undefined ? step : `${step}-${move}`);
 const generationStep = (service: string, generation: number) => `services/${service}/g${generation}`;
 
-/** Allows the service on the planned nodes; no step if they are unchanged. See {@link servicePlacementHandler}. */
+/** Builds the step that allows a service on its planned nodes, if they changed. See {@link servicePlacementHandler}. */
 export const placementSteps = ({
   zone,
   service,
@@ -46,8 +46,8 @@ export const placementSteps = ({
       ];
 
 /**
- * Budget, placement and generation run concurrently, since the generation has no instances yet. The definition follows
- * if it changes. The undo runs in reverse, so routers forget a new service before its instances stop.
+ * Builds the steps that prepare a new generation. The disruption budget, placement and empty generation are created
+ * concurrently, then the definition if it changes. Undo runs in reverse, so routers drop a new service before it stops.
  * See {@link disruptionBudgetHandler}, {@link serviceGenerationHandler} and {@link serviceDefinitionHandler}.
  *
  * @param kept how many old instances must be registered before a rollback removes the new ones
@@ -125,10 +125,10 @@ export interface StoppingInstances extends Generation {
 type ServiceInZone = { readonly zone: string; readonly service: string };
 
 /**
- * Deregisters instances from service discovery. See {@link serviceWithdrawalHandler}.
+ * Builds the steps that deregister instances from service discovery. See {@link serviceWithdrawalHandler}.
  *
  * @param keep how many other instances must be registered first
- * @param move number of the move, if the roll has several
+ * @param move the stage number, if the roll has several stages
  */
 export const deregistrationSteps = (
   { zone, service }: ServiceInZone,
@@ -144,7 +144,7 @@ export const deregistrationSteps = (
     plan: { service, generation, first, count, keep, announced },
   }));
 
-/** Stops instances. See {@link serviceShrinkHandler}. */
+/** Builds the steps that stop instances, one for each generation. See {@link serviceShrinkHandler}. */
 export const shrinkSteps = (
   { zone, service }: ServiceInZone,
   going: readonly StoppingInstances[],
@@ -159,9 +159,9 @@ export const shrinkSteps = (
   }));
 
 /**
- * Prepares more instances of an existing generation. See {@link serviceGrowthHandler}.
+ * Builds the step that prepares more instances of an existing generation. See {@link serviceGrowthHandler}.
  *
- * @param keep how many other instances must be registered before a rollback removes these
+ * @param keep how many other instances must be registered before a rollback removes the added ones
  */
 export const growthStep = (
   { zone, service, spec }: Adjustment | RollPlan,
@@ -176,7 +176,7 @@ export const growthStep = (
   plan: { service, generation, first, count, keep, drainSeconds: spec.drain_seconds },
 });
 
-/** Updates the service definition. See {@link serviceDefinitionHandler}. */
+/** Builds the step that updates the service definition. See {@link serviceDefinitionHandler}. */
 export const adjustmentStep = (adjustment: Adjustment): PlannedStep => ({
   ...definitionStep(`${adjustment.zone}-${adjustment.service}`, adjustment),
   summary: `updating the service definition of ${adjustment.service}`,

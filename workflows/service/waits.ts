@@ -26,8 +26,8 @@ export const serviceWaitOptions = (
 });
 
 /**
- * Waits until discovery is not frozen for the service, and returns its state. If all its registrations vanish at once,
- * the fault is assumed to be in discovery: routers keep their routes, and a roll pauses until an instance registers.
+ * Waits until service discovery accepts changes for the service, and returns the service's state. If all its instances
+ * lose their registrations at once, discovery is assumed to be at fault, and routes are frozen until one registers again.
  */
 export const waitUntilUnfrozen = (operation: Operation, target: ServiceWait): Promise<ServiceDescription> =>
   operation.waitFor['service.thawed'](
@@ -42,7 +42,7 @@ export const waitUntilUnfrozen = (operation: Operation, target: ServiceWait): Pr
     },
   );
 
-/** Runs a wait on the routers, and repeats it after discovery has recovered if it was frozen. */
+/** Runs `wait`. If it finds the service's routes frozen by a service discovery fault, repeats it after the recovery. */
 async function retryWhileFrozen<T extends { readonly frozenSince?: string | undefined }>(
   operation: Operation,
   target: ServiceWait,

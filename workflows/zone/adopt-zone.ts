@@ -1,9 +1,9 @@
 /**
  * AdoptZone: takes over a zone after Temporal's state was lost or restored.
  *
- * 1. Acquire the zone lock, which raises the fence's epoch, so that no earlier operation can change the zone.
+ * 1. Acquire the zone lock with a higher fencing epoch, so that no earlier operation can change the zone.
  * 2. If requested, delete resources that are tagged for the zone but are not in its manifest.
- * 3. Restart the zone's watch and recreate its schedules.
+ * 3. Restart the zone's ZoneWatch workflow and recreate its schedules.
  *
  * No step has an undo.
  */

@@ -38,7 +38,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
       all.push({ change: 'stray', kind, id, step, how: ['not in the manifest'] });
     const drift = { zone, compared, differing: all.length, differences: all.slice(0, MAX_LISTED) };
     if (all.length === 0 || !(isSchedule(actor) || isWatch(actor))) return drift;
-    // No user reads the result of an automatic run. Failing triggers a notification.
+    // Users do not see the result of an automatic run, so report drift as a failure, which triggers a notification.
     throw ApplicationFailure.nonRetryable(
       truncate(driftText(drift), 2_000),
       'GateFailed' satisfies FailureType,

@@ -7,8 +7,8 @@
  * 4. Wait until the zone's domain is delegated.
  * 5. Launch the machines and create what depends on them. Undo: delete them in reverse order.
  * 6. Run the health checks, apply the initial resources, and mark the zone active.
- * 7. With `selfReplace`, commit point: start the zone watch.
- * 8. In a large zone, join the remaining workers in waves. A failure undoes only the current wave.
+ * 7. If `selfReplace` is set, commit point: start the ZoneWatch workflow.
+ * 8. In a large zone, join the remaining workers in batches. A failure undoes only the current batch.
  */
 import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
@@ -103,7 +103,7 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   return { result, hash, waves: later.waves, done: 0, uses };
 }
 
-/** Patch id. Older runs skip this check and fail later, at the first manifest write. */
+/** Patch id of the zone store write check. Older runs skip it and fail later, at the first manifest write. */
 const CHECKS_WRITE_ACCESS = 'create-looks-whether-it-may-write';
 
 const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan): Promise<void> => {
@@ -116,7 +116,7 @@ const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan):
   );
 };
 
-/** If the credentials have changed since planning, the zone would be created in the wrong account. */
+/** Throws if the worker's AWS credentials belong to a different account than the one that the zone was planned for. */
 async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise<void> {
   const summary = 'checking the AWS account';
   const { accountId } = await operation.asStep(
@@ -174,8 +174,8 @@ async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Ref
 }
 
 /**
- * Checks with real requests from inside the zone: etcd, API server, controllers, nodes, router, a test pod and its
- * DNS.
+ * Checks a new zone with real requests from inside it: etcd, API server, controllers, nodes, router, a test pod and its
+ * DNS lookups. Applies the zone's initial resources before starting the test pod.
  */
 async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
   const { zone, hash, gates } = plan;
@@ -195,7 +195,7 @@ async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs)
       (node) => () => operation.waitFor['node.ready'](node, until(`node ${node.node} to be ready`)),
     ),
   );
-  // Before the test pod, so that it runs under the zone's own network policies.
+  // Apply the initial resources first, so that the test pod runs under the zone's own network policies.
   await applyInitialResources(operation, plan);
   const names = Object.keys(gate?.publicNames ?? {});
   const probe = { name: `health-${hash.slice(0, 8)}`, names };
@@ -216,7 +216,7 @@ async function applyInitialResources(operation: Operation, plan: ZonePlan): Prom
         if (awaited > 0) await operation.waitFor['resources.ready'](ref, until);
       }
     };
-    // For a border of 0.2.0, and for histories of that release: the objects are passed in payloads.
+    // Passes the objects in activity payloads, for borders that run release 0.2.0 and for that release's histories.
     const inline = async () => {
       const objects = await applyInline(operation, { zone, bucket, name, digest });
       if (objects.length > 0) await operation.waitFor['objects.ready']({ objects }, until);
@@ -226,7 +226,7 @@ async function applyInitialResources(operation: Operation, plan: ZonePlan): Prom
   }
 }
 
-/** Applies the objects page by page. Returns those whose readiness has to be waited for. */
+/** Applies a set of Kubernetes objects page by page. Returns the objects whose readiness must be waited for. */
 async function applyInline(
   operation: Operation,
   { zone, bucket, name, digest }: { zone: string; bucket: string; name: string; digest: string },

@@ -1,6 +1,6 @@
 /**
- * Read-only workflows through which clients see what only a Temporal worker can, mostly the one inside a zone. They are
- * not operations: they take no lock, leave no record and have nothing to undo.
+ * Read-only workflows that let clients query what only a Temporal worker can reach, usually the inside of a zone. They
+ * are not operations: they take no lock, leave no record and have nothing to undo.
  */
 import { z } from 'zod';
 import { routingProblems } from '../../domain/discovery/routers.ts';
@@ -47,7 +47,7 @@ export async function lookAtLostZone(raw: unknown) {
 
 const foundInput = lostInput.extend({ remove: z.boolean() });
 
-/** Reads a zone's state outside Temporal, for the plan of an adoption. */
+/** Reads a zone's state from the zone store and AWS, to plan its adoption after Temporal's state was lost. */
 export async function lookAtFoundZone(raw: unknown) {
   const found = parse(foundInput, raw, 'the input of LookAtFoundZone');
   return scheduleRead['zone.found'](found, {
@@ -56,7 +56,7 @@ export async function lookAtFoundZone(raw: unknown) {
   });
 }
 
-/** Describes the routed instances, the revision that each router has loaded, and the skipped entries. */
+/** Describes service discovery: the routed instances, each router's loaded revision, and any entries that were skipped. */
 export async function lookAtDiscovery(raw: unknown) {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtDiscovery');
   return scheduleRead['discovery.look']({}, shortTimeouts('describing service discovery'), zone);
@@ -77,7 +77,7 @@ const healthInput = zoneInput.extend({
   directors: z.array(z.strictObject({ machine: z.string(), instanceId: z.string(), privateIp: z.ipv4() })),
 });
 
-/** Runs the zone watch's health checks once. */
+/** Runs once the health checks that the ZoneWatch workflow runs continuously. */
 export async function lookAtHealth(raw: unknown) {
   const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
   return scheduleRead['cluster.watch'](
@@ -120,7 +120,7 @@ export async function checkCluster(zone: string, wanted: ClusterStateOptions = {
   return { ...seen, problems };
 }
 
-/** Checks once whether the objects are ready. Returns the problems, if any. */
+/** Checks once whether the given Kubernetes objects are ready. Returns the problems, if any. */
 export async function objectProblems(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
   if (objects.length === 0) return [];
   const what = 'initial resources';
@@ -133,10 +133,10 @@ export async function objectProblems(zone: string, objects: readonly ObjectRef[]
   return reason === undefined ? [] : [reason];
 }
 
-/** No retries: a user is waiting for the result, and can run the command again. */
+/** Activity options for a single attempt. A user is waiting for the result, and can run the command again. */
 const ONCE = { startToCloseTimeout: '5 seconds', retry: { maximumAttempts: 1 } } as const;
 
-/** The result of a check, or why it failed. A timeout does not name the check, so the name is prefixed. */
+/** Returns a check's result, or the reason why it failed. The reason is prefixed with `what` unless it includes it. */
 const orReason = <T>(what: string, check: Promise<T>): Promise<{ found?: T; reason?: string }> =>
   check.then(
     (found) => ({ found }),

@@ -20,7 +20,7 @@ import { replaceInSlot } from '../node/replace-in-slot.ts';
 
 export interface MigrateZoneResult {
   readonly zone: string;
-  /** Steps of the certificate authorities that were created: `pki/ssh-hosts`. */
+  /** Step ids of the certificate authorities that were created, such as `pki/ssh-hosts`. */
   readonly authorities: readonly string[];
   readonly schedules: readonly string[];
   /** Borders that have a new machine. */

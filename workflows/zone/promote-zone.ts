@@ -1,7 +1,7 @@
 /**
  * PromoteZone: points an environment's DNS records at a zone.
  *
- * 1. Record that a promotion is in progress, which protects both zones. Undo: restore the environment's record.
+ * 1. Record that a promotion is in progress, which protects both zones from destruction. Undo: restore the record.
  * 2. Create Route 53 health checks, if the plan has any. Undo: delete them.
  * 3. Change the DNS records. Undo: point them back.
  * 4. Wait until cached answers have expired. Both zones receive traffic meanwhile.
@@ -50,7 +50,7 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     // Not cancellable, so that the undo below is registered exactly when this write has happened.
     await operation.mutateNonCancellable['environment.note'](begun, 'recording the start of the promotion');
     operation.afterFailure(async ({ kept, stuck }) => {
-      // If the DNS records were not restored, both zones stay protected.
+      // If the DNS records were not restored, leave the promotion recorded, so that neither zone can be destroyed.
       if (kept || stuck.length > 0) return;
       const summary = 'recording the rollback of the promotion';
       await operation.mutateNonCancellable['environment.note'](noteOf(before), summary);
@@ -68,7 +68,7 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     };
   });
 
-/** Creates health checks for both zones. They belong to the promoted zone and are destroyed with it. */
+/** Creates Route 53 health checks for the old and new zones. They belong to the promoted zone and are destroyed with it. */
 async function createHealthChecks(
   operation: Operation,
   input: InputOf<'PromoteZone'>,

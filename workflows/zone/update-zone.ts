@@ -2,10 +2,10 @@
  * UpdateZone: makes a zone match its zone file.
  *
  * 1. Back up etcd, if the plan says so.
- * 2. Make the in-place changes: node labels, tags, the watch, the recorded spec, security groups and the load balancer.
- * 3. Join, replace and remove machines one at a time. Workers that are only added join in waves.
+ * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
+ * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
  *
- * On failure only the current label change, machine or wave is rolled back. Finished changes are kept.
+ * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { UpdateOutline } from '../../domain/zone/operations/update.ts';
@@ -31,7 +31,7 @@ export interface UpdateZoneResult {
 
 type Input = InputOf<'UpdateZone'>;
 
-/** State carried across continue-as-new. The plan's moves are independent of each other. */
+/** Progress through the plan, carried across continue-as-new. Each machine change is independent of the others. */
 interface Checkpoint {
   readonly outline: UpdateOutline;
   readonly done: number;
@@ -82,8 +82,8 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
 }
 
 /**
- * Makes the changes that replace no machine. Those planned from the difference between the old and new spec come before
- * the manifest gets the new spec, so that the next update can finish them after a failure.
+ * Makes the changes that replace no machine. Labels, tags and ZoneWatch settings are changed before the new spec is
+ * recorded, because they are planned from the difference to the old spec: after a failure, the next update finishes them.
  */
 async function changeInPlace(
   operation: Operation,
@@ -123,7 +123,7 @@ async function changeInPlace(
   }
 }
 
-/** How many moves, starting at `at`, run concurrently. */
+/** Returns how many machine changes, starting at index `at`, run concurrently. Only added workers are batched. */
 const waveAt = ({ adds }: UpdateOutline, at: number): number =>
   adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WAVE_SIZE, adds.to - at) : 1;
 
@@ -143,7 +143,7 @@ async function runWave(
   await joinWave(operation, input, { machines, steps, hash }, refs);
 }
 
-/** Runs one move. Unless it takes over the slot, the new machine joins before the old one is removed. */
+/** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */
 async function runMove(operation: Operation, input: Input, at: number): Promise<void> {
   const { join, remove, inSlot } = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   if (join && remove && inSlot) {

@@ -100,7 +100,7 @@ const destroy = ({ bucket }: Input, zone: string): ChildOperation => ({
   input: { zone, bucket },
 });
 
-/** `onlyFrom` leaves DNS records alone that have been pointed at a third zone in the meantime. */
+/** Builds the PromoteZone child operation. It changes the DNS records only if they still point at the zone `onlyFrom`. */
 const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): ChildOperation => ({
   type: 'PromoteZone',
   id: `promote-${zone}`,
@@ -134,11 +134,11 @@ async function copyServices(
   }
 }
 
-/** Patch id. Older runs ask without checking which DNS names still point at the old zone. */
+/** Patch id. Older runs ask about destroying the old zone without checking which DNS names still point at it. */
 const CHECKS_NAMES = 'upgrade-looks-at-names';
 
 /**
- * Asks whether to destroy the old zone. An approval is asked for again while DNS names still point at that zone.
+ * Asks whether to destroy the old zone. If the user approves while DNS names still point at that zone, asks again.
  *
  * @throws {ApplicationFailure} `Declined` if the user chooses to roll back
  */
@@ -190,7 +190,7 @@ const MAX_PAUSE_MS = 5 * MINUTE;
 /** Patch id. Older runs do not check the zone's initial resources. */
 const WATCHES_RESOURCES = 'soak-watches-resources';
 
-/** A zone, and the facts that it was created from. */
+/** A zone whose health is checked, and the inputs that it was created from. */
 interface Watched {
   readonly zone: string;
   readonly facts: ZoneFacts;

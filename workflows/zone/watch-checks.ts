@@ -1,4 +1,4 @@
-/** The zone watch's two checks, one of EC2 and one from a border. Each is a long poll that returns on a change. */
+/** The ZoneWatch workflow's two long polls: machine states from EC2, and cluster health from a border. */
 import {
   ActivityCancellationType,
   CancellationScope,
@@ -21,17 +21,16 @@ import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/wi
 import { scheduleRead } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
-/**
- * Backoff after consecutive failed checks. It starts short, so that one failure does not blind the watch for minutes.
- */
+/** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
 export const retryDelayMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
-/** Longest duration of each poll. The border's poll sends no heartbeats, so its death goes unnoticed for this long. */
+/** Maximum duration of each long poll. The cluster poll sends no heartbeats, so a dead border goes unnoticed this long. */
 const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
 type Place = Pick<WatchState, 'zone' | 'bucket'> & StandingApproval;
 
 /**
- * Turns an activity failure into text, so that the watch survives expired credentials or a temporarily wrong policy.
+ * Returns an activity failure's reason as text, and rethrows cancellations and other errors. This lets the ZoneWatch
+ * workflow survive expired credentials or a temporarily wrong IAM policy.
  */
 export function reasonOrThrow(error: unknown): string {
   if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
@@ -70,7 +69,8 @@ const pollFromBorder = (
   );
 
 /**
- * Runs both checks and holds their latest results. A string in place of a result is the reason why the check failed.
+ * Polls EC2 for machine states and a border for cluster health, and holds the latest result of each. A string in place
+ * of a result is the reason why that poll failed.
  */
 export class ZoneMonitor {
   machines: MachineStates | string | undefined;
@@ -92,7 +92,7 @@ export class ZoneMonitor {
     return typeof this.cluster === 'object' ? this.cluster : undefined;
   }
 
-  /** The first problem, if any. The wording is part of recorded histories: see `publishIfChanged`. */
+  /** The zone's first health problem, if any. Rewording it would break replay: see `publishIfChanged`. */
   get unhealthy(): string | undefined {
     const { cluster } = this;
     return typeof cluster === 'string'
@@ -106,7 +106,7 @@ export class ZoneMonitor {
     this.#isNew = false;
   }
 
-  /** Makes `next` return. */
+  /** Makes a pending call of `next()` return, even though there is no new result. */
   wake(): void {
     this.#isNew = true;
   }
@@ -133,7 +133,7 @@ export class ZoneMonitor {
     }
   }
 
-  /** @param before the previous result; if absent, the check returns at once */
+  /** Polls EC2 until the machine states differ from `before`, or returns the current states at once if it is absent. */
   async #pollEc2(before: MachineStates | undefined): Promise<MachineStates | string> {
     const poll = () =>
       pollMachines(this.#place, before ? knownProblemKeys(before) : [], before ? POLL_MS.machines : 0);
@@ -147,8 +147,8 @@ export class ZoneMonitor {
   }
 
   /**
-   * A dead EC2 poll is noticed only after minutes, so it is restarted when a border reports a newly unresponsive
-   * machine.
+   * Restarts the EC2 poll if a border reports a newly unresponsive machine. The poll might have died with that machine,
+   * and its heartbeat timeout would take minutes to notice.
    */
   #noteSilent({ silent }: ClusterHealth): void {
     const before = this.#silent;

@@ -1,4 +1,4 @@
-/** The zone watch's state, and how it is published to the memo and the Temporal UI. */
+/** The ZoneWatch workflow's state, and how it is published to the workflow memo and the Temporal UI. */
 import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
 import { displayText } from '../../domain/display-text.ts';
@@ -26,7 +26,7 @@ const watchInput = watchRulesSchema.extend({
 });
 export type WatchState = z.output<typeof watchInput>;
 
-/** Invalid input fails the workflow. Any error but an `ApplicationFailure` would retry the first task forever. */
+/** Parses ZoneWatch's input. Throws an `ApplicationFailure` if it is invalid; other errors would be retried forever. */
 export function parseWatchState(raw: unknown): WatchState {
   try {
     return parse(watchInput, raw, 'the input of ZoneWatch');
@@ -57,7 +57,7 @@ export function publishWatchStatus(watched: WatchStatus): void {
 }
 
 /**
- * Writes the memo only if it has changed. A new run inherits the memo but not the Current Details.
+ * Publishes ZoneWatch's status, writing the memo only if it changed. A new run inherits the memo, not Current Details.
  *
  * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
  * replay of such a run, and needs `patched()`.

@@ -49,7 +49,7 @@ import {
   type WatchState,
 } from './watch-state.ts';
 
-/** Continue as new after this many events, which is about five hours. */
+/** History length, in events, at which ZoneWatch continues as new. It is reached after about five hours. */
 const MAX_EVENTS = 400;
 
 export const zoneWatch = async (raw: unknown): Promise<void> => {
@@ -59,13 +59,10 @@ export const zoneWatch = async (raw: unknown): Promise<void> => {
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
 };
 
-/**
- * The workflow lives as long as its zone, so it moves to each new release. Every change to its commands needs
- * `patched()`.
- */
+/** ZoneWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `patched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
-/** @returns the input of the next run, or `undefined` once the zone is destroyed */
+/** Monitors the zone for one run. Returns the input of the next run, or `undefined` once the zone is destroyed. */
 async function watch(state: WatchState): Promise<WatchState | undefined> {
   const monitor = new ZoneMonitor(state);
   for (let judged: ReplacementDecision = {}; !isHistoryLong(MAX_EVENTS);) {
@@ -99,7 +96,7 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
     monitor.close();
     return (await replaceFailedMachine(state, off))(state);
   }
-  // The last result may be an hour old, or come from a restored Temporal database.
+  // Poll EC2 again first: the last result might be an hour old, or come from a restored Temporal database.
   const now = await pollMachines(state, [], 0).catch(reasonOrThrow);
   if (typeof now === 'string') return sleep(retryDelayMs(1)).then(() => state);
   if (isZoneGone(state, now)) return undefined;
@@ -119,7 +116,7 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
   return (await replacing)(state);
 }
 
-/** For runs that started before the border's check existed. Polls are short, so that the run soon continues as new. */
+/** Monitors through EC2 only, for runs that predate the border's check. Short polls make them continue as new soon. */
 async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefined> {
   while (!isHistoryLong(MAX_EVENTS)) {
     const seen = await pollMachines(state, knownProblemKeys(state), 10_000).catch(reasonOrThrow);
@@ -142,7 +139,7 @@ async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefine
 const isZoneGone = ({ createdAt }: WatchState, seen: MachineStates): boolean =>
   !seen.active || seen.createdAt !== (createdAt ?? seen.createdAt);
 
-/** Applies a new result. A failed replacement and an approval request are remembered only while the machine is down. */
+/** Updates the state with new machine states. Forgets failed replacements and approval requests of recovered machines. */
 function withObservation(state: WatchState, seen: MachineStates): WatchState {
   const off = trackDownMachines(state.off, seen, new Date().toISOString());
   const isOff = (id: string | undefined) => off.some(({ instanceId }) => instanceId === id);
@@ -156,10 +153,10 @@ function withObservation(state: WatchState, seen: MachineStates): WatchState {
   };
 }
 
-/** The operations that the watch starts keep running if it ends. */
+/** Child operations keep running if the ZoneWatch workflow ends. */
 const parentClosePolicy = ParentClosePolicy.ABANDON;
 
-/** @param doubt why the replacement needs a user's approval */
+/** Builds the child workflow options for NodeReplace. `doubt` says why it needs a user's approval, if it does. */
 function replacement({ zone, environment, bucket, approvedBy }: WatchState, off: MachineOff, doubt?: string) {
   const { machine, instanceId, since, state } = off;
   const input: StartInput<'NodeReplace'> = {
@@ -181,10 +178,10 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
   return { workflowId: `replace-${zone}-${machine}`, args: [input], parentClosePolicy, staticSummary };
 }
 
-/** Applies the outcome of a replacement to the watch's state, which may have changed in the meantime. */
+/** Applies the outcome of a machine replacement to ZoneWatch's state, which might have changed during the replacement. */
 export type ReplacementOutcome = (state: WatchState) => WatchState;
 
-/** Runs NodeReplace. A failure is left to the operators, because retrying would only join more machines. */
+/** Runs NodeReplace for a failed machine. A failure is recorded and not retried, since each retry would add a machine. */
 export async function replaceFailedMachine(state: WatchState, off: MachineOff): Promise<ReplacementOutcome> {
   // A failed replacement counts toward the limit too, since it may have left an extra machine.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
@@ -193,7 +190,7 @@ export async function replaceFailedMachine(state: WatchState, off: MachineOff): 
     return (then) => ({ ...then, done });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    // A replacement that a user has already started does not count.
+    // If a user has already started this replacement, it does not count toward the limit on automatic replacements.
     const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';
     return (then) => ({
       ...then,
@@ -203,7 +200,10 @@ export async function replaceFailedMachine(state: WatchState, off: MachineOff): 
   }
 }
 
-/** Starts, once per instance, a replacement that waits for approval without the lock. Its workflow id may be in use. */
+/**
+ * Starts a NodeReplace that waits for a user's approval, at most once per instance. A failure to start it is ignored,
+ * because a replacement with the same workflow id might already be running.
+ */
 async function requestApproval(state: WatchState, off: MachineOff, doubt: string): Promise<WatchState> {
   if (state.asked === off.instanceId) return state;
   await startChild('NodeReplace', replacement(state, off, doubt)).catch(reasonOrThrow);
