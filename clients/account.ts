@@ -16,7 +16,7 @@ export async function getCallerIdentity({ sts }: Pick<AwsClients, 'sts'>): Promi
   return { accountId, arn };
 }
 
-/** Checks that the credentials belong to the same account as the roles and permissions boundary in the context. */
+/** Returns an issue for each role or permissions boundary in the context that belongs to another AWS account. */
 export function accountIssues(
   { aws }: Pick<ZonewrightContext, 'aws'>,
   { accountId }: Pick<Caller, 'accountId'>,
@@ -30,7 +30,11 @@ export function accountIssues(
   });
 }
 
-/** @returns the account id @throws {InvalidInput} if it is not the context's account, or the zone store is unusable */
+/**
+ * Checks that the credentials belong to the context's AWS account, and returns the account id.
+ *
+ * @throws {InvalidInput} if they belong to another account, or the zone store is unusable
+ */
 export async function verifyAccount(
   aws: Pick<AwsClients, 'sts' | 's3'>,
   context: ZonewrightContext,

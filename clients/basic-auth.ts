@@ -5,7 +5,10 @@ export interface AuthorizedRequest {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Moves a URL's user and password into a header, as curl does. `fetch` rejects such a URL and quotes it in the error. */
+/**
+ * Moves a URL's user and password into an Authorization header, as curl does. `fetch` rejects a URL with credentials
+ * and would quote them in its error.
+ */
 export function withBasicAuth(written: string): AuthorizedRequest {
   const url = new URL(written);
   if (url.username === '' && url.password === '') return { url: written, headers: {} };

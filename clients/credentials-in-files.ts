@@ -14,7 +14,7 @@ type Warn = (line: string) => void;
 
 const EXPECTED = 'a URL without a password or token, because Temporal and the zone store would keep it';
 
-/** Advice on what to do instead, by the path of the value in the zone file. */
+/** What to advise instead of a credential in a URL, keyed by a pattern for the value's path in the zone file. */
 const ZONE_ALTERNATIVES: readonly (readonly [path: RegExp, alternative: string])[] = [
   [/^alerts\b/, 'put this receiver into "alertmanager.yml" of your recipe instead'],
   [/^resources\[\d+\]\.chart$/, 'log in with "helm registry login" instead'],
@@ -37,7 +37,10 @@ function refuse(
   throw new InvalidInput(file, issues);
 }
 
-/** Only warns about credentials that an earlier release already stored: rejecting them would just block every change. */
+/**
+ * Returns the credentials that are not stored yet. A credential that an earlier release already stored only causes a
+ * warning, because rejecting it would block every change.
+ */
 function notStoredYet(
   found: readonly FoundCredential[],
   stored: unknown,
@@ -57,7 +60,7 @@ const zoneAlternative = (path: string): string | undefined =>
 
 export const isChartUrl = (chart: string | undefined): chart is string => /^https?:\/\//.test(chart ?? '');
 
-/** Only the client downloads charts, so the zone's specification does not need their credentials. */
+/** Removes credentials from the Helm chart URLs in a zone spec. Only the client needs them, to download the charts. */
 export function withoutChartCredentials(spec: ZoneSpec): ZoneSpec {
   if (spec.resources === undefined) return spec;
   const resources = spec.resources.map((source) =>

@@ -6,7 +6,7 @@ import type { ZonewrightContext } from '../connections/contexts.ts';
 import { normalizeDnsName } from '../domain/network/dns.ts';
 import type { InputIssue } from '../domain/errors.ts';
 
-/** Returns no issues if resolvers return the hosted zone's name servers. */
+/** Returns an issue if the domain has no hosted zone, or if its public NS records name other servers. */
 export async function delegationIssues(
   aws: Pick<AwsClients, 'route53'>,
   { environment: { domain }, dns }: Pick<ZonewrightContext, 'environment' | 'dns'>,
@@ -39,7 +39,7 @@ async function nameServersOf(domain: string, servers: readonly string[] | undefi
 /**
  * Finds the id of the account's public hosted zone with exactly this name.
  *
- * @param served require these name servers, because an account may have hosted zones that nothing delegates to
+ * @param served the name servers that the hosted zone must have; an account can also have undelegated hosted zones
  */
 export async function findHostedZoneId(
   { route53 }: Pick<AwsClients, 'route53'>,

@@ -5,7 +5,7 @@ import { LONGEST_MS, YEAR } from '../domain/durations.ts';
 
 const PART = /(\d+(?:\.\d+)?|\.\d+) *([a-z]+) */giy;
 
-/** Milliseconds of `0`, `30s`, `1.5h`, `90 min` or `1h30m`, capped at 100 years; undefined for anything else. */
+/** Parses a duration such as `0`, `30s`, `90 min` or `1h30m` into ms, capped at 100 years; undefined if invalid. */
 export function durationOrZeroMs(text: string): number | undefined {
   if (text === '0') return 0;
   if (text === '' || text.length > 100) return undefined;
@@ -20,18 +20,18 @@ export function durationOrZeroMs(text: string): number | undefined {
   return total === 0 ? 0 : Math.min(Math.max(1, Math.round(total)), LONGEST_MS);
 }
 
-/** Like `durationOrZeroMs`, but rejects zero. */
+/** Parses a positive duration such as `30s` into milliseconds. Returns undefined if it is zero or invalid. */
 export function durationMs(text: string): number | undefined {
   const value = durationOrZeroMs(text);
   return value === 0 ? undefined : value;
 }
 
-/** Returns a warning for `1M`. Kubernetes and Prometheus reject it and other tools read a month; here it is a minute. */
+/** Returns a warning for a duration such as `1M`, which means minutes here but months in some other tools. */
 export function ambiguousDuration(text: string): string | undefined {
   const [, amount] = /^([\d.]+) *M *$/.exec(text) ?? [];
   if (amount === undefined) return undefined;
   return `"${text}" is read as minutes, not months: write "${amount}m", or days such as "30d"`;
 }
 
-/** `NaN` for an unknown unit. A year has 365 days, as in Prometheus. */
+/** Returns the length of a unit in milliseconds, or `NaN` if it is unknown. A year has 365 days, as in Prometheus. */
 const unitMs = (unit: string): number => Math.min(ms(`1${unit}` as ms.StringValue), YEAR);

@@ -1,4 +1,4 @@
-/** About 24.8 days. Node fires a timer with a longer delay immediately. */
+/** The longest delay that `setTimeout` supports, about 24.8 days. With a longer delay, it fires immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /**

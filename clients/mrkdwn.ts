@@ -9,7 +9,7 @@ export const escapeMrkdwn = (text: string): string =>
     .replaceAll('>', '&gt;')
     .replaceAll('```', "'''");
 
-/** Escapes a single-line value, such as a reason or a name. It cannot add line breaks either. */
+/** Escapes a single-line value for Slack, such as a reason or a name. Line breaks are escaped too. */
 export const escapeMrkdwnLine = (text: string): string => escapeMrkdwn(printable(text));
 
 export const slackLink = (url: string, label: string): string =>
@@ -18,7 +18,7 @@ export const slackLink = (url: string, label: string): string =>
 /** A Block Kit text object. Without `verbatim`, Slack turns "@channel", "#name" and URLs into mentions and links. */
 export const mrkdwn = (text: string): object => ({ type: 'mrkdwn', text, verbatim: true });
 
-/** The counterpart of `verbatim` for the `text` of a message. */
+/** Options that stop Slack from turning parts of a message's `text` into mentions and links. */
 export const NO_AUTO_LINKS = { parse: 'none', link_names: false } as const;
 
 export const inlineCode = (text: string): string => `\`${escapeMrkdwnLine(text).replaceAll('`', "'")}\``;

@@ -19,11 +19,11 @@ interface Offer {
   readonly hasDisks: boolean;
 }
 
-/** A requested machine. `path` locates its instance type in the user's input. */
+/** A machine that a plan wants to launch. `path` is where the user's file specifies its instance type. */
 export interface RequestedMachine {
   readonly path: string;
   readonly instanceType: string;
-  /** Default: any availability zone that offers the type. */
+  /** The required availability zone. Default: any that offers the instance type. */
   readonly availabilityZone?: string;
   readonly ephemeral?: true;
 }

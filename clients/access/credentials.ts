@@ -14,14 +14,14 @@ import { QUEUES } from '../../domain/queues.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
 export interface ZoneCredentials extends AccessPass {
-  /** PEM. */
+  /** The user's private key in PEM format. */
   readonly privateKey: string;
 }
 
 /**
- * Requests credentials that are valid for one hour, for the AWS identity of the context's credentials.
+ * Requests credentials for a zone that are valid for one hour. The user is identified by the context's AWS identity.
  *
- * @throws {ClientError} with the signer's message if access is denied
+ * @throws {ClientError} if the PKI worker, which signs the certificates, denies access
  */
 export async function requestZoneCredentials(zone: string): Promise<ZoneCredentials> {
   const { privateKey, publicKey } = await promisify(generateKeyPair)('rsa', {
@@ -46,7 +46,10 @@ function accessDeniedError(error: WorkflowFailedError): ClientError {
   return new ClientError(EXIT.refused, last.message);
 }
 
-/** Signs an STS GetCallerIdentity request without sending it. The signer replays its headers to identify the user. */
+/**
+ * Signs an STS GetCallerIdentity request without sending it, and returns its headers. The PKI worker sends the request
+ * to STS to verify the user's identity.
+ */
 export async function signIdentityProof(
   sts: STSClient,
   request: Omit<AccessRequest, 'proof'>,

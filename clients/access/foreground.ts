@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
 import type { Output } from '../terminal/output.ts';
 
-/** With `--json`, captures the program's output in the JSON document. @returns the program's exit code */
+/** Runs a program and returns its exit code. With `--json`, the program's output is captured in the JSON document. */
 export async function runInForeground(
   output: Output,
   program: string,

@@ -12,7 +12,7 @@ import { linesOf } from './lines.ts';
 import type { ZoneCredentials } from './credentials.ts';
 
 export interface InstanceLogOptions extends LogFilter {
-  /** Read only the instance with this number. */
+  /** Read only the logs of the service instance with this number, e.g. 7 for `web@7`. */
   readonly instance?: number;
   /** Read the logs from before each container's last restart. */
   readonly previous?: true;
@@ -25,7 +25,7 @@ export interface ApiServer {
   readonly entry: ZoneCredentials;
 }
 
-/** How often to poll for new instances while following. */
+/** How often to poll for new service instances while following the logs. */
 const POLL_MS = 1_000;
 const PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
 
@@ -116,7 +116,7 @@ async function listContainerRuns(
 }
 
 interface LogPosition {
-  /** True for containers that existed at the start. Only their logs are limited to the last lines. */
+  /** True if the container existed when the command started. Only then is its log limited to the last lines. */
   readonly isFirst: boolean;
   /** Timestamp to resume from after a reconnect. */
   readonly since: string | undefined;

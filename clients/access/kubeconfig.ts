@@ -14,7 +14,7 @@ const named = z.array(z.looseObject({ name: z.string() })).nullish();
 const schema = z.looseObject({ clusters: named, users: named, contexts: named });
 type Kubeconfig = z.output<typeof schema>;
 
-/** The local port of `zone tunnel` for a zone's API server. It is unique per environment and zone. */
+/** Returns the local port on which `zone tunnel` exposes a zone's API server. It is unique per environment and zone. */
 export const apiPort = ({ spec }: Pick<ZoneManifest, 'spec'>): number =>
   16_000 + spec.environment.index * 16 + spec.zone;
 
@@ -26,7 +26,7 @@ export const defaultKubeconfigPath = (): string =>
 export const zoneKubeconfigPath = (domain: string): string =>
   join(configHome(), 'kubeconfigs', `${domain}.yaml`);
 
-/** Adds the zone, with its CA and the user's key and certificate embedded, and makes it the current context. */
+/** Adds a zone to a kubeconfig as the current context, embedding the CA and the user's key and certificate. */
 export function addZoneToKubeconfig(
   config: Kubeconfig,
   domain: string,
@@ -52,13 +52,13 @@ export function addZoneToKubeconfig(
   };
 }
 
-/** @throws {InvalidInput} if the file is not a kubeconfig */
+/** Reads a kubeconfig. A missing file counts as empty. @throws {InvalidInput} if the file is not a kubeconfig */
 export function readKubeconfig(path: string): Kubeconfig {
   if (!existsSync(path)) return {};
   return parse(schema, parseYaml(readFileSync(path), path) ?? {}, path);
 }
 
-/** Replaces the file atomically with mode 0600, regardless of its previous mode. */
+/** Writes a kubeconfig atomically with mode 0600, regardless of the file's previous mode. */
 export function writeKubeconfig(path: string, config: object): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const draft = `${path}.${process.pid}`;

@@ -12,7 +12,7 @@ export interface MachineLogOptions extends LogFilter {
   readonly unit?: string;
 }
 
-/** https://www.freedesktop.org/software/systemd/man/latest/journalctl.html */
+/** Builds the journalctl command: https://www.freedesktop.org/software/systemd/man/latest/journalctl.html */
 const commandOf = (options: MachineLogOptions): string[] => [
   'journalctl',
   '--no-pager',
@@ -26,7 +26,11 @@ const commandOf = (options: MachineLogOptions): string[] => [
   ...(options.follow ? ['--follow'] : []),
 ];
 
-/** @throws {ClientError} if the journal cannot be read; ssh or journalctl has printed the reason to stderr */
+/**
+ * Streams a machine's journal to `onLine`.
+ *
+ * @throws {ClientError} if the journal cannot be read; ssh or journalctl has printed the reason to stderr
+ */
 export async function streamMachineLogs(
   { machine, sshArgs }: SshAccess,
   options: MachineLogOptions,
@@ -46,10 +50,10 @@ export async function streamMachineLogs(
 }
 
 interface JournalEntry {
-  /** Microseconds. */
+  /** When the entry was logged, in microseconds since the Unix epoch. */
   readonly __REALTIME_TIMESTAMP: string;
   readonly SYSLOG_IDENTIFIER?: string;
-  /** Bytes if the message is not text; null if it is too long. */
+  /** The log message: an array of bytes if it is not text, or null if it is too long. */
   readonly MESSAGE: string | readonly number[] | null;
 }
 

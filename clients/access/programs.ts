@@ -26,7 +26,7 @@ export function requireSsh(): void {
   });
 }
 
-/** Resolves a program name. If `kubectl` is not on PATH, the toolchain provides the version that matches the zone. */
+/** Returns the executable to run for a program. If `kubectl` is not on PATH, installs the zone's version of it. */
 export async function programFor(
   name: string,
   kubernetesVersion: string,

@@ -24,7 +24,7 @@ export async function findRemovedInstance(
   )
     return undefined;
   const [id = await lastRemoved(context, zone, name)] = /^i-[0-9a-f]+/.exec(name) ?? [];
-  // Throws the usual error, which lists the existing machines.
+  // `findMachine` throws here, with an error that lists the zone's existing machines.
   if (id === undefined) return findMachine(manifest, name).instanceId;
   if (spec.monitoring === true) return id;
   throw new ClientError(EXIT.refused, `Cannot read the journal of "${name}": the machine was removed`, {

@@ -19,7 +19,7 @@ export interface SshAccess {
   readonly machine: MachineState;
   /** Temporary folder with the key and SSH config. It is deleted afterwards. */
   readonly folder: string;
-  /** Leading arguments for `ssh`. With them, machine names work as host names. */
+  /** The arguments to pass to `ssh` first. They select a config in which machine names work as host names. */
   readonly sshArgs: readonly string[];
 }
 
@@ -89,7 +89,7 @@ function assertSshOpen({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>):
   );
 }
 
-/** https://man.openbsd.org/ssh_config */
+/** Renders the SSH client config for a zone's machines: https://man.openbsd.org/ssh_config */
 const configOf = (folder: string, machines: readonly MachineState[], border: string): string =>
   [
     ...machines.flatMap(({ machine, role, node = '', publicIp, privateIp }) => [

@@ -15,6 +15,8 @@ export type LogSource =
   | 'all';
 
 /**
+ * Queries VictoriaLogs and passes each matching line to `onLine`.
+ *
  * @param address address of VictoriaLogs, e.g. `127.0.0.1:16003`
  * @param machines machine names by instance id; if given, each line names its machine
  * @throws {ClientError} if VictoriaLogs rejects the query
@@ -45,7 +47,7 @@ async function httpGet(url: string, signal: AbortSignal): Promise<IncomingMessag
   return promise;
 }
 
-/** https://docs.victoriametrics.com/victorialogs/querying/#http-api */
+/** Builds the request path for VictoriaLogs: https://docs.victoriametrics.com/victorialogs/querying/#http-api */
 function pathOf(source: LogSource, filter: LogFilter): string {
   const query = queryOf(source, filter);
   const since = filter.since === undefined ? undefined : `${Math.ceil(filter.since / 1_000)}s`;
@@ -59,7 +61,7 @@ function pathOf(source: LogSource, filter: LogFilter): string {
 /** Strips the CRI prefix (time, stream and partial-line flag) from container lines such as `…Z stdout F hello`. */
 const STRIP_CRI_PREFIX = 'extract if (file:*) "<at> <_> <_> <_msg>"';
 
-/** https://docs.victoriametrics.com/victorialogs/logsql/ */
+/** Builds the LogsQL query: https://docs.victoriametrics.com/victorialogs/logsql/ */
 function queryOf(source: LogSource, { grep }: LogFilter): string {
   const fields = 'fields _time, _stream_id, at, file, _HOSTNAME, SYSLOG_IDENTIFIER, _msg';
   if (grep === undefined) return [streamsOf(source), STRIP_CRI_PREFIX, fields].join(' | ');
@@ -70,7 +72,10 @@ function queryOf(source: LogSource, { grep }: LogFilter): string {
   return [streamsOf(source), ...steps].join(' | ');
 }
 
-/** Prefilters by the literal text that the pattern requires, which is ten times faster than the regular expression. */
+/**
+ * Returns LogsQL filters for the literal text that every match of the pattern contains. They are ten times faster than
+ * the regular expression, so they run first.
+ */
 function withNeededText(grep: string): readonly string[] {
   const ignoresCase = grep.startsWith('(?i)');
   const needed = neededText(ignoresCase ? grep.slice(4) : grep);
@@ -82,7 +87,10 @@ function withNeededText(grep: string): readonly string[] {
   return ignoresCase ? ['format "<lc:_msg>" as lower', found] : [found];
 }
 
-/** The longest substring with simple case folding. Excludes "s", because "(?i)s" also matches "ſ". */
+/**
+ * Returns the longest part of the text, in lower case, that is safe for a case-insensitive prefilter: printable ASCII
+ * without "s", because "(?i)s" also matches "ſ".
+ */
 const inLowerCase = (text: string): string =>
   text
     .toLowerCase()
@@ -100,7 +108,7 @@ function streamsOf(source: LogSource): string {
   return `{_HOSTNAME=~"${machine}[.].+"}${unitFilter}`;
 }
 
-/** Matches units as journalctl does: `kubelet` means `kubelet.service`, and `web@*` all instances of `web`. */
+/** Converts a unit name to a regex. As in journalctl, `kubelet` means `kubelet.service`, and `*` is a wildcard. */
 const unitPattern = (unit: string): string => {
   const name = /\.\w+$/.test(unit) ? unit : `${unit}.service`;
   return `^${name.replaceAll('.', '[.]').replaceAll('*', '.*')}$`;

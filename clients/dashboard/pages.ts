@@ -73,7 +73,7 @@ async function operationPage(operation: string, run: RunCommand): Promise<string
 const page = (title: string, parts: readonly string[], seconds = REFRESH_SECONDS): string =>
   htmlPage(title, ['<p><a href="/">zonewright</a></p>', ...parts].join('\n'), seconds);
 const REFRESH_SECONDS = 15;
-/** Longer, because each refresh queries the zone's Temporal worker. */
+/** Zone pages reload less often than other pages, because each reload queries the zone's Temporal worker. */
 const ZONE_REFRESH_SECONDS = 60;
 
 const heading = (title: string): string => `<h2>${escapeXml(title)}</h2>`;
@@ -101,7 +101,7 @@ const operationsTable = ({ operations }: Pick<Documents['operations/1'], 'operat
     ]),
   );
 
-/** @param rows cells as HTML */
+/** Renders an HTML table. @param rows the cells, which must already be HTML */
 function tableOf(head: readonly string[], rows: readonly (readonly string[])[]): string {
   if (rows.length === 0) return '<p>None</p>';
   const line = (cells: readonly string[], tag: string) =>

@@ -15,7 +15,12 @@ const HEADERS = {
   'x-content-type-options': 'nosniff',
 };
 
-/** @param port 0 for any free port @throws {ClientError} if the port is in use */
+/**
+ * Starts the dashboard's HTTP server on 127.0.0.1.
+ *
+ * @param port 0 for any free port
+ * @throws {ClientError} if the port is in use
+ */
 export async function serveDashboard(
   run: RunCommand,
   port: number,

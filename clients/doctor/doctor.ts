@@ -29,20 +29,20 @@ export interface Diagnosis {
   readonly caller?: Caller;
   readonly checks: readonly { readonly check: string; readonly passed: boolean }[];
   readonly shortfalls: readonly DoctorIssue[];
-  /** What these credentials could not check. A check that was skipped as a whole is not in `checks`. */
+  /** The checks, or parts of checks, that these credentials could not run. A fully skipped check is not in `checks`. */
   readonly skipped: readonly { readonly check: string; readonly reason: string }[];
 }
 
 export interface DoctorOptions {
   /** The Temporal worker roles whose permissions are checked. */
   readonly roles: readonly WorkerRole[];
-  /** A zone file to check against the account's quotas and offerings. */
+  /** Path of a zone file to check against the account's quotas and available instance types. */
   readonly file?: string | undefined;
   /** Set when running with a Temporal worker's credentials: a check that AWS denies is skipped instead of failed. */
   readonly onWorker?: boolean;
 }
 
-/** The result of a check that reports its issues by throwing. */
+/** Returns an empty issue list, for a check that throws if it finds a problem. */
 const noIssues = (): readonly InputIssue[] => [];
 
 type Check = readonly [check: string, run: (skip: ReportSkipped) => Promise<readonly InputIssue[]>];
@@ -106,7 +106,10 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
   ];
 }
 
-/** A worker's machine may only be allowed to assume its role. S3 then responds as if another account owned the bucket. */
+/**
+ * Checks the zone store. On a Temporal worker's machine, retries with the worker's IAM role: the machine's own
+ * credentials might only allow assuming that role, and S3 then responds as if another account owned the bucket.
+ */
 async function checkStore(
   { aws, context, caller, onWorker }: DoctorContext,
   [role]: readonly WorkerRole[],
@@ -116,7 +119,10 @@ async function checkStore(
   return withAws(context, (asRole) => storeIssues(asRole, context, caller.accountId), role);
 }
 
-/** Omitted if Temporal is unreachable, because `doctor` is often run before Temporal is set up. */
+/**
+ * Checks that every worker version still in use has a running Temporal worker. The check is left out if Temporal is
+ * unreachable, because `doctor` is often run before Temporal is set up.
+ */
 async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[]> {
   const client = await connectTemporal(context).catch(() => undefined);
   if (client === undefined) return [];
@@ -141,7 +147,7 @@ interface Outcome {
   readonly skipped: readonly string[];
 }
 
-/** A check that cannot run counts as failed, unless AWS denied it and `maySkip` is set. */
+/** Runs one check. If it throws, it counts as failed, or as skipped if AWS denied access and `maySkip` is set. */
 async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip = false): Promise<Outcome> {
   const skipped: string[] = [];
   const outcome = (issues: readonly InputIssue[]): Outcome => ({ check, ran: true, issues, skipped });

@@ -74,7 +74,10 @@ async function mayAssume(context: ZonewrightContext, host: WorkerRole): Promise<
   }
 }
 
-/** A user who shares the workers' context need not be able to assume their roles, as long as some principal can. */
+/**
+ * Handles a worker's IAM role that the caller cannot assume. This is reported as an issue, unless the role trusts
+ * another principal: users can share the workers' context without being allowed to assume the workers' roles.
+ */
 async function refusedRole(
   { aws, caller, onWorker }: DoctorContext,
   host: WorkerRole,
@@ -92,7 +95,7 @@ async function refusedRole(
   return [{ path: `aws.roles.${host}`, value: arn, expected }];
 }
 
-/** Undefined if the role does not exist or the caller may not read it. */
+/** Reads an IAM role. Returns undefined if it does not exist or the caller is not allowed to read it. */
 async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role | undefined> {
   const { GetRoleCommand, NoSuchEntityException } = loadIam();
   try {
@@ -103,7 +106,10 @@ async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role
   }
 }
 
-/** ARNs that a worker may run as: the role that the context names; else the caller, and the stack's role if there is one. */
+/**
+ * Returns the ARNs that a Temporal worker might run as: the role that the context names, or otherwise the caller and
+ * the role from the `aws setup` stack, if that exists.
+ */
 export async function principalsOf(
   { aws, context, caller }: DoctorContext,
   host: WorkerRole,
@@ -138,7 +144,7 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
   return Role?.Arn ?? arn;
 }
 
-/** Sends one request per resource of each statement, sequentially, because IAM has low rate limits. */
+/** Returns the actions that IAM's simulator denies. Requests are sequential, because IAM has low rate limits. */
 async function simulateAll(
   aws: AwsClients,
   place: PolicyTarget,
@@ -190,7 +196,7 @@ async function simulate(
   const { EvaluationResults = [] } = await iam.send(command);
   return EvaluationResults.filter(
     ({ EvalDecision, OrganizationsDecisionDetail: organization }) =>
-      // The simulator ignores the conditions of service control policies, so their denials are unreliable.
+      // Ignore denials by service control policies: the simulator does not evaluate their conditions.
       EvalDecision !== 'allowed' && organization?.AllowedByOrganizations !== false,
   ).map(({ EvalActionName = '' }) => EvalActionName);
 }
@@ -274,7 +280,7 @@ const onlyDry =
 const NAME = 'doctor';
 const BALANCER = `${BALANCER_PREFIX}${NAME}/0`;
 
-/** The resource part of an example ARN for each action. The first match wins. */
+/** Maps patterns of IAM actions to the resource part of an example ARN. The first match wins. */
 const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
   [/^ec2:.*NatGateway/, 'natgateway/nat-0'],
   [/^ec2:.*InternetGateway/, 'internet-gateway/igw-0'],
@@ -304,7 +310,11 @@ const TYPES: readonly (readonly [actions: RegExp, type: string])[] = [
   [/^route53:/, ':hostedzone/'],
 ];
 
-/** @param patterns the `Resource` of the statement that allows the action */
+/**
+ * Returns example resource ARNs with which to simulate an IAM action.
+ *
+ * @param patterns the `Resource` of the statement that allows the action
+ */
 export function simulatedResources(
   action: string,
   patterns: readonly string[],

@@ -8,7 +8,7 @@ import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 
 export interface KeyUse {
   readonly accountId: string;
-  /** ARNs of the users or roles that may launch the machines. */
+  /** Returns the ARNs of the IAM users or roles that might launch the zone's machines. */
   readonly principals: () => Promise<readonly string[]>;
   readonly spec: ZoneSpec | undefined;
 }
@@ -31,7 +31,7 @@ export async function volumeKeyIssues(
   ];
   const issues: InputIssue[] = [];
   for (const [path, value] of keys) {
-    // AWS creates its own key on first use, for every principal of the account.
+    // The AWS managed key needs no check: AWS creates it on first use, and the whole account can use it.
     if (value === undefined || value.endsWith('alias/aws/ebs')) continue;
     try {
       const expected = await whyUnusable(aws, value, use, skip);
@@ -61,7 +61,7 @@ function keysOf({
   ];
 }
 
-/** @returns the requirement that the key fails, or undefined if it is usable */
+/** Returns the requirement that a KMS key does not meet, or undefined if EC2 can use the key for volumes. */
 async function whyUnusable(
   { kms }: AwsClients,
   KeyId: string,

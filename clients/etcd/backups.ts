@@ -11,7 +11,7 @@ import { listObjects, readTextWithEtag, writeTextIfUnchanged } from '../../conne
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
   readBackups(storeOf(aws, bucket), zone, Date.now());
 
-/** Like `listBackups`, using the context's zone store. */
+/** Lists a zone's backups in the context's zone store, newest first. */
 export const listZoneBackups = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
 
@@ -33,7 +33,7 @@ const storeOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
   write: (key, text, etag) => writeTextIfUnchanged(aws, { bucket, key }, text, etag),
 });
 
-/** Alias for the newest suitable backup. */
+/** The name that users can type instead of a backup's name, to select the newest suitable backup. */
 export const LATEST = 'latest';
 
 /**

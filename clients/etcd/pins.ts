@@ -11,7 +11,7 @@ export interface PinnedBackup {
   readonly backup: string;
 }
 
-/** @throws {ClientError} if the backup does not exist or is not proven */
+/** Exempts a backup from retention. @throws {ClientError} if it does not exist or has not passed a test restore */
 export async function pinBackup(name: string, wanted: string, pin: Pin): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);
@@ -27,7 +27,7 @@ export async function pinBackup(name: string, wanted: string, pin: Pin): Promise
   return { zone, backup };
 }
 
-/** Does nothing if the backup is not pinned. */
+/** Makes a backup subject to the retention rules again. Does nothing if the backup is not pinned. */
 export async function unpinBackup(name: string, wanted: string): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);

@@ -6,7 +6,7 @@ import { collectPages } from '../../domain/pagination.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 
 export interface BakeLogLines {
-  /** The folder of the machine that wrote the lines: the builder or the tester. */
+  /** Which machine wrote the lines, the builder or the tester, as the name of its folder in the zone store. */
   readonly source: string;
   readonly lines: readonly string[];
 }

@@ -13,7 +13,7 @@ export interface BakedImage {
   readonly id: string;
   readonly name: string;
   readonly recipe: string;
-  /** Id of the bake. Bakes with the same content have the same id. */
+  /** Id of the bake (image build) that produced the image. Bakes with the same content have the same id. */
   readonly bake: string;
   readonly recipeDigest: string;
   readonly sourceImage: string;
@@ -93,7 +93,7 @@ export async function findImageUsers(
   return [...zones.map(({ domain }) => `zone ${domain}`), ...machines.map((id) => `machine ${id}`)];
 }
 
-/** Removes an image and its snapshots. Ignores those that are already deleted or used by another image. */
+/** Deregisters an AMI and deletes its snapshots. Ignores anything that is already gone or used by another image. */
 export async function removeImage({ ec2 }: Pick<AwsClients, 'ec2'>, image: BakedImage): Promise<void> {
   await unlessGone(ec2.send(new DeregisterImageCommand({ ImageId: image.id })));
   for (const SnapshotId of image.snapshots)
@@ -109,7 +109,7 @@ async function unlessGone(removal: Promise<unknown>): Promise<void> {
   }
 }
 
-/** What `image gc` removes: unverified images, and of each recipe all but the newest `keep` verified ones. */
+/** Selects the images that `image gc` removes: unverified ones, and all but the newest `keep` of each recipe. */
 export function imagesToCollect(images: readonly BakedImage[], keep: number): BakedImage[] {
   const kept = new Map<string, number>();
   const newestFirst = images.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));

@@ -20,7 +20,7 @@ export interface BakeRequest {
   readonly sourceImage: SourceImage;
   /** The verified image of this bake, if it already exists. No builder is launched then. */
   readonly baked: BakedImage | undefined;
-  /** The input of `BakeAmi`, except for actor and reason. */
+  /** The input of the `BakeAmi` workflow, except for actor and reason. */
   readonly input: {
     readonly environment: string;
     readonly content: BakeContent;
@@ -31,9 +31,9 @@ export interface BakeRequest {
 
 /** Overrides for the builder instance. */
 export interface BuilderOptions {
-  /** Default: any availability zone that offers the instance type. */
+  /** Where to launch the builder. Default: any availability zone that offers the instance type. */
   readonly availabilityZone?: string;
-  /** Default: the recipe's instance type. */
+  /** The builder's EC2 instance type. Default: the recipe's instance type. */
   readonly instanceType?: string;
 }
 
@@ -131,7 +131,10 @@ export async function sendRecipe(
   await withAws(context, ({ s3 }) => uploadRecipe(s3, context.store.bucket, packed));
 }
 
-/** Non-EC2 hosts install the zone image's recipe. Uploads it if no bake will: the image may be from another store. */
+/**
+ * Uploads the image's recipe if the zone has non-EC2 hosts, which install from it, and no bake will upload it. An
+ * existing image might have been baked with another zone store.
+ */
 export async function sendRecipeForHosts(
   context: ZonewrightContext,
   { hosts }: Pick<ZoneSpec, 'hosts'>,

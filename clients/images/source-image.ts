@@ -18,7 +18,7 @@ export interface SourceImage {
   readonly owner: string;
   readonly architecture: string;
   readonly rootDevice?: string | undefined;
-  /** Names of the agents in the image, if zonewright baked it. */
+  /** Names of the zonewright agents (daemons) installed in the image, if zonewright baked it. */
   readonly agents?: readonly string[];
   readonly tags: Tags;
   /** Kubernetes minor version, if the image is tagged with one. */

@@ -1,4 +1,4 @@
-/** Metrics on each zone's recovery point and restore time, from its backups and their proofs. */
+/** Metrics on each zone's recovery point and restore time, from its backups and their test restores. */
 import { Gauge, Registry } from 'prom-client';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -7,7 +7,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listBackups } from '../etcd/backups.ts';
 import { listManifests } from '../zones/manifests.ts';
 
-/** Backups are typically hourly, and each refresh reads the records of all retained backups. */
+/** How long to cache the metrics. Backups are typically hourly, and a refresh reads every retained backup's record. */
 const REFRESH_MS = 5 * 60_000;
 
 export class BackupMetrics {

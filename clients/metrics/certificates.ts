@@ -7,7 +7,7 @@ import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
 import { listManifests } from '../zones/manifests.ts';
 
-/** Each refresh reads one object per machine. */
+/** How long to cache the metrics. Each refresh reads one S3 object per machine. */
 const REFRESH_MS = 15 * MINUTE;
 
 export class CertificateMetrics {

@@ -61,7 +61,7 @@ export class MetricsExporter {
     return ['application/json', JSON.stringify(await readScrapeTargets(this.#session, zone))];
   }
 
-  /** Omits the metrics of a failed collector instead of serving stale values. */
+  /** Updates a collector and returns its metrics. If the update fails, returns nothing rather than stale values. */
   async #collect(collector: string, { registry }: Collector, update: () => Promise<void>): Promise<string> {
     try {
       await update();
@@ -119,7 +119,7 @@ export class QueueMetrics {
     this.#client = client;
   }
 
-  /** @param zones the active zones */
+  /** Checks the shared task queues and those of the given active zones for pollers. */
   async update(zones: readonly string[]): Promise<void> {
     const queues = await checkTaskQueues(this.#client, zones);
     this.#polled.reset();

@@ -5,9 +5,9 @@ import { operations } from '../../domain/operations.ts';
 import { OUTCOMES } from '../../domain/operations/states.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 
-/** How late Temporal may list an ended operation. */
+/** The longest expected delay before an ended operation appears in Temporal's workflow list. */
 const LATE_MS = 5 * 60_000;
-/** More operations than any environment has at once. */
+/** Limit for listing operations. It is higher than any environment is expected to reach. */
 const MAX_OPERATIONS = 10_000;
 
 export class OperationMetrics {
@@ -40,7 +40,7 @@ export class OperationMetrics {
   readonly #client: Client;
   readonly #began = Date.now();
   #polledAt = this.#began;
-  /** End times of the operations that were already counted and may be listed again. */
+  /** End times of the operations that were already counted, so that a later poll does not count them twice. */
   readonly #counted = new Map<string, number>();
 
   constructor(client: Client) {

@@ -8,7 +8,7 @@ export const NOTIFICATION_EVENTS = ['blocked', 'question', 'failed', 'done', 'no
 export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];
 
 export interface Notification {
-  /** Stays the same when the notification is redelivered. */
+  /** Identifies the notification. The id stays the same when the notification is redelivered. */
   readonly id: string;
   /**
    * `blocked`: an operation has waited too long; `question`: it needs a decision; `failed`, `done`: it has ended;

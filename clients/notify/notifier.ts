@@ -29,9 +29,9 @@ import { sendNotification } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
 
 const POLL_MS = 5_000;
-/** More operations than any environment has at once. */
+/** Limit for listing operations. It is higher than any environment is expected to reach. */
 const MAX_OPERATIONS = 10_000;
-/** Keeps the text short enough to read on a phone. */
+/** Maximum length of a notification's text, so that it is readable on a phone. */
 const MAX_TEXT_LENGTH = 500;
 
 export interface NotifierOptions {
@@ -123,7 +123,7 @@ export class Notifier {
     };
   }
 
-  /** @returns true if no retry is needed: the delivery succeeded or was the last attempt */
+  /** Sends one notification. Returns true if no retry is needed: it succeeded, or this was the last attempt. */
   async #deliver({ receiver, notification, attempts }: PendingDelivery): Promise<boolean> {
     const { log } = this.#options;
     try {
@@ -178,7 +178,7 @@ export interface DetectedEvent extends Pick<
   readonly event: NotificationEvent;
 }
 
-/** Excludes aborted and cancelled operations, because a user ended those deliberately. */
+/** The states that are reported as failures. Aborted and cancelled operations are not: a user ended them. */
 const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
 
 /**

@@ -11,15 +11,18 @@ import { ownProperty } from '../../domain/input/parse.ts';
 
 export const OUTBOX_KEY = 'notifications/outbox.json';
 
-/** How late Temporal may list an ended operation. An event that recurs within this time is also not reported again. */
+/**
+ * The longest expected delay before an ended operation appears in Temporal's workflow list. An event that recurs within
+ * this time is not reported again.
+ */
 export const EVENT_GRACE_MS = 5 * MINUTE;
 const MAX_BACKOFF_MS = 10 * MINUTE;
-/** About a day of retries. */
+/** How often to try delivering a notification. With backoff, the attempts span about a day. */
 export const MAX_DELIVERY_ATTEMPTS = 150;
 
 const outboxEntrySchema = z.object({
   notification: z.custom<Notification>((one) => typeof one === 'object' && one !== null),
-  /** Pending deliveries by receiver name, with the time of the next attempt. */
+  /** Pending deliveries, keyed by receiver name, each with the time of its next attempt. */
   to: z.record(z.string(), z.object({ attempts: z.number(), next: z.number() })),
 });
 export const outboxSchema = z.object({
@@ -90,7 +93,7 @@ export function claimDueDeliveries(
   );
 }
 
-/** Applies a receiver's filters. Successful scheduled operations are never reported, because they are routine. */
+/** Whether a receiver's filters match a notification. Successful scheduled operations are routine and never match. */
 function subscribesTo(
   { events, zones, types }: NotificationReceiver,
   { event, zone = '', operation }: Notification,

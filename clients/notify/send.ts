@@ -8,12 +8,12 @@ import { printableMessage } from '../../domain/text/printable.ts';
 import type { Notification } from './notification.ts';
 import type { NotificationReceiver } from './settings.ts';
 
-/** A delivery that takes longer counts as failed. */
+/** Timeout for delivering one notification. A delivery that takes longer counts as failed. */
 export const DELIVERY_TIMEOUT_MS = 10_000;
 
 const run = promisify(execFile);
 
-/** Resolves once the receiver has acknowledged the notification, and rejects otherwise. */
+/** Sends a notification to one receiver. Rejects unless the receiver acknowledges it. */
 export async function sendNotification(
   receiver: NotificationReceiver,
   notification: Notification,
@@ -71,6 +71,6 @@ function signedHeaders(key: Buffer, id: string, body: string): Record<string, st
   };
 }
 
-/** @param seconds Unix timestamp */
+/** Computes the Standard Webhooks signature of a request. @param seconds the request's Unix timestamp */
 export const webhookSignature = (key: Buffer, id: string, seconds: number, body: string): string =>
   `v1,${createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64')}`;

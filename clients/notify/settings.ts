@@ -87,6 +87,8 @@ export type NotificationReceiver = z.output<typeof receiver> & {
 };
 
 /**
+ * Reads the notification receivers from a config file, and their secrets from the environment.
+ *
  * @throws {InvalidInput} if the file or a secret is invalid; the error names a secret's variable, never its value
  * @throws {ClientError} if a `_FILE` variable names a file that does not exist
  */

@@ -6,7 +6,7 @@ import type { NodeState } from '../../domain/cluster.ts';
 /** A service in a zone's overview. */
 export interface ZoneService {
   readonly service: string;
-  /** Instance range, e.g. `web@3…7`. Two ranges during a roll. */
+  /** The numbers of the service's instances, e.g. `web@3…7`. During a roll there are two ranges, old and new. */
   readonly instances: string;
   readonly version: string;
   /** Desired number of instances. */
