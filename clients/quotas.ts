@@ -18,13 +18,13 @@ export interface QuotaNeeds {
   readonly workers?: { readonly there: number; readonly more: number };
 }
 
-/** The minimum that any zone needs. A plan gives exact numbers. */
+/** The quota that even the smallest zone needs, for checks that have no plan with exact numbers. */
 export const MINIMUM_QUOTA_NEEDS: QuotaNeeds = { vpcs: 1, addresses: 1, instanceTypes: [] };
 
 const workersIn = (parts: readonly Pick<PlannedStep, 'kind'>[]): number =>
   parts.filter(({ kind }) => kind === 'node-admission').length;
 
-/** @param made the resources that the zone already has */
+/** Computes how much of each quota the planned steps need. @param made the resources that the zone already has */
 export const quotaNeedsOf = (
   steps: readonly PlannedStep[],
   made: readonly Pick<PlannedStep, 'kind'>[] = [],
@@ -37,7 +37,7 @@ export const quotaNeedsOf = (
   ),
 });
 
-/** Routes in each table besides those of worker nodes: the default route and the S3 endpoint. */
+/** Number of routes in each route table besides those of worker nodes: the default route and the S3 endpoint. */
 const OTHER_ROUTES = 2;
 
 /** The standard instance families, which share one vCPU quota. Other families have their own quotas. */
@@ -102,7 +102,8 @@ async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<Quo
 }
 
 /**
- * Checks the quotas and returns their usage. Skipped if Service Quotas is denied or down; EC2 still enforces them.
+ * Checks that the needed resources fit the account's quotas, and returns the usage. The check is skipped if Service
+ * Quotas denies access or is down; EC2 still enforces the quotas.
  *
  * @throws {InvalidInput} listing the quotas that would be exceeded
  */

@@ -39,31 +39,34 @@ export interface OpenOperation extends Omit<OperationSummary, 'said'> {
 
 export interface MachinesOverview {
   readonly machines: readonly MachineView[];
-  /** The sources that did not respond, with the reasons. Their data is missing from the result. */
+  /** The data sources (such as EC2) that did not respond, with the reasons. Their data is missing from the result. */
   readonly unseen: readonly UnavailableSource[];
 }
 
 export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
   readonly versions: { readonly kubernetes: string; readonly etcd?: string };
-  /** The release and capabilities of each machine; absent if AWS does not respond. */
+  /** The zonewright release and capabilities of each machine; absent if AWS does not respond. */
   readonly releases?: readonly MachineRelease[];
-  /** When its certificates expire; absent unless the zone is active. */
+  /** When the zone's certificates expire; absent unless the zone is active. */
   readonly certificates?: ZoneCertificates;
   readonly addresses: ZoneEndpoints;
   /** Whether the environment's DNS records point at this zone; absent if the zone store does not respond. */
   readonly promoted?: boolean;
   readonly services: readonly ZoneService[];
-  /** The newest complete backup and the newest proven backup; each is null if there is none. */
+  /** The newest complete backup, and the newest backup that passed a test restore; each is null if there is none. */
   readonly backups: { readonly last: BackupMark | null; readonly proven: BackupMark | null };
   /** The backup retention rules; absent if the zone store does not respond. */
   readonly retention?: RetentionRecord;
-  /** The watch that replaces failed machines; null if the zone is not watched, absent if Temporal does not respond. */
+  /**
+   * Status of the ZoneWatch workflow, which replaces failed machines. It is null if the zone is not watched, and absent
+   * if Temporal does not respond.
+   */
   readonly watched?: WatchStatus | null;
   /** The zone's open operations, each with its pending question. */
   readonly operations: readonly OpenOperation[];
 }
 
-/** A longer list would not be useful in an overview. */
+/** The maximum number of open operations that a zone's overview lists. */
 const MAX_OPERATIONS = 100;
 
 export async function readZoneOverview(

@@ -1,4 +1,4 @@
-/** SVG cards that are stacked vertically. Each has a title, a status, a subtitle and wrapping chips. */
+/** SVG cards that are stacked vertically. Each has a title, a status, a subtitle and rows of chips (small labels). */
 import { truncateToWidth, TEXT_COLOR, BACKGROUND_COLOR, MUTED_COLOR, svgText, textWidth } from './svg.ts';
 
 export const TONES = { good: '#0f7b3f', doubtful: '#9a5b00', bad: '#b42318', quiet: MUTED_COLOR } as const;
@@ -29,7 +29,7 @@ const HEAD = 40;
 /** Line height of the chips. */
 const LINE = 23;
 const GAP = 8;
-/** Further chips are summarized as "N more". */
+/** The maximum number of chips (small labels) on a card. Any further ones are summarized as "N more". */
 const MAX_CHIPS = 24;
 
 interface PlacedChip extends Chip {

@@ -12,7 +12,7 @@ export interface Size {
   readonly height: number;
 }
 
-/** @param about the accessible label for screen readers */
+/** Wraps shapes in a complete SVG document. @param about the accessible label for screen readers */
 export const svgDocument = ({ width, height }: Size, about: string, shapes: readonly string[]): string =>
   [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" ${FONT} role="img" aria-label="${escapeXml(about)}">`,
@@ -23,7 +23,7 @@ export const svgDocument = ({ width, height }: Size, about: string, shapes: read
   ].join('\n');
 
 const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
-/** XML cannot represent these characters, nor most control characters. */
+/** Matches lone surrogates and the noncharacters U+FFFE and U+FFFF, which XML cannot represent. */
 const NOT_IN_XML = /[\p{Cs}\ufffe\uffff]/gu;
 
 /** Escapes text for an element or a quoted attribute of SVG and HTML. */
@@ -32,7 +32,7 @@ export const escapeXml = (words: string): string =>
     .replace(NOT_IN_XML, '\ufffd')
     .replace(/[&<>"]/g, (one) => ENTITIES[one] ?? one);
 
-/** @param more additional attributes, with a leading space */
+/** Renders an SVG text element. @param more additional attributes, with a leading space */
 export const svgText = (
   x: number,
   y: number,
@@ -45,7 +45,7 @@ export const svgText = (
 export const svgArrow = (path: string, more = ''): string =>
   `<path d="${path}" stroke="${MUTED_COLOR}" stroke-width="1.6"${more} marker-end="url(#tip)"/>`;
 
-/** An upper bound of the text's width. It assumes DejaVu Sans, the widest likely fallback font. */
+/** Estimates an upper bound of a text's width in pixels, assuming DejaVu Sans, the widest likely fallback font. */
 export const textWidth = (words: string, size: number): number =>
   Math.ceil(displayWidth(cellText(words)) * size * 0.64);
 

@@ -37,7 +37,7 @@ interface Line extends Row {
   readonly y: number;
 }
 
-/** @param now milliseconds since the epoch */
+/** Draws an operation's timeline as SVG. @param now the current time in milliseconds since the epoch */
 export function drawTimeline(shown: ShownOperation, now: number): string {
   const { operation } = shown;
   let bottom = TOP;
@@ -102,7 +102,7 @@ const drawDecisionLine = (x: number, bottom: number): string =>
 const SECOND = 1_000;
 const STEPS = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 21_600, 43_200, 86_400];
 
-/** Returns at most eight tick times, at round values. */
+/** Chooses the ticks of the time axis: at most eight, at round times. */
 function ticks(from: number, to: number): number[] {
   const fits = (seconds: number): boolean => (to - from) / (seconds * SECOND) <= 7;
   const days = Math.ceil((to - from) / (7 * 86_400 * SECOND));
@@ -130,7 +130,7 @@ export type RowKind = 'done' | 'running' | 'waits' | 'failed' | 'undone' | 'deci
 export interface Row {
   readonly kind: RowKind;
   readonly words: string;
-  /** Milliseconds since the epoch; absent for a step that has not started. */
+  /** Start of the row's bar, in milliseconds since the epoch; absent for a step that has not started. */
   readonly from?: number;
   readonly to?: number;
   /** The duration or state, shown to the right of the bar. */
@@ -149,7 +149,7 @@ const KINDS: Readonly<Record<StepView['state'], RowKind>> = {
   undone: 'undone',
 };
 
-/** @param now end time for steps that are still running, in milliseconds since the epoch */
+/** Builds an operation's timeline rows. Steps that are still running end at `now` (milliseconds since the epoch). */
 function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: number): Row[] {
   const decided = decisions ?? explanation?.decisions ?? record?.decisions ?? [];
   return [

@@ -34,7 +34,7 @@ interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
 }
 
 interface ZoneDrawing extends Pick<ZoneManifest, 'domain' | 'spec'> {
-  /** Cards by subnet. A NAT gateway is the last card of its subnet. */
+  /** The cards to draw, keyed by subnet name. A NAT gateway is the last card of its subnet. */
   readonly cards: ReadonlyMap<string, readonly Card[]>;
   readonly nats: readonly AzLetter[];
   readonly is: Chip;
@@ -177,7 +177,7 @@ const instanceChips = ({ kubernetes }: MachineView): Chip[] =>
     ready ? { words: instance } : { words: `${instance} is not ready`, tone: 'bad' },
   );
 
-/** `/web/ → web`, `shop.example.com → web`, `TCP 7000 → db` */
+/** Builds one label for each route of a border, e.g. `/web/ → web`, `shop.example.com → web` or `TCP 7000 → db`. */
 const routesIn = ({ services, addresses }: ZoneOverview): Chip[] =>
   services.flatMap(({ service, urls }) =>
     urls.map((url) => {
@@ -200,7 +200,7 @@ export interface TrafficPaths {
 /** Gap between an arrow and its label. */
 const APART = 8;
 
-/** @param world y coordinate of the bottom of the internet banner */
+/** Draws the arrows for inbound and outbound traffic. `world` is the y coordinate of the internet banner's bottom. */
 const drawTraffic = ({ borders, ports, gateways, leaving }: TrafficPaths, world: number): string[] => [
   ...borders.map(({ x, y, width }) => {
     const at = x + width - 60;

@@ -21,17 +21,17 @@ import { contextText, SERVICES_TEXT, zoneText } from './templates.ts';
 export interface Project {
   /** Name of the context that the project belongs to. */
   readonly context: string;
-  /** Absolute path; null for the sandbox, which brings its own context. */
+  /** Absolute path of the context file; null for the sandbox, which has its own context. */
   readonly contextFile: string | null;
-  /** Absolute path. */
+  /** Absolute path of the zone file. */
   readonly zoneFile: string;
-  /** Absolute path. */
+  /** Absolute path of the services file. */
   readonly servicesFile: string;
   /** The files that were written. A context that already describes the environment is reused and not listed. */
   readonly written: readonly string[];
   /** Name of the zone that the zone file describes, e.g. `zone01`. */
   readonly zone: string;
-  /** Domain of that zone. */
+  /** DNS domain of the zone that the zone file describes. */
   readonly domain: string;
 }
 
@@ -56,6 +56,8 @@ export function checkDirectory(directory: string): void {
 }
 
 /**
+ * Writes the zone file, services file and context of a new project on AWS.
+ *
  * @throws {InvalidInput} when an option is wrong
  * @throws {ClientError} when a file exists or cannot be written
  */
@@ -72,7 +74,7 @@ export function createAwsProject(directory: string, options: ProjectOptions): Pr
   return createProject(directory, settings, project, [{ path: contextFile, text }]);
 }
 
-/** A project for a context that needs no file of its own, such as the sandbox's. */
+/** Writes a new project for a context that needs no context file, such as the sandbox's. */
 export function createProjectForContext(directory: string, context: string, settings: ZoneSettings): Project {
   return createProject(directory, settings, { context, contextFile: null }, []);
 }
@@ -100,7 +102,7 @@ function createProject(
   };
 }
 
-/** An existing context is reused if it describes the same environment and conflicts with no option. */
+/** Throws if an existing context file conflicts with an option of `init`, and so cannot be reused. */
 function checkReusable(path: string, settings: ProjectSettings, options: ProjectOptions): void {
   const { aws, environment, store, temporal, zoneProxy } = loadContext(settings.name);
   const existing = {
@@ -124,7 +126,7 @@ function checkReusable(path: string, settings: ProjectSettings, options: Project
   );
 }
 
-/** Also true for a symbolic link that points at nothing. */
+/** Whether a path exists. Unlike `existsSync`, this is also true for a dangling symbolic link. */
 function exists(path: string): boolean {
   try {
     lstatSync(path);

@@ -42,10 +42,10 @@ export interface ContextSettings {
 
 export type ProjectSettings = ZoneSettings & ContextSettings;
 
-/** The options that only the context file holds. */
+/** The `init` options whose values are written only to the context file, not to the zone file. */
 export const CONTEXT_OPTIONS = ['bucket', 'profile', 'temporal', 'namespace', 'zoneProxy'] as const;
 
-/** Regions in which a new account does not have the availability zones a, b and c. */
+/** Default availability zone letters for the regions in which a new account does not have a, b and c. */
 const ZONE_LETTERS: Readonly<Record<string, readonly string[]>> = {
   'ap-northeast-1': ['a', 'c', 'd'],
   'ca-central-1': ['a', 'b', 'd'],
@@ -80,7 +80,7 @@ export const portOf = (address: string): number => Number(address.slice(address.
 export const flagOf = (option: string): string =>
   `--${option.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
-/** Validates the given options. Each issue is named by its flag. */
+/** Validates the options of `zonewright init`. Each returned issue names its command-line flag. */
 export function optionIssues(options: Partial<ProjectOptions>): InputIssue[] {
   return Object.entries(RULES).flatMap(([option, rule]) => {
     const value = options[option as keyof ProjectOptions];
@@ -102,7 +102,7 @@ export function checkOptions(options: Partial<ProjectOptions>): void {
   if (issues.length > 0) throw new InvalidInput('the options of "init"', issues);
 }
 
-/** @throws {InvalidInput} naming every flag that is wrong */
+/** Validates the options of `init` and fills in defaults. @throws {InvalidInput} naming every invalid flag */
 export function projectSettings(options: ProjectOptions): ProjectSettings {
   checkOptions(options);
   const { region, domain } = options;
@@ -121,7 +121,7 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
   };
 }
 
-/** `prod` for `prod.example.com`. */
+/** Derives the environment's default name from its domain, e.g. `prod` for `prod.example.com`. */
 function defaultName(domain: string): string {
   const [label = ''] = domain.split('.');
   return RULES.name.safeParse(label).success ? label : 'main';

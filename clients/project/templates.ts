@@ -2,11 +2,11 @@
 import { stringify } from 'yaml';
 import { portOf, type ProjectSettings, type ZoneSettings } from './settings.ts';
 
-/** Index of the zone in a new project. It differs from the demo's, so that both fit into one sandbox. */
+/** The zone number in a new project's zone file. It differs from the demo's, so that both can run in one sandbox. */
 export const FIRST_ZONE = 1;
 export const FIRST_SERVICE = 'hello';
 
-/** Quoted where YAML would read the text as something else, such as the namespace `1.10`. */
+/** Formats a string as a YAML scalar, quoting it if YAML would otherwise read another type, as for `1.10`. */
 const scalar = (value: string): string => stringify(value, { lineWidth: 0 }).trimEnd();
 const list = (values: readonly string[]): string => `[${values.map(scalar).join(', ')}]`;
 

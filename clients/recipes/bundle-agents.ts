@@ -25,7 +25,7 @@ export const programsOf = (agents: Agents): Readonly<Record<string, string>> =>
     Object.entries(agents).flatMap(([name, { program }]) => (program === undefined ? [] : [[name, program]])),
   );
 
-/** Programs that systemd does not start, and which therefore are not agents. */
+/** Programs that are bundled for machines but are not agents, because systemd does not start them. */
 const ON_DEMAND_PROGRAMS = { 'ecr-credentials': 'agents/ecr-credentials.ts' };
 
 const TARGETS = { x86_64: 'x86_64-unknown-linux-gnu', arm64: 'aarch64-unknown-linux-gnu' } as const;
@@ -34,7 +34,7 @@ export interface BundleOptions {
   /** Cache folder. The bundle is stored in it under the hash of its sources. */
   readonly cache?: string;
   readonly architecture?: keyof typeof TARGETS;
-  /** Default: the programs in the agent table. Paths are absolute or relative to the checkout. */
+  /** Entry modules keyed by program name, absolute or relative to the checkout. Default: the built-in programs. */
   readonly programs?: Readonly<Record<string, string>>;
 }
 

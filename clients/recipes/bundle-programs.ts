@@ -6,7 +6,7 @@ import { CODE_ROOT, modulePath } from '../../bin/installation.ts';
 /** The folder next to the programs that holds etcd's .proto files. */
 export const ETCD_PROTO_FOLDER = 'etcd-protocol';
 
-/** @param programs maps program names to entry modules, which are absolute or relative to the checkout */
+/** Bundles programs with esbuild. @param programs entry modules (absolute or checkout-relative), keyed by name */
 export async function bundlePrograms(
   programs: Readonly<Record<string, string>>,
 ): Promise<readonly { readonly name: string; readonly contents: Uint8Array }[]> {
@@ -28,7 +28,7 @@ export async function bundlePrograms(
     lineLimit: 160,
     // Defines the globals that CommonJS modules expect.
     banner: { js: COMMONJS },
-    // Only used to resolve workflow code, which none of these programs has.
+    // Stub out `require.resolve`: it is only used to locate workflow code, which these programs do not have.
     define: { 'require.resolve': 'zwResolve' },
     // Temporal's native module is copied beside the programs. Newer SDKs require it by a literal path.
     external: ['*.node'],
@@ -47,10 +47,10 @@ const COMMONJS = [
   `const __filename = import.meta.filename, __dirname = import.meta.dirname;`,
 ].join('');
 
-/** Dependencies that only workflow bundling needs. A zone's worker hosts only activities, so omit these 60 MB. */
+/** Packages that only workflow bundling needs (60 MB). They are left out: a zone's Temporal worker runs no workflows. */
 const WORKFLOW_ONLY = /^(webpack|@swc\/core|swc-loader|memfs|unionfs|source-map-loader)$/;
 
-/** etcd3 reads its .proto file on load. Redirects that path to the copy next to the program. */
+/** An esbuild plugin that makes the etcd3 package load its .proto file from the copy next to the bundled program. */
 const etcdProtocol: Plugin = {
   name: 'etcd-protocol',
   setup(bundler) {

@@ -33,10 +33,10 @@ export interface PackedRecipe {
   readonly recipe: Recipe;
   /** Optional features that the recipe offers but this image omits. */
   readonly lacks: readonly ImageFeature[];
-  /** SHA-256 over the listing of paths, modes and contents: the identity of the recipe. */
+  /** The recipe's identity: a SHA-256 over the paths, modes and contents of all its files. */
   readonly digest: string;
   readonly archivePath: string;
-  /** SHA-256 of the archive's bytes, which the machine checks. */
+  /** SHA-256 of the archive file. The builder machine verifies its download against it. */
   readonly archiveSha256: string;
   readonly bytes: number;
 }
@@ -71,7 +71,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   return { recipe, lacks, digest, archivePath, ...packed };
 }
 
-/** Keeps only the files of the selected extras, so that unselected extras do not affect the digest. */
+/** Drops a recipe's files that belong to unselected optional features, so that they do not affect the digest. */
 const withExtras = <T extends Pick<Recipe, 'files'>>(recipe: T, extras: readonly ImageFeature[]): T => ({
   ...recipe,
   files: recipe.files.flatMap(({ for: extra, ...file }) =>
@@ -107,7 +107,7 @@ interface Packed {
   readonly bytes: number;
 }
 
-/** The sidecar is written after the archive, so its presence means that the archive is complete. */
+/** Path of an archive's metadata file. It is written last, so its presence means that the archive is complete. */
 const sidecarOf = (archivePath: string): string => `${archivePath}.json`;
 
 async function readPacked(archivePath: string, hashes: FileHashes): Promise<Packed | undefined> {
@@ -155,7 +155,7 @@ export async function writeArchive(
     hash.update(chunk);
     bytes += chunk.length;
   });
-  // Level 1: executables shrink nearly as much as at 6, in a third of the time.
+  // gzip level 1 shrinks executables nearly as much as level 6, in a third of the time.
   const written = pipeline(tar, createGzip({ level: 1 }), counting, createWriteStream(to));
   const filled = (async () => {
     for (const entry of entries) await writeEntry(tar, entry);
@@ -223,7 +223,7 @@ async function mustHaveZoneUnits(
   { files }: Pick<Recipe, 'files'>,
   sources: readonly ArchiveSource[],
 ): Promise<void> {
-  // The agents' bundled units count only if a script installs them.
+  // Leave out the systemd units in the agents' bundle: they are only installed if an install script copies them.
   const own = sources
     .filter(({ path }) => !path.includes('/agents/units/'))
     .map(({ path }) => basename(path));

@@ -20,7 +20,7 @@ const BUILTIN_FOLDER = join(import.meta.dirname, '../../examples/images/zone');
 export const recipeFolderOf = (name: string): string => (name === BUILTIN_RECIPE ? BUILTIN_FOLDER : name);
 
 export interface LoadedRecipe {
-  /** All layers merged, as the builder reads it. */
+  /** The recipe merged with the built-in recipe that it extends, if any. The builder machine reads this form. */
   readonly recipe: Recipe;
   /** The recipe's layers, each with its folder. The built-in recipe is first. */
   readonly layers: readonly RecipeLayer[];
@@ -30,11 +30,15 @@ export interface LoadedRecipe {
 
 export interface ReadOptions {
   readonly toolNames: ToolResolver['names'];
-  /** Overrides the recipe's own `kubernetes`. */
+  /** Kubernetes version that overrides the one in the recipe. */
   readonly kubernetes?: string | undefined;
 }
 
-/** @throws {InvalidInput} listing every problem in the recipe file and the files that it references */
+/**
+ * Reads and validates an image recipe.
+ *
+ * @throws {InvalidInput} listing every problem in the recipe file and the files that it references
+ */
 export async function readRecipe(name: string, options: ReadOptions): Promise<LoadedRecipe> {
   const folder = recipeFolderOf(name);
   const { recipe, layers, kubernetes: own } = await readLayers(folder, options.toolNames);
@@ -48,7 +52,7 @@ export async function readRecipe(name: string, options: ReadOptions): Promise<Lo
   return { recipe: resolved, layers, kubernetes };
 }
 
-/** Checks the boot test's expected Kubernetes version early. Otherwise a mismatch would fail only after the bake. */
+/** Throws if the boot test expects another Kubernetes minor version, which would otherwise fail only after the bake. */
 function mustExpectVersion(recipe: Recipe, version: string, folder: string): void {
   const expected = testedKubernetesVersion(recipe);
   const takesKubelet = recipe.files.some(({ tool }) => tool === 'kubelet');
@@ -90,7 +94,7 @@ const inheritedSettings = ({ name, architecture, instanceType, options }: Recipe
   options,
 });
 
-/** A file with the same destination, or a unit with the same name, replaces the built-in one. */
+/** Removes the built-in files and units that the user's recipe replaces (same destination, or same unit name). */
 function withoutReplaced(base: Recipe, own: Recipe): Recipe {
   return {
     ...base,
@@ -99,7 +103,7 @@ function withoutReplaced(base: Recipe, own: Recipe): Recipe {
   };
 }
 
-/** Parsing sorts the keys into the schema's order, which the digest depends on. */
+/** Merges a user's recipe into the built-in one. Parsing puts the keys in the schema's order, as the digest needs. */
 function merge(base: Recipe, own: Recipe): Recipe {
   return recipeSchema.parse({
     ...own,

@@ -12,7 +12,7 @@ import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
 import { archiveIssues, mustBeRunnable, type ArchiveSource } from './validate.ts';
 
-/** The image that a tool goes into. */
+/** The properties of a machine image that determine which build of a tool it needs. */
 export interface ImageTarget {
   readonly architecture: Recipe['architecture'];
   readonly kubernetes: string;
@@ -77,7 +77,7 @@ export async function collectSources(
     : [];
   for (const [at, layer] of layers.entries()) {
     const own = await sourcesOf(layer, hasSeveralScripts ? `install.d/${at}` : 'install.sh', options);
-    // An extension can also replace one file of a built-in folder.
+    // A recipe that extends the built-in one can also replace a single file inside a built-in folder.
     const paths = new Set(own.map(({ path }) => path));
     sources = [...sources.filter(({ path }) => !paths.has(path)), ...own];
     const issues = await archiveIssues(sources);
@@ -95,7 +95,7 @@ async function sourcesOf(
     ...files.map((file, at) => async () => {
       const from = await locate(file, `files[${at}]`, folder, options);
       const entries = await entriesOf(from, file, `files[${at}]`);
-      // Tools and downloads are pinned, so the user could not correct them.
+      // Check only the user's own files: tools and downloads are pinned, so the user could not fix them.
       if (file.path !== undefined) await mustBeRunnable(entries, `files[${at}].path`);
       return entries;
     }),
@@ -128,7 +128,7 @@ async function mustBeTool(name: string, path: string, toolNames: ToolResolver['n
     throw new InvalidInput('recipe', [{ path, value: name, expected: `one of ${names.join(', ')}` }]);
 }
 
-/** Resolves symbolic links, and requires the target to be inside the folder. */
+/** Resolves a path in a recipe, following symbolic links. Throws if the target is missing or outside the folder. */
 async function inFolder(folder: string, path: string, where: string, only?: 'file'): Promise<string> {
   const refuse = (expected: string, cause?: unknown): never => {
     throw new InvalidInput(join(folder, 'recipe.yaml'), [{ path: where, value: path, expected }], { cause });
@@ -145,7 +145,7 @@ async function inFolder(folder: string, path: string, where: string, only?: 'fil
 
 /** Metadata files that the macOS and Windows file managers create. */
 const FILE_MANAGER_FILES: ReadonlySet<string> = new Set(['.DS_Store', 'Thumbs.db', 'desktop.ini']);
-/** The first bytes of `._name`, in which macOS keeps the attributes of `name` on other file systems. */
+/** The magic bytes of an AppleDouble file (`._name`), in which macOS stores a file's extended attributes. */
 const APPLE_DOUBLE = Buffer.from([0x00, 0x05, 0x16, 0x07]);
 
 interface Listing {
@@ -219,10 +219,10 @@ const isReadable = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** Keeps only the executable bit, because the other bits depend on the user's umask. */
+/** Normalizes a file mode to 0755 or 0644, because all bits but the executable bit depend on the user's umask. */
 const plainMode = (mode: number): number => (mode & 0o100 ? 0o755 : 0o644);
 
-/** Users who may read the files may enter the folder: 0640 becomes 0750. */
+/** Derives a folder's mode from a file mode by adding execute wherever read is set: 0640 becomes 0750. */
 const folderMode = (mode: number): number => mode | ((mode & 0o444) >> 2);
 
 /** Timeout for the response headers. The download itself has no time limit. */
@@ -288,7 +288,7 @@ async function download(url: string, to: string, where: string): Promise<string>
   return hash.digest('hex');
 }
 
-/** Unwraps the cause, because `fetch` itself only reports "fetch failed". */
+/** Returns the message of a `fetch` error's cause, because `fetch` itself only reports "fetch failed". */
 function reason(error: unknown): string {
   const { message, cause } = error as Error;
   return cause instanceof Error ? cause.message : message;

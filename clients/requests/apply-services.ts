@@ -20,7 +20,7 @@ import type { RequestDependencies } from './sources.ts';
 import { withOldApplyFields } from '../terminal/deprecated-fields.ts';
 
 export interface ApplyOptions extends RollFlags {
-  /** Default: the only active zone. */
+  /** The zone to apply the services to. Default: the only active zone. */
   readonly zone?: string;
   /** Also stop services that are not in the file. */
   readonly prune?: boolean;
@@ -28,7 +28,11 @@ export interface ApplyOptions extends RollFlags {
   readonly only?: string[];
 }
 
-/** @throws {InvalidInput} if the file is invalid; it is validated before AWS or Temporal is contacted */
+/**
+ * Plans applying a services file to a zone.
+ *
+ * @throws {InvalidInput} if the file is invalid; it is validated before AWS or Temporal is contacted
+ */
 export async function prepareApplyServices(
   sources: RequestDependencies,
   file: string,

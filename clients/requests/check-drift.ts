@@ -3,7 +3,7 @@ import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-/** @throws {ClientError} if the zone does not exist or is not active */
+/** Plans a comparison of a zone's AWS resources with its manifest. @throws {ClientError} unless the zone is active */
 export async function prepareCheckDrift(
   { context }: RequestDependencies,
   name: string,

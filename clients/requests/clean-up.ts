@@ -2,7 +2,7 @@ import { formatTable } from '../terminal/output.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-/** @param remove true to delete the leftover resources, false to only list them */
+/** Plans a clean-up after terminated or timed-out operations. Their resources are deleted only if `remove` is set. */
 export function prepareCleanUp(
   { context }: RequestDependencies,
   remove: boolean,

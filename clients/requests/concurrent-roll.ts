@@ -9,7 +9,7 @@ export interface RunningRoll {
   readonly id: string;
   /** Operation id, which distinguishes this run from later ones with the same workflow id. */
   readonly operation: string;
-  /** The workflow id that is free for the queued roll. */
+  /** The unused workflow id to give to a roll that queues behind this one. */
   readonly next: string;
 }
 
@@ -44,7 +44,10 @@ async function runningOperationId(client: Client, id: string): Promise<string | 
 
 type Roll = OperationRequest<'RollingServiceUpdate'>;
 
-/** Aborts the running roll only after the new one has started, so a crash in between does not lose the new roll. */
+/**
+ * Wraps a roll request so that starting it also aborts the running roll. The abort comes second, so that a crash in
+ * between does not lose the new roll.
+ */
 export const supersedeRoll = (request: Roll, first: RunningRoll, report: (line: string) => void): Roll => ({
   ...request,
   start: async (client, starter, requestId) => {

@@ -27,7 +27,7 @@ import { bakeRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-/** @throws {InvalidInput} if the zone file is invalid */
+/** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export const prepareCreateZone = async (
   sources: RequestDependencies,
   file: string,
@@ -38,6 +38,8 @@ export const prepareCreateZone = async (
 };
 
 /**
+ * Plans the creation of a zone from a spec that is already loaded.
+ *
  * @param file the name of the spec's source, for error messages
  * @throws {InvalidInput} if the spec is invalid
  */
@@ -69,7 +71,7 @@ export async function prepareCreateZoneFromSpec(
 
 interface PricedZone extends PreparedZone {
   readonly prices: PriceList;
-  /** The file has no zone number, so the first free one was chosen. */
+  /** True if the zone file has no zone number, so the first free number was chosen. */
   readonly isFirstFree: boolean;
 }
 

@@ -17,7 +17,11 @@ import type { RequestDependencies } from './sources.ts';
 import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
 
-/** @throws {ClientError} if the zone does not exist, is already destroyed, or DNS records still point at it */
+/**
+ * Plans the destruction of a zone.
+ *
+ * @throws {ClientError} if the zone does not exist, is already destroyed, or DNS records still point at it
+ */
 export async function prepareDestroyZone(
   sources: RequestDependencies,
   name: string,
@@ -52,7 +56,7 @@ export async function prepareDestroyZone(
   });
 }
 
-/** Never rejects, because a zone with a damaged services record must still be destroyable. */
+/** Lists a zone's service names. Never rejects: a zone with a damaged services record must still be destroyable. */
 const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise<string[]> =>
   withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)).then(
     ({ recorded }) => Object.keys(recorded).toSorted(),
@@ -62,7 +66,7 @@ const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise
 interface ResourceToDelete {
   readonly step: string;
   readonly kind: string;
-  /** `begun` if creation was started but the resource may not exist. */
+  /** The resource's id, or the word `begun` if its creation started but no id was recorded. */
   readonly id: string;
 }
 
@@ -78,7 +82,7 @@ export const deletionTable = (layers: readonly (readonly ResourceToDelete[])[]):
     layers.flat().map(({ step, kind, id }) => [step, kind, id]),
   );
 
-/** Refuses dangling DNS records: the next owner of the zone's IP addresses would receive their traffic. */
+/** Throws if DNS records still point at the zone, because the next owner of its IP addresses would get their traffic. */
 async function assertNoDnsPointsAtZone(
   context: ZonewrightContext,
   manifest: ZoneManifest,

@@ -4,7 +4,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
 import type { RequestDependencies } from './sources.ts';
 
-/** The AWS resources that the cluster created. Undefined if the zone does not respond: it can still be destroyed. */
+/** Lists the load balancers and volumes that a zone's cluster created, or returns undefined if it does not respond. */
 export const tryListClusterResources = (
   { temporal }: RequestDependencies,
   zone: string,

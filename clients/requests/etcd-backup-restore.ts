@@ -10,12 +10,12 @@ import type { RequestDependencies } from './sources.ts';
 export interface BackupOptions {
   /** New retention rules for the zone. Omitted rules keep their current values. */
   readonly rules?: Partial<Retention>;
-  /** The interval, if the request is for a schedule. */
+  /** The interval between backups in milliseconds, if they are to be scheduled. */
   readonly everyMs?: number | undefined;
 }
 
 /**
- * Plans a backup, and shows which backups retention would keep and delete if it were proven now.
+ * Plans a backup, and shows which older backups retention would keep and delete once the new one is verified.
  *
  * @throws {ClientError} if the zone does not exist or is not active
  */
@@ -45,7 +45,7 @@ export async function prepareEtcdBackup(
     plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${rulesText(next.rules)}${change}:\n\n${formatTable(['backup', '', 'because'], rows)}`,
     document: { zone, everyMs: everyMs ?? null, rules: next.rules, keep, remove },
     ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
-    // Which backups to delete is decided only after the new one is proven, so the approval covers the rules.
+    // The approval covers the retention rules, not a list of backups: that list is decided after the test restore.
     hash: JSON.stringify(next.rules),
     input: { environment, bucket: context.store.bucket, zone },
     ...(hasNewRules

@@ -24,7 +24,8 @@ export async function prepareEtcdRestore(
   const manifest = await findActiveZone(name, context);
   await assertBordersSupport(context, manifest, { type: 'EtcdRestore' });
   const { zone, environment } = manifest;
-  // "latest" selects only fully proven backups. A partly proven one can be named, and the plan then warns about it.
+  // "latest" selects only a backup that passed every check of its test restore. Users can name a backup for which
+  // some checks were skipped ("partly proven"), and the plan then warns about it.
   const isFit = ({ state }: Backup): boolean => state === 'proven';
   const what = 'proven backup';
   const backup = chooseBackup(await listZoneBackups(context, zone), wanted, zone, { isFit, what });

@@ -41,7 +41,7 @@ export interface ScriptOptions {
   readonly machine?: string;
 }
 
-/** The join holds the zone lock while it waits for the host, so the wait is limited. */
+/** Upper limit for a join script's validity, because the join holds the zone lock while it waits for the host. */
 const MAX_EXPIRY_MS = 2 * HOUR;
 
 /** Plans the join of a non-EC2 host. Starting the request writes the script to run on it. @throws {InvalidInput} */

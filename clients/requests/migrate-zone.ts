@@ -39,13 +39,17 @@ export interface MigrateOptions {
   readonly directorsDown?: true;
 }
 
-/** Shown with the plan, and not part of its hash. */
+/** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
 interface Findings {
   readonly oldKeeper: boolean;
   readonly oldOperations: readonly OldOperation[];
 }
 
-/** @throws {ClientError} if there is no such zone, or it is not clear which image its borders should get */
+/**
+ * Plans the migration of a zone to this release.
+ *
+ * @throws {ClientError} if there is no such zone, or it is not clear which image its borders should get
+ */
 export async function prepareMigrateZone(
   sources: RequestDependencies,
   name: string,
@@ -82,7 +86,7 @@ export async function prepareMigrateZone(
   });
 }
 
-/** @returns `undefined` if the zone keeps its image */
+/** Chooses the image for the zone's new borders. Returns `undefined` if the zone keeps its current image. */
 async function chooseImage(
   { context, tool, progress }: RequestDependencies,
   aws: AwsClients,
@@ -212,7 +216,7 @@ function operationLines(operations: readonly OldOperation[]): string[] {
 export interface OldOperation {
   readonly id: string;
   readonly type: string;
-  /** What to do after terminating it. */
+  /** What the user should do after terminating the operation. */
   readonly remedy: string;
 }
 
@@ -249,7 +253,7 @@ function remedyFor(type: string, zone: string): string {
   return 'start it again if you still need it';
 }
 
-/** Ids of the zone's schedules that have a `retention` input or no copy in the zone store. */
+/** Lists the ids of the zone's schedules in the old format: with a `retention` input, or no copy in the zone store. */
 async function oldSchedules(
   client: Client,
   aws: Pick<AwsClients, 's3'>,

@@ -23,13 +23,13 @@ import type { RequestDependencies } from './sources.ts';
 export interface JoinOptions {
   readonly role: string;
   readonly pool?: number;
-  /** Machine name, which selects the slot. Default: the lowest free slot. */
+  /** Name of the new machine, e.g. `worker-3`. Its number determines its address. Default: the lowest free number. */
   readonly machine?: string;
   readonly count?: number;
 }
 
 /**
- * Plans one independent join per machine. Each takes the next free slot.
+ * Plans one independent join operation per new machine. Each machine gets the next free number and address.
  *
  * @throws {InvalidInput}
  * @throws {ClientError} if the zone does not exist
@@ -55,8 +55,8 @@ export async function prepareNodeJoins(
 }
 
 /**
- * Checks that the image and instance types are available. They may have been retired since the zone was created, or
- * may not be offered in the new slot's availability zone.
+ * Checks that the image and instance types of new machines are available. They might have been retired since the zone
+ * was created, or not be offered in a new machine's availability zone.
  *
  * @param known facts about the image, needed if it is not baked yet and so cannot be described
  */
@@ -76,7 +76,7 @@ export async function assertMachinesAvailable(
   await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
 }
 
-/** @throws {InvalidInput} if the new machines would exceed the account's quotas */
+/** Returns the quota usage for new machines. @throws {InvalidInput} if they would exceed the account's quotas */
 export async function assertQuotaForJoins(
   aws: AwsClients,
   { context }: RequestDependencies,

@@ -17,7 +17,11 @@ export interface ReplaceOptions extends Omit<RemoveOptions, 'last'> {
   readonly pool?: number;
 }
 
-/** Plans a join and a removal as one operation. @throws {ClientError} for an unknown machine, or if either is refused */
+/**
+ * Plans the replacement of a machine: a join and a removal in one operation.
+ *
+ * @throws {ClientError} if the machine does not exist, or the join or the removal would be refused
+ */
 export async function prepareNodeReplace(
   sources: RequestDependencies,
   zone: string,
@@ -33,7 +37,7 @@ export async function prepareNodeReplace(
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
     await assertMachinesAvailable(aws, manifest, [join]);
-    // Only a worker node's replacement is always launched before the old machine is terminated.
+    // Check quotas only for worker nodes: their replacement is launched before the old machine is terminated.
     if (remove.role === 'worker') await assertQuotaForJoins(aws, sources, manifest, [join]);
     return (await machineStates(aws, [found]))[0]?.state ?? 'unknown';
   });

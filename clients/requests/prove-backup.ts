@@ -6,7 +6,11 @@ import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-/** @throws {ClientError} if the zone or backup does not exist, or the backup has no snapshot */
+/**
+ * Plans a test restore of an existing backup.
+ *
+ * @throws {ClientError} if the zone or backup does not exist, or the backup has no snapshot
+ */
 export async function prepareProveBackup(
   { context }: RequestDependencies,
   name: string,

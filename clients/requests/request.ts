@@ -8,7 +8,7 @@ import type { Requester } from './start-options.ts';
 /** What an operation returns. */
 export type OperationResult<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
 
-/** The input fields that the request supplies. The caller of `start` supplies the rest. */
+/** The workflow input fields that are specific to an operation. The common ones, such as the actor, come at start. */
 export type RequestInput<T extends OperationType> = T extends OperationType
   ? Omit<StartInput<T>, Exclude<keyof OperationInput, 'environment'>>
   : never;
@@ -25,7 +25,7 @@ export interface StartableRequest {
   readonly takesAway?: string;
   /** Hash of the plan. The operation runs only a plan with the same hash. */
   readonly hash: string;
-  /** @param requestId idempotency key that identifies a request that is delivered twice */
+  /** Starts the workflow. @param requestId idempotency key, to recognize a request that is delivered twice */
   start(client: Client, starter: Requester, requestId?: string): Promise<WorkflowHandle>;
 }
 
@@ -34,7 +34,7 @@ export interface RequestedOperation<T extends OperationType> extends Omit<Starta
   readonly input: RequestInput<T>;
   /** The plan as printed by `--json`. */
   readonly document: object;
-  /** The plan as SVG. */
+  /** Renders the plan as an SVG diagram. */
   readonly picture?: () => string;
   /** Set if there is nothing to do: the result to report instead of starting the operation. */
   readonly already?: OperationResult<T> | undefined;
@@ -54,7 +54,7 @@ export interface RequestedOperation<T extends OperationType> extends Omit<Starta
 export type OperationRequest<T extends OperationType = OperationType> = RequestedOperation<T> &
   StartableRequest;
 
-/** Adds `start` to a prepared operation. Every operation is started through this function. */
+/** Turns a prepared operation into a request with a `start` method. Every operation is started this way. */
 export function operationRequest<T extends OperationType>(
   prepared: RequestedOperation<T>,
 ): OperationRequest<T> {

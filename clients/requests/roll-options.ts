@@ -6,14 +6,14 @@ export interface RollFlags {
   readonly batch?: number | string;
   /** How long the new instances must stay healthy before the roll is committed. */
   readonly soak?: number;
-  /** Timeout of each wait. */
+  /** How long the roll waits at any one stage, e.g. for instances to become healthy, before it gives up. */
   readonly giveUp?: number;
   /** If the service is already being rolled: `queue` waits for that roll, `supersede` aborts it first. */
   readonly queue?: boolean;
   readonly supersede?: boolean;
 }
 
-/** @throws {InvalidInput} */
+/** Converts command-line flags to validated rollout settings. @throws {InvalidInput} if a flag is invalid */
 export const parseRollFlags = ({ batch, soak, giveUp }: RollFlags): RollOptions =>
   parse(
     rollOptionsSchema,

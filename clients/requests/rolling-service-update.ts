@@ -15,13 +15,17 @@ import type { RequestDependencies } from './sources.ts';
 export interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the running spec. */
   readonly file?: string;
-  /** Each `<image>`, or `<container>=<image>`. */
+  /** New container images, each written as `<image>` or `<container>=<image>`. */
   readonly image?: readonly string[];
 }
 
 type Request = Promise<OperationRequest<'RollingServiceUpdate'>>;
 
-/** @throws {ClientError} if the zone has no such service, or neither an image nor a file is given */
+/**
+ * Plans a rolling update of one service.
+ *
+ * @throws {ClientError} if the zone has no such service, or neither an image nor a file is given
+ */
 export async function prepareRollingUpdate(
   sources: RequestDependencies,
   name: string,
@@ -82,7 +86,7 @@ export async function prepareScale(
   return prepareServiceChange(sources, zoneState, { service, spec: scaled }, flags);
 }
 
-/** @throws {ClientError} if the revision does not exist */
+/** Plans a rollback of a service to an earlier revision. @throws {ClientError} if the revision does not exist */
 export async function prepareRollback(
   sources: RequestDependencies,
   name: string,

@@ -20,7 +20,7 @@ import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
-/** Does not revalidate a recorded spec: this release's validation rules apply only to files. */
+/** Plans a roll of one service to the given spec. The spec is not revalidated: an older release might have stored it. */
 export async function prepareServiceChange(
   sources: RequestDependencies,
   zoneState: ZoneState,

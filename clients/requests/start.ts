@@ -17,7 +17,7 @@ interface Start {
 /**
  * Starts an operation's workflow. Starting it approves the plan, unless `--ask` defers the approval.
  *
- * @throws {ClientError} if an operation with this id is already running and its type does not share runs
+ * @throws {ClientError} if an operation with this id is already running, unless its type reuses the running workflow
  */
 export async function startWorkflow(
   client: Client,
@@ -33,7 +33,7 @@ export async function startWorkflow(
     return await client.workflow.start(type, {
       taskQueue: QUEUES.workflows,
       workflowId: id,
-      // So that `op list --zone` and `--actor` find it before a worker has picked it up.
+      // Set these at the start, so that `op list --zone` and `--actor` find the operation before a worker runs it.
       searchAttributes: {
         [SEARCH_ATTRIBUTES.actor]: [requester.actor],
         ...('zone' in input && typeof input.zone === 'string' && { [SEARCH_ATTRIBUTES.zone]: [input.zone] }),

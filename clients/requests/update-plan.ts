@@ -16,7 +16,7 @@ import { formatTable } from '../terminal/output.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
-  /** Monthly costs. */
+  /** The zone's monthly costs before and after the update. */
   readonly costs: { readonly before: Costs; readonly after: Costs };
   readonly quotas: readonly QuotaUse[];
   /** Services that run on machines that will be drained. */
@@ -116,7 +116,7 @@ export function machineChanges({ moves, labels }: UpdatePlan, manifest: ZoneMani
   return [...fates.values()];
 }
 
-/** Describes what an in-slot replacement keeps, and what is unavailable while it runs. */
+/** Describes replacing a machine under the same name and address: what is kept, and what is unavailable meanwhile. */
 export function inSlotReplacementText(
   { role }: ReplacePlan['remove'],
   { directors, borders }: NonNullable<ReplacePlan['inSlot']>,

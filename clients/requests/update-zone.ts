@@ -19,7 +19,7 @@ import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import { updateCosts, machineChanges, updatePlanText, type UpdateImpact } from './update-plan.ts';
 
-/** @throws {InvalidInput} if the zone file is invalid or changes an immutable field */
+/** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepareUpdateZone(
   sources: RequestDependencies,
   file: string,
@@ -33,7 +33,8 @@ export async function prepareUpdateZone(
   await assertBordersSupport(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
-    // A recipe yields a new image with each release. Keep the current image, so that adding a node does not replace all.
+    // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
+    // would otherwise replace every machine.
     const found =
       !image && isEqualJson(spec.image, manifest.spec.image)
         ? undefined
@@ -59,7 +60,10 @@ export async function prepareUpdateZone(
   });
 }
 
-/** The joins that need quota: the net additions or, if there are none, the first surge worker node. */
+/**
+ * Returns the joins that need additional quota: the machines that the update adds or, if there are none, the one extra
+ * worker node that runs during a replacement.
+ */
 function addedBy({ moves }: UpdatePlan): JoinPlan[] {
   const more = moves.flatMap(({ join, remove }) => (join && !remove ? [join] : []));
   const surge = moves.flatMap(({ join }) => (join?.machine.role === 'worker' ? [join] : [])).slice(0, 1);

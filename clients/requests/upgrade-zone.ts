@@ -27,7 +27,7 @@ export interface UpgradeOptions {
   readonly file?: string;
   /** AMI id that overrides the image in the spec. */
   readonly image?: string;
-  /** Milliseconds. */
+  /** How long to wait, in milliseconds, with the new zone serving before the old zone can be destroyed. */
   readonly soak?: number;
   readonly loseVolumes?: boolean;
 }
@@ -35,7 +35,11 @@ export interface UpgradeOptions {
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
 
-/** @throws {InvalidInput} or {ZonewrightError} `Conflict` if the new zone cannot replace the old one */
+/**
+ * Plans a blue-green upgrade, in which a new zone replaces an existing one.
+ *
+ * @throws {InvalidInput} or {ZonewrightError} `Conflict` if the new zone cannot replace the old one
+ */
 export async function prepareUpgradeZone(
   sources: RequestDependencies,
   name: string,
@@ -174,7 +178,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
 /** State of the old zone that is only displayed. It can change at any time, so it is not part of the plan's hash. */
 export interface OldZoneFindings {
   readonly led: LiveRecords;
-  /** Undefined if the zone did not respond. */
+  /** The AWS resources that the old zone's cluster created. Undefined if the zone did not respond. */
   readonly inCluster: ClusterResources | undefined;
 }
 

@@ -13,7 +13,7 @@ import {
 import type { OperationRequest } from '../requests/request.ts';
 import type { Requester } from '../requests/start-options.ts';
 
-/** Backups could be scheduled this often in 0.1.0. */
+/** The shortest backup interval that 0.1.0 allowed. It is still accepted, with a deprecation warning. */
 const DEPRECATED_BACKUP_INTERVAL_MS = 5 * MINUTE;
 
 /**
