@@ -10,6 +10,7 @@ import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
 import { machinesOf, withUnknownState, type MachineView } from '../../clients/zones/machines.ts';
 import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
+import { displayText } from '../../domain/display-text.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 
@@ -63,7 +64,9 @@ function exampleZone(): string {
 function exampleTimeline(): string {
   const record = recordOf(RECORDED);
   const operation = summaryOfRecord(record);
-  return drawTimeline({ operation, steps: record.steps, record }, Date.parse(operation.endedAt ?? ''));
+  // The recorded history has the step summaries of an earlier release.
+  const steps = record.steps.map((step) => ({ ...step, summary: displayText(step.summary) }));
+  return drawTimeline({ operation, steps, record }, Date.parse(operation.endedAt ?? ''));
 }
 
 /** Returns the last operation record that a recorded history wrote. */
