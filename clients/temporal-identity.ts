@@ -6,15 +6,16 @@ import { DAY } from '../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 
 const TIMEOUT_MS = 8_000;
-/** Planning uses a short timeout, because the address may be reachable only from the zone's machines. */
+/** Timeout of the TLS check during planning. It is short, because only the zone's machines might reach the address. */
 const PLANNING_TIMEOUT_MS = 1_500;
 const EXPIRY_WARNING_DAYS = 14;
 
 /**
- * Checks the certificate before planning. Prefers the zone proxy's listen address, because the advertised address may
- * resolve to a different server from here; `doctor` checks both.
+ * Checks that a zone's machines will trust Temporal's TLS certificate. Connects to the zone proxy's listen address if
+ * there is one, because the advertised address might resolve to another server from here; `doctor` checks both.
+ * An unreachable address passes the check, because the machines might still reach it.
  *
- * @throws {InvalidInput} if machines would not trust the certificate. No response is accepted: machines may get one.
+ * @throws {InvalidInput} if the machines would not trust the certificate
  */
 export async function assertTemporalTlsTrusted(context: ZonewrightContext): Promise<void> {
   const places = [context.zoneProxy?.listen ?? temporalForBorders(context).address];
@@ -40,7 +41,7 @@ const probeAllAddresses = (context: ZonewrightContext): ProbeOptions => ({
   unanswered: (issue) => [issue],
 });
 
-/** Returns no issues if the certificate matches the machines' address, has a trusted CA and does not expire soon. */
+/** Checks that Temporal's TLS certificate has the right host name and a trusted CA, and does not expire soon. */
 export async function temporalIssues(
   context: ZonewrightContext,
   { places, timeoutMs, unanswered }: ProbeOptions = probeAllAddresses(context),

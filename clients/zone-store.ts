@@ -74,7 +74,7 @@ async function publicAccess({ s3 }: S3, Bucket: string): Promise<InputIssue | un
   return { path: 'public access to the store', value: block, expected };
 }
 
-/** AWS has encrypted all new objects since 2023, but other S3-compatible stores may not. */
+/** Checks that the bucket has default encryption. AWS has had it since 2023, but S3-compatible stores might not. */
 async function encryption({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
   const response = s3.send(new GetBucketEncryptionCommand({ Bucket }));
   const { ServerSideEncryptionConfiguration: { Rules = [] } = {} } = await orUnset(response);
@@ -84,7 +84,7 @@ async function encryption({ s3 }: S3, Bucket: string): Promise<InputIssue | unde
   return { path: 'encryption of the store', value: 'none', expected };
 }
 
-/** Requires a TLS-only bucket policy. Not checked for an HTTP endpoint (the sandbox), where it would deny everything. */
+/** Checks that the bucket policy requires TLS. Not called for an HTTP endpoint (the sandbox), which it would block. */
 async function transport({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
   const { Policy } = await orUnset(s3.send(new GetBucketPolicyCommand({ Bucket })));
   const { Statement = [] } = JSON.parse(Policy ?? '{}') as { readonly Statement?: object | object[] };

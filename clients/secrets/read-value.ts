@@ -35,7 +35,7 @@ async function fromFile(file: string): Promise<Uint8Array> {
   }
 }
 
-/** Strips the trailing newline that `echo` and most programs add. Refuses a terminal, which would echo the value. */
+/** Reads a secret from stdin without its trailing newline. Refuses a terminal, which would echo the value. */
 async function fromStdin(name: string): Promise<Uint8Array> {
   if (process.stdin.isTTY)
     throw new ClientError(EXIT.usage, `Cannot read the value of "${name}" from a terminal`, {

@@ -6,8 +6,8 @@ import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secret
 import { sealWithKms } from './store.ts';
 
 /**
- * Encrypts and uploads the secret objects of a zone's initial resources, in the format that the signer's `unseal` reads.
- * They are stored as one S3 object, so that a zone never gets a mix of two renderings.
+ * Encrypts and uploads the secret objects among a zone's initial Kubernetes resources, for the PKI worker to decrypt.
+ * They are stored as one S3 object, so that a zone never gets a mix of objects from two separate plans.
  */
 export async function sendResourceSecrets(
   aws: Pick<AwsClients, 's3' | 'kms'>,

@@ -50,7 +50,10 @@ export const readSecrets = (
     return Object.fromEntries((await pMap(names, read, BOUNDED_CONCURRENCY)).flat());
   });
 
-/** Lists the versions of these secrets. If one does not exist, lists all secrets, so that errors can suggest a name. */
+/**
+ * Lists the stored versions of the named secrets. If one of them does not exist, lists all secrets instead, so that the
+ * error can suggest a similar name.
+ */
 export async function knownSecrets(
   context: ZonewrightContext,
   names: readonly string[],
@@ -65,7 +68,7 @@ export async function knownSecrets(
   );
 }
 
-/** Seals a value and stores it as the secret's latest version. */
+/** Encrypts a value with KMS and stores it as the secret's latest version. */
 export const setSecret = (
   context: ZonewrightContext,
   name: string,

@@ -28,7 +28,7 @@ export async function usersOfSecrets(
   return new Map([...byName].map(([name, all]) => [name, all.map(({ user }) => user)]));
 }
 
-/** @throws {ClientError} if the secret does not exist or is in use */
+/** Checks that a secret can be removed. @throws {ClientError} if it does not exist or is in use */
 export async function assertSecretUnused(context: ZonewrightContext, name: string): Promise<void> {
   const names = await secretNames(context);
   if (!names.includes(name)) {

@@ -10,7 +10,11 @@ import {
 import { parseYamlDocuments } from '../../domain/input/yaml.ts';
 import { readUserFile } from '../yaml-file.ts';
 
-/** @throws {InvalidInput} if the file contains no catalogue or an invalid one */
+/**
+ * Reads the PKI certificate catalogues in a YAML file and converts them to service credentials.
+ *
+ * @throws {InvalidInput} if the file contains no catalogue or an invalid one
+ */
 export async function readCatalogs(file: string): Promise<ConvertedCertificate[]> {
   const bytes = await readUserFile(file, 'the catalogue');
   const documents = parseYamlDocuments(bytes, file, catalogSchema) as ({

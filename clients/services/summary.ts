@@ -2,7 +2,7 @@
 export interface ServiceSummary {
   readonly zone: string;
   readonly service: string;
-  /** Instance range, e.g. `web@3…7`. Two ranges during a roll. */
+  /** The numbers of the service's instances, e.g. `web@3…7`. During a roll there are two ranges, old and new. */
   readonly instances: string;
   readonly version: string;
   readonly images: readonly string[];

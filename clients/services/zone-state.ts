@@ -1,4 +1,4 @@
-/** Reads the zone state that service plans are based on from the zone store. */
+/** Reads a zone's state, such as its recorded services, from the zone store. Service plans are based on it. */
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -13,6 +13,8 @@ import { listManifests, listManifestsFor } from '../zones/manifests.ts';
 import { assertBordersSupport } from '../zones/releases.ts';
 
 /**
+ * Reads the state of one active zone, including its recorded services.
+ *
  * @param zone name or domain. Default: the only active zone.
  * @param operation the operation being planned, which the zone's borders must support
  * @throws {ClientError} if the zone does not exist or is not active
@@ -33,7 +35,7 @@ export async function readZoneState(
   });
 }
 
-/** Reads the state of all active zones. @param onUnreadable see `listManifests` */
+/** Reads the state of all active zones. If `onUnreadable` is given, unreadable ones are reported to it and skipped. */
 export const readZoneStates = (
   context: ZonewrightContext,
   onUnreadable?: OnUnreadable,

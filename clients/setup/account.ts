@@ -39,7 +39,11 @@ export interface SetupDocument {
   readonly nameServers?: readonly string[];
 }
 
-/** @throws {InvalidInput} if the account is set up for another store, or cannot use the context's bucket */
+/**
+ * Builds the CloudFormation template that sets up the account, leaving out resources that already exist.
+ *
+ * @throws {InvalidInput} if the account is set up for another zone store, or cannot use the context's bucket
+ */
 export async function planAccountSetup(
   cloudFormation: CloudFormationClient,
   aws: AwsClients,
@@ -63,7 +67,11 @@ export async function planAccountSetup(
   return { accountId, template, present };
 }
 
-/** @param trusted ARNs that may assume the workers' roles besides EC2; undefined keeps the current list */
+/**
+ * Creates the CloudFormation change set for the account setup, without executing it.
+ *
+ * @param trusted ARNs that are allowed to assume the workers' roles besides EC2; undefined keeps the current list
+ */
 export const proposeSetup = (
   aws: CloudFormationClient,
   { template }: AccountSetup,
@@ -100,7 +108,7 @@ async function exists(request: Promise<unknown>): Promise<boolean> {
   }
 }
 
-/** @throws {InvalidInput} if the bucket's name is taken by another account, or by a bucket in another region */
+/** Whether the zone store exists. @throws {InvalidInput} if its bucket is in another account or region */
 async function hasStore(aws: AwsClients, context: ZonewrightContext, accountId: string): Promise<boolean> {
   const { bucket } = context.store;
   const status = await bucketStatus(aws, bucket, accountId);

@@ -21,7 +21,7 @@ const POLL_MS = 1_000;
 /** A pending change set. `changes` is empty if the stack already matches the template. */
 export interface ChangeSet {
   readonly stack: string;
-  /** Absent if there are no changes. */
+  /** The id of the change set. Absent if there are no changes. */
   readonly id?: string;
   /** True if this change set creates the stack. */
   readonly isFirst: boolean;
@@ -34,7 +34,7 @@ interface DesiredStack {
   readonly parameters: Readonly<Record<string, string | undefined>>;
 }
 
-/** Waits until no change to the stack is in progress and returns it. Returns undefined if it does not exist. */
+/** Returns the stack once no change to it is in progress, or undefined if the stack does not exist. */
 export async function waitForStableStack(
   aws: CloudFormationClient,
   stack: string,
@@ -69,7 +69,7 @@ export async function createChangeSet(
       StackName: stack,
       ChangeSetName: `zonewright-${Date.now()}`,
       ChangeSetType: isFirst ? 'CREATE' : 'UPDATE',
-      // Otherwise a failed creation leaves a stack that can only be deleted.
+      // Delete the stack if its creation fails. CloudFormation would otherwise keep it in an unusable state.
       ...(isFirst ? { OnStackFailure: 'DELETE' } : {}),
       TemplateBody: JSON.stringify(template),
       Capabilities: ['CAPABILITY_NAMED_IAM'],

@@ -85,7 +85,7 @@ const waitText = ({ what, since, until, then }: Wait): string =>
     then === undefined ? '' : `; then ${escapeMrkdwn(then)}`,
   ].join('');
 
-/** Omits the attempt count, which would change the message on every poll. */
+/** Describes a failing activity. The attempt count is left out, because it would change the message on every poll. */
 const retryText = ({ activity, since, until, error }: Retry): string => {
   const times = since && until ? ` since ${slackDate(since)}, retrying until ${slackDate(until)}` : '';
   return `:warning: ${inlineCode(activity)} is failing${times}: ${escapeMrkdwn(truncate(error, 500))}`;
@@ -94,7 +94,7 @@ const retryText = ({ activity, since, until, error }: Retry): string => {
 const questionText = ({ text, deadline, default: fallback }: Question): string =>
   `:question: *${escapeMrkdwn(text)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;
 
-/** Omits the duration of running steps, which would change the message on every poll. */
+/** Renders an operation's steps. Running steps show no duration, because it would change the message on every poll. */
 function stepsBlock(progress: Progress | undefined): object[] {
   if (progress === undefined || progress.steps.length === 0) return [];
   const lines = drawStepTree(progress.steps, { colors: NO_COLORS, maxLines: MAX_STEP_LINES });

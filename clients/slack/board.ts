@@ -17,17 +17,17 @@ import { threadReplies } from './thread.ts';
 
 export interface BoardOptions {
   readonly temporal: Client;
-  /** Used to read the bot's earlier messages from the channel. */
+  /** The Slack client for reading the bot's earlier messages from the channel. */
   readonly slack: webApi.WebClient;
   readonly channelId: string;
   readonly botId: string;
   readonly channel: SlackChannel;
   /** Returns the URL of an operation in the Temporal UI. */
   readonly link: (operation: Pick<OperationSummary, 'id' | 'runId'>) => string | undefined;
-  /** The steps in the record of an ended operation; undefined if it left none. */
+  /** Reads the steps from the stored record of an ended operation. Returns undefined if it has no record. */
   readonly recordedSteps: (operation: string) => Promise<readonly StepView[] | undefined>;
   readonly onError: (what: string, error: unknown) => void;
-  /** How often an operation's steps are polled while it is running, and while it is waiting. */
+  /** Intervals for polling an operation's steps, in milliseconds: while it is running, and while it is waiting. */
   readonly stepsMs?: { readonly working: number; readonly waiting: number };
 }
 
@@ -176,7 +176,10 @@ export class OperationBoard {
     return { explanation: shown.lastPoll?.explanation ?? tracked.said, progress: shown.progress };
   }
 
-  /** Sends no query: its version's workers may be gone, and a query would then block the board until it times out. */
+  /**
+   * Reads the final status of an ended operation without a Temporal query. Its worker version might have no workers
+   * left, and a query would then block all message updates until it timed out.
+   */
   async #readEnded(
     tracked: TrackedOperation,
     message: PostedMessage | undefined,
@@ -202,11 +205,11 @@ export class OperationBoard {
 
 const isAbort = (error: unknown): boolean => error instanceof Error && error.name === 'AbortError';
 
-/** Scheduled operations get a message only if they are blocked or have failed. */
+/** Whether to post nothing about an operation. Scheduled operations get a message only if they are blocked or failed. */
 const isQuiet = ({ actor, state }: Explanation, message: PostedMessage | undefined): boolean =>
   message === undefined && actor.startsWith('schedule:') && state !== 'blocked' && state !== 'failed';
 
-/** Time of the bot's newest message. Operations that ended after it have not been reported. */
+/** Returns the time of the bot's newest message. Operations that ended after that time have not been reported. */
 function newestMessageTime(messages: ReadonlyMap<string, PostedMessage>): Date | undefined {
   const last = Math.max(0, ...[...messages.values()].map(({ ts }) => Number(ts)));
   return last === 0 ? undefined : new Date(last * 1_000);

@@ -31,12 +31,12 @@ export interface BotOptions {
   readonly tool: RequestDependencies['tool'];
   /** Logs a warning or error. Lines never contain secrets. */
   readonly log: (line: string) => void;
-  /** How often the list of operations is read. */
+  /** Interval for polling Temporal's list of operations, in milliseconds. */
   readonly lookMs?: number;
   /** Minimum interval between two messages to the channel. */
   readonly spaceMs?: number;
   readonly stepsMs?: BoardOptions['stepsMs'];
-  /** Default: read from the zone store. */
+  /** Reads the steps of an ended operation. By default, they are read from its record in the zone store. */
   readonly recordedSteps?: BoardOptions['recordedSteps'];
 }
 

@@ -14,7 +14,7 @@ export const controlActionSchema = z.strictObject({
 });
 export type ControlAction = z.output<typeof controlActionSchema>;
 
-/** Prefix of the buttons' action ids. The suffix makes each id unique within a message. */
+/** Prefix of the action ids of the pause, resume, abort and decision buttons. A suffix makes each id unique. */
 export const CONTROL_ACTION = 'control:';
 
 /**

@@ -27,7 +27,7 @@ export class SlackChannel {
     this.#spaceMs = spaceMs;
   }
 
-  /** @returns the message's `ts` */
+  /** Posts a new message and returns its Slack timestamp (`ts`), which identifies the message. */
   async post({ text, blocks }: SlackMessage, about: Omit<PostedMessage, 'ts'>): Promise<string> {
     const { ts = '' } = await this.#send(() =>
       this.#slack.chat.postMessage({

@@ -9,13 +9,13 @@ import type { SlackPolicy } from './policy.ts';
 import type { ParsedCommand } from './parse-command.ts';
 
 export interface StartCommand {
-  /** Noun and verb. */
+  /** The command's name, which is a noun and a verb, e.g. `node join`. */
   readonly name: string;
   /** Argument syntax, e.g. `<zone> <machine>`. Arguments in angle brackets are required. */
   readonly takes: string;
   /** Options accepted in addition to the common start options. */
   readonly options?: readonly string[];
-  /** Checked against the policy before anything is prepared. */
+  /** The operation type that the command starts. The user's permission for it is checked before planning. */
   readonly type: string;
   /** Computes the plan without changing anything. */
   prepare(sources: RequestDependencies, args: CommandArgs): Promise<StartableRequest>;

@@ -39,7 +39,7 @@ export const SLASH_COMMAND = '/zonewright';
 
 type Click = SlackActionMiddlewareArgs<BlockAction<ButtonAction>>;
 
-/** @param channel fallback channel for replies to requests that name none */
+/** Registers the bot's handlers. @param channel where to reply if a request does not name a channel */
 export function installHandlers(app: App, requests: SlackRequests, channel: string): void {
   const handlers = new Handlers(app, requests, channel);
   app.command(SLASH_COMMAND, (args) => handlers.command(args));
@@ -52,7 +52,7 @@ export function installHandlers(app: App, requests: SlackRequests, channel: stri
   app.view<ViewSubmitAction>(REASON_VIEW, (args) => handlers.reason(args));
 }
 
-/** Each handler acknowledges first, because Slack times out after three seconds, and replies later. */
+/** Handles Slack requests. Each is acknowledged first and answered later, because Slack times out after 3 seconds. */
 class Handlers {
   readonly #app: App;
   readonly #requests: SlackRequests;
@@ -78,7 +78,7 @@ class Handlers {
     await ack();
     const { user, trigger_id: trigger } = body;
     const sender = { user: user.id, name: nameOf(user), trigger };
-    // Two clicks on one button carry the same value.
+    // Deduplicate by the button's value, so that a double click starts the operation only once.
     await this.#once.do(`${user.id} ${action.value ?? ''}`, async () => {
       const answer = await this.#requests.approved(action.value ?? '', sender).catch(errorReply);
       await respond({ replace_original: true, ...answer } as Parameters<typeof respond>[0]);

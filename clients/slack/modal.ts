@@ -50,7 +50,7 @@ const CONSEQUENCE: Readonly<Partial<Record<ControlAction['control'], string>>> =
   abort: escapeMrkdwn(': its changes are rolled back.'),
 };
 
-/** @throws {ZodError} if the view is not the reason modal */
+/** Parses the button payload that the reason modal carries. @throws {ZodError} if the view is another modal */
 export const parseModalMetadata = (view: { readonly private_metadata: string }): ModalMetadata =>
   modalMetadataSchema.parse(JSON.parse(view.private_metadata));
 

@@ -4,11 +4,11 @@ import { unescapeSlackText } from './text.ts';
 
 export interface ParsedCommand {
   readonly words: readonly string[];
-  /** `--name value`; without a value, `true`. */
+  /** Option values, keyed by option name without `--`. An option without a value has the value "true". */
   readonly options: ReadonlyMap<string, string>;
 }
 
-/** An apostrophe inside a word is text here, unlike in a shell. */
+/** Matches one word or quoted string of a command. Unlike in a shell, an apostrophe inside a word is plain text. */
 const TOKEN = /(--[\w-]+=)?(?:"((?:[^"\\]|\\.)*)"|'([^']*)')|\S+/g;
 
 /**

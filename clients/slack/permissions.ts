@@ -16,7 +16,7 @@ export class Permissions {
     this.#slack = slack;
   }
 
-  /** @throws {ClientError} if the user lacks the permission; the error names the rule that is needed */
+  /** Throws a `ClientError`, which names the missing policy rule, if the user lacks the permission. */
   async mustBeAllowed(user: string, permission: Permission, type: string): Promise<void> {
     const person = { user, groups: await this.#groupsOf(user) };
     if (hasPermission(this.#policy, person, permission, type)) return;

@@ -19,7 +19,7 @@ const types = z
   .default([]);
 
 const rule = z.strictObject({
-  /** User ids rather than names, because users can change their names. */
+  /** The Slack users that this rule applies to. They are given by id, because users can change their names. */
   users: z.array(z.string().regex(/^[UW][A-Z0-9]+$/, 'id of a Slack user, e.g. "U012AB3CD"')).default([]),
   groups: z.array(z.string().regex(/^S[A-Z0-9]+$/, 'id of a Slack user group, e.g. "S012AB3CD"')).default([]),
   /** Operation types that these users may start. */

@@ -16,7 +16,7 @@ export interface PostedMessage {
   readonly ts: string;
   /** Operation id, which stays the same across continue-as-new. */
   readonly operation: string;
-  /** Workflow id and run. */
+  /** The operation's workflow id. */
   readonly id: string;
   readonly runId: string;
   readonly ended: boolean;
@@ -28,7 +28,7 @@ interface HistoryMessage {
   readonly metadata?: { readonly event_type?: string; readonly event_payload?: Record<string, unknown> };
 }
 
-/** Reads the bot's messages of the last 30 days, by operation. If an operation has several, the oldest wins. */
+/** Reads the bot's messages of the last 30 days, keyed by operation id. Of several, the oldest message is used. */
 export async function readPostedMessages(
   slack: webApi.WebClient,
   channel: string,
@@ -63,7 +63,7 @@ function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string
   return { ts, operation, id, runId: run, ended: ended === true };
 }
 
-/** Reads the keys of the replies that a thread already has. */
+/** Reads the deduplication keys of the replies that the bot has already posted in a thread. */
 export async function readThreadKeys(
   slack: webApi.WebClient,
   channel: string,

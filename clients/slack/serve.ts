@@ -6,7 +6,7 @@ import { SlackBot, SLACK_EVENTS_PATH } from './bot.ts';
 import { slackSettings } from './settings.ts';
 
 /**
- * Returns after SIGTERM or SIGINT.
+ * Runs the Slack bot, and returns after SIGTERM or SIGINT.
  *
  * @throws {ClientError} at startup, if a setting is missing or Slack rejects it
  */

@@ -86,13 +86,13 @@ export class SlackRequests {
     return { text: done, blocks: [sectionBlock(done)] };
   }
 
-  /** @throws {ClientError} if the user may not control operations of this operation's type */
+  /** Throws a `ClientError` unless the user is allowed to pause, resume, abort and answer this type of operation. */
   async mayControl(operation: string, { user }: Pick<SlackSender, 'user'>): Promise<void> {
     const { type } = await describeOperation(this.#session.client, operation);
     await this.#permissions.mustBeAllowed(user, 'decide', type);
   }
 
-  /** @returns the operation's reply to the control request */
+  /** Sends a pause, resume, abort or decision to an operation, and returns the operation's reply. */
   async control(
     idempotencyKey: ModalMetadata,
     reason: string,

@@ -3,7 +3,7 @@ import { truncate } from '../../domain/text/truncate.ts';
 import type { Decision } from '../../domain/explain.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, mrkdwn } from '../mrkdwn.ts';
 
-/** Truncates escaped text without splitting an entity. */
+/** Truncates Slack-escaped text without splitting an HTML entity such as `&amp;`. */
 export const truncateEscaped = (text: string, maxLength: number): string =>
   truncate(text, maxLength).replace(/&[a-z]*…$/, '…');
 

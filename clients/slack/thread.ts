@@ -10,7 +10,7 @@ export interface ThreadLine {
   readonly at: string;
 }
 
-/** Returns the replies, oldest first. */
+/** Builds the replies that an operation's Slack thread should have, oldest first. */
 export function threadReplies(
   explanation: Explanation,
   progress: Progress | undefined,
@@ -72,7 +72,7 @@ const pauses = ({ paused }: Explanation): ThreadLine[] =>
         },
       ];
 
-/** An operation that is blocked without a question has missed a progress deadline. */
+/** Builds a "no progress" reply for each wait of an operation that is blocked but is not asking a question. */
 const lateWaits = ({ state, question, waits }: Explanation): ThreadLine[] =>
   state !== 'blocked' || question !== undefined
     ? []

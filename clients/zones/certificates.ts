@@ -27,11 +27,11 @@ import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domai
 /** A certificate's validity, or the reason why it could not be read. */
 type Finding = Validity | string;
 
-/** An S3 client has 50 connections. */
+/** Number of concurrent S3 reads. It stays below the S3 client's limit of 50 connections. */
 const CONCURRENCY = 40;
 const PROXY_TIMEOUT_MS = 1_500;
 
-/** Never rejects: certificates that cannot be read are listed in `unchecked`. */
+/** Reads when a zone's certificates expire. Never rejects: unreadable certificates are listed in `unchecked`. */
 export async function readZoneCertificates(
   context: ZonewrightContext,
   manifest: Pick<ZoneManifest, 'made'>,
@@ -50,7 +50,7 @@ export async function readZoneCertificates(
   };
 }
 
-/** The signer's last response to each machine contains the machine's certificates and the CA certificates. */
+/** Reads each machine's certificates and the CA certificates from the PKI worker's last response in the zone store. */
 async function storedCertificates(
   aws: Pick<AwsClients, 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
@@ -73,7 +73,7 @@ async function storedCertificates(
   return (await pMap(machineNames(manifest), read, { concurrency: CONCURRENCY })).flat();
 }
 
-/** @param seen CA certificates that were already parsed; every machine has the same ones */
+/** Parses the validity periods of a machine's certificates. `seen` holds the CA certificates to skip as duplicates. */
 function certificatesIn(text: string, machine: string, entry: ManifestEntry, seen: Set<string>): Validity[] {
   const { certificates, authorities } = readStored(machineCertificatesSchema, text, `"${entry.ref?.id}"`);
   const { facts } = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
@@ -98,7 +98,10 @@ function validityOf(kind: CertificateKind, name: string, pem: string): Validity 
   return { kind, name, notBefore: Date.parse(validFrom), notAfter: Date.parse(validTo) };
 }
 
-/** Tries the local listen address first, because the advertised address may be reachable only from borders. */
+/**
+ * Reads the validity period of the zone proxy's certificate. Tries the proxy's listen address first, because its
+ * advertised address might be reachable only from borders.
+ */
 async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Finding[]> {
   if (zoneProxy === undefined) return [];
   const { listen, address } = zoneProxy;

@@ -17,7 +17,7 @@ import { allPages } from '../../domain/pagination.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findLiveRecords, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
 
-/** Returns `undefined` if no zone has ever been promoted. */
+/** Reads the record of which zone the environment's DNS points at. Returns `undefined` if none was ever promoted. */
 export const readEnvironment = (
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
@@ -43,7 +43,7 @@ export function findNamesPointingAt(
   manifest: ZoneManifest,
 ): Promise<LiveRecords> {
   const recordSets = (hostedZoneId: string) => listRecordSets(aws, hostedZoneId).catch(emptyIfZoneMissing);
-  // Never aborted: each DNS lookup has its own timeout of a few seconds.
+  // This signal is never aborted, because each DNS lookup has its own timeout of a few seconds.
   const { signal } = new AbortController();
   return findLiveRecords(manifest, { recordSets, dns: new DnsLookup(dns), signal }, environment.names);
 }

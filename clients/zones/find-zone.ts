@@ -22,7 +22,7 @@ export async function findZone(
   });
 }
 
-/** @throws {ClientError} if the zone does not exist or is not active */
+/** Finds a zone's manifest by name or domain. @throws {ClientError} if the zone does not exist or is not active */
 export async function findActiveZone(zone: string, context: ZonewrightContext): Promise<ZoneManifest> {
   const manifest = await findZone(zone, context);
   if (manifest.state === 'active') return manifest;

@@ -35,20 +35,22 @@ import { readManifests } from './manifest-files.ts';
 export interface RenderedEntry extends RenderedResources {
   /** The document that is uploaded to the zone store for the operation. */
   readonly text: string;
-  /** The objects that `text` has placeholders for, as a JSON list. Must leave this process only sealed. */
+  /** The secret objects, as a JSON list; `text` has placeholders for them. They must be encrypted before upload. */
   readonly secrets?: string;
-  /** For messages: the file and the name of each Secret. */
+  /** The file and name of each Secret, for use in error messages. */
   readonly secretNames: readonly string[];
   /** The objects that are too large to send to a border running 0.2.0. */
   readonly tooLargeInline: readonly string[];
 }
 
-/** The API server refuses a larger request. */
+/** Maximum size of one Kubernetes object. The API server refuses larger requests. */
 const MAX_OBJECT_BYTES = 3 * 2 ** 20;
 /** Maximum length of a compressed, base64-encoded object in a Temporal payload. */
 const MAX_INLINE_LENGTH = 24_000;
 
 /**
+ * Reads and renders the manifests and Helm charts that a zone file lists under `resources`.
+ *
  * @param folder the folder of the zone file
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
@@ -79,7 +81,7 @@ async function withEntryName<T>(name: string, reading: Promise<T>): Promise<T> {
   }
 }
 
-/** @param existing the namespaces and APIs that earlier entries create; this entry's are added to it */
+/** Renders one entry of `resources`. `existing` holds the namespaces and APIs created so far, and is extended. */
 async function read(
   source: ResourceSource,
   folder: string,
@@ -122,8 +124,9 @@ async function read(
 }
 
 /**
- * @returns the objects that are too large for a Temporal payload
- * @throws {InvalidInput} naming those that cannot be applied at all
+ * Checks the sizes of an entry's objects, and returns the names of those that are too large for a Temporal payload.
+ *
+ * @throws {InvalidInput} if an object or the whole entry is too large to be applied at all
  */
 function checkObjects(name: string, { objects, origins }: StagedDocument): string[] {
   const issues: InputIssue[] = [];
@@ -146,7 +149,7 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
   return tooLargeInline;
 }
 
-/** Splits an entry into the objects stored in plain text and those that are sealed. */
+/** Splits an entry's objects into those that are stored in plain text and those that are stored encrypted. */
 function separateSecrets(
   entry: string,
   document: StagedDocument,

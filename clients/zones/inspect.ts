@@ -90,7 +90,7 @@ export async function queryClusterState(client: Client, zone: string): Promise<C
   );
 }
 
-/** A task younger than this does not count as unclaimed, because a worker may be about to pick it up. */
+/** How long a task can wait in a task queue before the queue is considered to have no Temporal worker. */
 const PICKUP_GRACE_MS = 1_000;
 
 /**

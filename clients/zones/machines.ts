@@ -20,7 +20,7 @@ export interface ZoneMachine {
   readonly instanceId?: string;
   /** Host name. For a worker node, also the name of its Node object. */
   readonly node?: string;
-  /** IP address. Set only for a non-EC2 host. */
+  /** The machine's IP address. It is set only for a host outside EC2. */
   readonly address?: string;
 }
 
@@ -109,7 +109,7 @@ export const withNodes = (
     kubernetes: nodes.find(({ instanceId }) => instanceId === machine.instanceId) ?? null,
   }));
 
-/** Uses a filter, because `InstanceIds` fails the whole request if one instance no longer exists. */
+/** Describes instances, keyed by id. Uses a filter, because `InstanceIds` fails if one instance no longer exists. */
 async function instances(ec2: AwsClients['ec2'], ids: readonly string[]): Promise<Map<string, Instance>> {
   const batches = chunksOf(ids, MAX_FILTER_VALUES).map((Values) =>
     describeInstances(ec2, [{ Name: 'instance-id', Values }]),

@@ -12,11 +12,13 @@ import { decodeManifest, isRecord, parseManifests } from './manifest-text.ts';
 
 export interface FoundObject {
   readonly object: KubernetesObject;
-  /** For messages: `roles.yaml, line 12, item 2`. */
+  /** Where the object is defined, for error messages, e.g. `roles.yaml, line 12, item 2`. */
   readonly origin: string;
 }
 
 /**
+ * Reads the Kubernetes objects in a file, folder, glob or URL.
+ *
  * @param folder the folder of the zone file
  * @throws {InvalidInput} naming each file and object that cannot be read
  */
@@ -40,7 +42,7 @@ export async function readManifests(path: string, folder: string): Promise<Found
   throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
 }
 
-/** `kubectl apply` treats null fields as absent. The API server would turn a null label or ConfigMap entry into "". */
+/** Removes null fields, as `kubectl apply` does. The API server would turn a null label or ConfigMap entry into "". */
 function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNulls);
   if (!isRecord(value)) return value;

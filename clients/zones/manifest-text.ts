@@ -17,7 +17,7 @@ export interface ManifestDocument {
 const MAX_ALIASED_VALUES = 2_000_000;
 const MAX_DEPTH = 500;
 
-/** UTF-8, or UTF-16 after a byte order mark, which is what Windows PowerShell writes. */
+/** Decodes a manifest file as UTF-8, or as UTF-16 if it has that byte order mark (as from Windows PowerShell). */
 export function decodeManifest(bytes: Uint8Array): string {
   const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
   return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
@@ -104,7 +104,7 @@ const tooDeep = (offset: number): ManifestSyntaxError =>
   new ManifestSyntaxError('deeply nested values', offset, `at most ${MAX_DEPTH} levels`);
 
 function yamlStream(text: string): Located[] {
-  // Directives belong to the next document, and change nothing for go-yaml.
+  // Strip a trailing %YAML directive: it belongs to the next document, and go-yaml ignores it.
   const body = text.replace(/^%YAML .*\s*$(?![^])/m, '');
   const composer = new Composer({ schema: 'failsafe', resolveKnownTags: false, uniqueKeys: false });
   const tokens = tokensOf(body.endsWith('\n') ? body : `${body}\n`);
@@ -118,7 +118,10 @@ function yamlStream(text: string): Located[] {
 type LexerStep = 'parseQuotedScalar' | 'parseFlowCollection';
 type LexerInternals = Record<LexerStep, () => Generator<string, string>> & { indentNext: number };
 
-/** go-yaml accepts any indentation inside quotes and brackets, and published charts rely on it. The library has no option for that. */
+/**
+ * Tokenizes YAML, accepting any indentation inside quotes and brackets. go-yaml does so and published charts rely on
+ * it, but the `yaml` library has no option for it.
+ */
 function* tokensOf(text: string): Generator<CST.Token> {
   const lexer = new Lexer();
   const internals = lexer as unknown as LexerInternals;
@@ -155,7 +158,7 @@ class Resolver {
   resolve(node: unknown): unknown {
     if (isAlias(node)) return this.#alias(node.source, node.range?.[0] ?? 0);
     if (!isScalar(node) && !isSeq(node) && !isMap(node)) return null;
-    // String length counts too, because each alias repeats the string.
+    // Long strings add to the size too, because each alias repeats the string.
     const before = this.#size;
     this.#size += isScalar(node) ? 1 + ((node.source?.length ?? 0) >> 4) : 1;
     let value: unknown;
@@ -180,7 +183,7 @@ class Resolver {
     );
   }
 
-  /** The last entry for a key wins, even if it is merged in by `<<`. Among the maps of one `<<`, the first wins. */
+  /** Resolves a map entry, expanding the `<<` merge key. Later keys win, but within one `<<` the first map wins. */
   #entries(pair: { readonly key: unknown; readonly value: unknown }): [string, unknown][] {
     const key = this.resolve(pair.key);
     const value = this.resolve(pair.value);
@@ -209,7 +212,7 @@ const FALSE = /^(n|N|no|No|NO|false|False|FALSE|off|Off|OFF)$/;
 const INTEGER = /^([-+]?)(0x[\da-f]+|0b[01]+|0o?[0-7]+|[1-9]\d*|0)$/i;
 const FLOAT = /^[-+]?(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?$/i;
 
-/** `0644` is octal and `yes` is true, but `12:30` and `2001-01-01` are text. */
+/** Resolves a scalar as go-yaml does: `0644` is octal and `yes` is true, but `12:30` and `2001-01-01` are strings. */
 function scalarOf({ source: text = '', type, tag, range }: Scalar): unknown {
   if (tag === 'tag:yaml.org,2002:binary') return Buffer.from(text, 'base64').toString();
   const isTyped =

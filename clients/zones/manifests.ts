@@ -31,7 +31,7 @@ export async function listManifests(
 }
 
 /**
- * Like `listManifests`, for a caller that needs one zone: unreadable manifests of other zones are skipped.
+ * Reads the manifests of all zones for a caller that needs only one. Unreadable manifests of other zones are skipped.
  *
  * @param zone name or domain
  * @throws {InvalidInput} if the manifest of this zone is unreadable

@@ -29,7 +29,11 @@ import { getCallerIdentity } from '../account.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;
 
-/** @throws {InvalidInput} if Route 53 would reject the zone's hosted zone, or no parent domain could delegate to it */
+/**
+ * Checks a new zone's domain and returns its DNS delegation status.
+ *
+ * @throws {InvalidInput} if Route 53 would reject the zone's hosted zone, or no parent domain could delegate to it
+ */
 export async function checkZoneDomain(
   context: ZonewrightContext,
   aws: AwsClients,
@@ -86,7 +90,8 @@ export async function lookUpDelegation(
 }
 
 /**
- * Route 53 rejects two hosted zones that share name servers if one domain contains the other.
+ * Finds existing hosted zones that conflict with a new domain. Route 53 rejects two hosted zones that share name
+ * servers if one domain contains the other.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html (ConflictingDomainExists)
  */
 async function conflictIssues(

@@ -30,7 +30,8 @@ export async function assertPlacementAvailable(
 }
 
 /**
- * Zones of an environment may be peered later. Only their `hosts` ranges may overlap, as they do during an upgrade.
+ * Checks that a new zone's address ranges do not overlap those of the environment's other zones, which might be peered
+ * with it later. Only the ranges for non-EC2 `hosts` can overlap each other, as they do during an upgrade.
  *
  * @throws {InvalidInput} if one zone's VPC overlaps another zone's VPC or `hosts` range
  */

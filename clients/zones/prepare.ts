@@ -40,7 +40,7 @@ export interface PreparedZone {
   readonly spec: ZoneSpec;
   /** The bake that must run first if the recipe has no verified image. */
   readonly bake?: BakeRequest;
-  /** What the plan needs besides the image. */
+  /** The account, zone store and Temporal settings that the plan is computed from. */
   readonly facts: Omit<ZoneFacts, 'imageId'>;
   readonly naming: DelegationStatus;
   /** The account's usage of the relevant quotas. */
@@ -86,6 +86,8 @@ export async function prepareZone(
 }
 
 /**
+ * Checks that the region offers the zone's machines and that they fit the account's quotas. Returns the quota usage.
+ *
  * @param architecture the image's architecture, if known
  * @throws {InvalidInput} if the region or the account's quotas cannot accommodate the zone
  */
@@ -113,7 +115,7 @@ export async function validateZoneFile(
 }
 
 /**
- * A context connects to one environment. A zone of another environment would be created in the wrong account.
+ * Checks that a zone file is for the context's environment and region, so that no zone is created in the wrong account.
  *
  * @throws {InvalidInput} if the file's environment or region differs from the context's
  */

@@ -14,7 +14,7 @@ const TIMEOUT_MS = 120_000;
 const isPrivate = ({ chart }: ResourceSource): boolean => isChartUrl(chart) && hasUrlCredentials(chart);
 
 /**
- * Calls `use` with the sources, each private chart replaced by a temporary file.
+ * Downloads each chart whose URL contains credentials to a temporary file, and calls `use` with the updated sources.
  *
  * @throws {InvalidInput} if a chart cannot be downloaded
  */

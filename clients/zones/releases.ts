@@ -13,7 +13,7 @@ import {
   type Tags,
 } from '../../domain/zone/state/releases.ts';
 
-/** @param role limits the result to machines of this role */
+/** Finds the zonewright release that each machine of a zone runs. If `role` is given, lists only machines of that role. */
 export function machineReleases(
   aws: Pick<AwsClients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
@@ -37,7 +37,7 @@ export function assertBordersSupport(
   );
 }
 
-/** @throws {InvalidInput} if a new machine of the zone's image could not join */
+/** Throws `InvalidInput` if the zone's image is too old for a new machine to join with it. */
 export async function mustHaveUsableImage(
   context: ZonewrightContext,
   { zone, imageId }: ZoneManifest,
@@ -49,7 +49,7 @@ export async function imageTags(
   aws: Pick<AwsClients, 'ec2'>,
   ids: readonly string[],
 ): Promise<Map<string, Tags>> {
-  // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
+  // Use a filter, because `ImageIds` fails the whole request if one image has been deregistered.
   const Filters = [{ Name: 'image-id', Values: [...ids] }];
   const pages = loadEc2().paginateDescribeImages({ client: aws.ec2 }, { Filters });
   const images = await collectPages(pages, (page) => page.Images);

@@ -8,7 +8,8 @@ import { versionSkewProblem } from '../../domain/zone/state/version-skew.ts';
 import { imageKubernetesVersions } from '../images/source-image.ts';
 
 /**
- * Uses each machine's own image, because after an aborted update machines may not run the zone's current image.
+ * Checks that new machines respect Kubernetes' version skew policy. Each existing machine's version comes from its own
+ * image, because after an aborted update some machines might not run the zone's current image.
  *
  * @param known the Kubernetes version of the zone's image, if that image is not baked yet
  * @throws {InvalidInput} naming the machine whose version is incompatible

@@ -19,18 +19,18 @@ import { deleteObject, writeText } from '../../connections/zone-store.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
-/** The state of a zone's watch. The rules are absent after the watch is stopped. */
+/** Whether failed machines of a zone are replaced automatically, and by which rules. Unwatched zones have no rules. */
 export type WatchState = { readonly zone: string; readonly watched: boolean } & Partial<
   Pick<StoredWatch, 'approvedBy' | keyof WatchRules>
 >;
 
-/** Starts the watch. An existing watch is replaced, so the most recent rules apply. */
+/** Starts the ZoneWatch workflow, which replaces failed machines. It supersedes a running one, so new rules apply. */
 export async function startWatch(client: Client, aws: S3, watch: StoredWatch): Promise<void> {
   await writeText(aws, watch.bucket, watchKey(watch.zone), watchText(watch));
   await client.workflow.start(WATCH_TYPE, watchOptions(watch));
 }
 
-/** @returns false if the zone was not watched */
+/** Stops a zone's ZoneWatch workflow. Returns false if none was running. */
 export async function stopWatch(
   client: Client,
   aws: S3,
@@ -47,7 +47,7 @@ export async function stopWatch(
   }
 }
 
-/** Reads the watch's status from its memo. Returns `null` if the zone is not watched. */
+/** Reads the status of a zone's ZoneWatch workflow from its memo. Returns `null` if none is running. */
 export async function readWatch(client: Client, zone: string): Promise<WatchStatus | null> {
   try {
     const { status, memo } = await client.workflow.getHandle(watchId(zone)).describe();
@@ -65,7 +65,7 @@ export const watchRulesText = ({
 }: WatchRules & Pick<StoredWatch, 'approvedBy'>): string =>
   `a machine that is down for ${formatDuration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
 
-/** Formats the watch's status as lines of text. */
+/** Formats the status of a ZoneWatch workflow as lines of text: its rules, and the machines that are down. */
 export const watchStatusLines = (watched: WatchStatus): string[] => [
   watchRulesText(watched),
   ...watched.off.map(

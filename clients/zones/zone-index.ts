@@ -10,7 +10,7 @@ import { listManifests } from './manifests.ts';
 
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;
 
-/** @throws {ClientError} if every zone index that this account hosts is in use */
+/** Returns the lowest unused zone number. @throws {ClientError} if all numbers that this account hosts are in use */
 export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients, 's3'>): Promise<number> {
   const manifests = await listManifests(aws, context.store.bucket);
   const taken = manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
@@ -24,7 +24,7 @@ export async function firstFreeZoneIndex(context: Context, aws: Pick<AwsClients,
   );
 }
 
-/** @throws {InvalidInput} if another account hosts this zone index */
+/** Throws `InvalidInput` if the context assigns the zone's number to another AWS account. */
 export function assertZoneHostedHere(
   { zone: value }: ZoneSpec,
   { name, environment }: Context,
