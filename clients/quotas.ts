@@ -71,7 +71,7 @@ const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
     .map(({ what, quotaCode, used, needed, most }) => ({
       path: `quota of ${what}`,
       value: most,
-      expected: `${used + needed}, since ${used} are in use: ask for more in Service Quotas (${quotaCode}), or remove what is no longer needed`,
+      expected: `a quota of at least ${used + needed}, because ${used} are already in use: request an increase in Service Quotas (${quotaCode}), or remove what is no longer needed`,
     }));
 
 async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUse[]> {

@@ -156,7 +156,12 @@ async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip
   } catch (error) {
     if (error instanceof InvalidInput) return outcome(error.issues);
     if (maySkip && isAccessDenied(error))
-      return { check, ran: false, issues: [], skipped: ['these credentials may not read it'] };
+      return {
+        check,
+        ran: false,
+        issues: [],
+        skipped: ['AWS denied these credentials the read access that this check needs'],
+      };
     const { name, message } = error as Error;
     const translated = asClientError(context, error) as Error;
     const value = translated === error ? `${name}: ${message}` : `${translated.message}: ${message}`;

@@ -177,7 +177,7 @@ const instanceChips = ({ kubernetes }: MachineView): Chip[] =>
     ready ? { words: instance } : { words: `${instance} is not ready`, tone: 'bad' },
   );
 
-/** Builds one label for each route of a border, e.g. `/web/ → web`, `shop.example.com → web` or `TCP 7000 → db`. */
+/** Builds a label for each border route, e.g. `/web/ → web`, `shop.example.com → web` or `TCP 7000 → db`. */
 const routesIn = ({ services, addresses }: ZoneOverview): Chip[] =>
   services.flatMap(({ service, urls }) =>
     urls.map((url) => {

@@ -47,7 +47,7 @@ const COMMONJS = [
   `const __filename = import.meta.filename, __dirname = import.meta.dirname;`,
 ].join('');
 
-/** Packages that only workflow bundling needs (60 MB). They are left out: a zone's Temporal worker runs no workflows. */
+/** Packages that only workflow bundling needs (60 MB). They are left out: a zone's worker runs no workflows. */
 const WORKFLOW_ONLY = /^(webpack|@swc\/core|swc-loader|memfs|unionfs|source-map-loader)$/;
 
 /** An esbuild plugin that makes the etcd3 package load its .proto file from the copy next to the bundled program. */

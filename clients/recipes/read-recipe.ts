@@ -61,7 +61,7 @@ function mustExpectVersion(recipe: Recipe, version: string, folder: string): voi
     {
       path: 'test.commands',
       value: `v${expected}`,
-      expected: `a test of the kubelet that expects v${version}, which the image gets; write "v\${KUBERNETES_VERSION}"`,
+      expected: `a test of the kubelet that expects v${version}, the version that the image will contain; write "v\${KUBERNETES_VERSION}"`,
     },
   ]);
 }

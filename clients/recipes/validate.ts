@@ -70,7 +70,7 @@ function nameIssues({ path }: ArchiveSource): InputIssue[] {
   if (value.includes('\0')) return issue('a path without a NUL character');
   if (Buffer.byteLength(value) > MAX_PATH_BYTES) return issue(`a path of at most ${MAX_PATH_BYTES} bytes`);
   if (value.split('/').some((name) => Buffer.byteLength(name) > MAX_NAME_BYTES))
-    return issue(`names of at most ${MAX_NAME_BYTES} bytes`);
+    return issue(`file and folder names of at most ${MAX_NAME_BYTES} bytes`);
   return [];
 }
 

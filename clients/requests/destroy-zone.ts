@@ -82,7 +82,7 @@ export const deletionTable = (layers: readonly (readonly ResourceToDelete[])[]):
     layers.flat().map(({ step, kind, id }) => [step, kind, id]),
   );
 
-/** Throws if DNS records still point at the zone, because the next owner of its IP addresses would get their traffic. */
+/** Throws if DNS records still point at the zone: the next owner of its IP addresses would get their traffic. */
 async function assertNoDnsPointsAtZone(
   context: ZonewrightContext,
   manifest: ZoneManifest,

@@ -59,7 +59,9 @@ function labelsOf(given: readonly string[]): Record<string, string | null> {
   const keys = read.map(([key]) => key);
   const duplicate = keys.find((key, at) => keys.indexOf(key) !== at);
   if (duplicate !== undefined)
-    throw new InvalidInput('the labels', [{ path: 'label', value: duplicate, expected: 'each key once' }]);
+    throw new InvalidInput('the labels', [
+      { path: 'label', value: duplicate, expected: 'each label key only once' },
+    ]);
   return Object.fromEntries(read);
 }
 

@@ -20,7 +20,7 @@ import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
-/** Plans a roll of one service to the given spec. The spec is not revalidated: an older release might have stored it. */
+/** Plans a roll of one service to a spec. The spec is not revalidated: an older release might have stored it. */
 export async function prepareServiceChange(
   sources: RequestDependencies,
   zoneState: ZoneState,

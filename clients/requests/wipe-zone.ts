@@ -19,7 +19,7 @@ export async function prepareWipeZone(
 ): Promise<OperationRequest<'WipeZone'>> {
   if (!/^zone\d\d$/.test(zone))
     throw new InvalidInput('the name of the zone', [
-      { path: 'zone', value: zone, expected: 'e.g. "zone03"' },
+      { path: 'zone', value: zone, expected: 'the name of a zone, e.g. "zone03"' },
     ]);
   const { bucket } = context.store;
   const environment = context.environment.domain;

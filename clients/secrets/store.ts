@@ -113,9 +113,13 @@ export async function sealWithKms(
     return Buffer.from(CiphertextBlob).toString('base64');
   } catch (cause) {
     if (!(cause instanceof NotFoundException)) throw cause;
-    throw new ClientError(EXIT.refused, `Cannot seal a secret: the account has no key "${SEALING_KEY}" yet`, {
-      cause,
-      expectation: 'the key to exist; run "zonewright aws setup", or first create a zone without secrets',
-    });
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot encrypt a secret: the account has no KMS key "${SEALING_KEY}" yet`,
+      {
+        cause,
+        expectation: 'the key to exist; run "zonewright aws setup", or first create a zone without secrets',
+      },
+    );
   }
 }

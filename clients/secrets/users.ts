@@ -33,7 +33,10 @@ export async function assertSecretUnused(context: ZonewrightContext, name: strin
   const names = await secretNames(context);
   if (!names.includes(name)) {
     const nearest = nearestWord(name, names);
-    const known = names.length === 0 ? 'a secret; there is none' : `one of ${names.join(', ')}`;
+    const known =
+      names.length === 0
+        ? 'the name of a stored secret, but no secrets are stored'
+        : `one of ${names.join(', ')}`;
     throw new ClientError(EXIT.usage, `Cannot find secret "${name}"`, {
       expectation: nearest === undefined ? known : `did you mean "${nearest}"?`,
     });

@@ -91,6 +91,6 @@ export function requireService<T>(known: Readonly<Record<string, T>>, service: s
         ? `did you mean "${nearest}"?`
         : names.length > 0
           ? `one of ${names.join(', ')}`
-          : 'a service; there is none',
+          : 'the name of an existing service, but there are no services',
   });
 }

@@ -205,7 +205,7 @@ export class OperationBoard {
 
 const isAbort = (error: unknown): boolean => error instanceof Error && error.name === 'AbortError';
 
-/** Whether to post nothing about an operation. Scheduled operations get a message only if they are blocked or failed. */
+/** Whether to post nothing about an operation. Scheduled ones get a message only if they are blocked or failed. */
 const isQuiet = ({ actor, state }: Explanation, message: PostedMessage | undefined): boolean =>
   message === undefined && actor.startsWith('schedule:') && state !== 'blocked' && state !== 'failed';
 

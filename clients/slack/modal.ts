@@ -24,7 +24,7 @@ export function reasonModal(action: ModalMetadata): Record<string, unknown> {
   const what =
     choice === undefined
       ? `${buttonLabel(action)} ${inlineCode(operation)}`
-      : `Decide ${inlineCode(choice)} of ${inlineCode(operation)}`;
+      : `Answer the question of ${inlineCode(operation)} with ${inlineCode(choice)}`;
   return {
     type: 'modal',
     callback_id: REASON_VIEW,

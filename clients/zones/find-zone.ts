@@ -28,7 +28,7 @@ export async function findActiveZone(zone: string, context: ZonewrightContext): 
   if (manifest.state === 'active') return manifest;
   throw new ClientError(
     EXIT.refused,
-    `Cannot do this on zone "${manifest.domain}": it is ${manifest.state}`,
+    `Cannot operate on zone "${manifest.domain}": it is ${manifest.state}`,
     { expectation: 'an active zone' },
   );
 }

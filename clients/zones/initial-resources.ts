@@ -195,7 +195,7 @@ export function plannedResources(
   const issue = (path: string, reason: string): InputIssue => ({
     path,
     value: imageId,
-    expected: `an image of zonewright 0.3.0 or later: one of ${release} ${reason}. Bake one with "zonewright image bake builtin:zone"`,
+    expected: `an image of zonewright 0.3.0 or later: a border running ${release} ${reason}. Bake one with "zonewright image bake builtin:zone"`,
   });
   const issues = rendered.flatMap(({ name, secretNames, tooLargeInline }) => [
     ...secretNames.map((object) =>

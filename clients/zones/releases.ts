@@ -13,7 +13,7 @@ import {
   type Tags,
 } from '../../domain/zone/state/releases.ts';
 
-/** Finds the zonewright release that each machine of a zone runs. If `role` is given, lists only machines of that role. */
+/** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */
 export function machineReleases(
   aws: Pick<AwsClients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
