@@ -169,7 +169,7 @@ suite('service secrets', () => {
     const { run, pipe, file } = adminUser(t);
     const early = await run('secret', 'set', 'db-password', '--file', file('value', VALUE));
     assert.equal(early.code, 3, early.stderr);
-    assert.match(early.stderr, /the account has no key "alias\/zonewright" yet/);
+    assert.match(early.stderr, /the account has no KMS key "alias\/zonewright" yet/);
     worker = await createZone(6, 'worker');
     await record([]);
     const output = await pipe(`${VALUE}\n`, 'secret', 'set', 'db-password', '--json');
