@@ -91,7 +91,7 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
 
   test("a new account's low quota is reported before anything is created", async () => {
     const { code, stderr } = await run('zone', 'create', zoneFile, '--yes');
-    assert.match(stderr, /quota of vCPUs .*: 5 — expected \d+, .*Service Quotas/);
+    assert.match(stderr, /quota of vCPUs .*: 5 — expected a quota of at least \d+, .*Service Quotas/);
     assert.equal(code, 2);
     assert.deepEqual(await listResources(), baseline);
     await front().quotas({ vCpus: 32 });
