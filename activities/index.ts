@@ -107,7 +107,7 @@ export const createPkiHandlers = (
 /** Creates the activities of the `aws` task queue. */
 export function createActivities(clients: Clients, settings: ActivitySettings) {
   const handlers = createAwsHandlers(clients, settings);
-  // Sweeps also list and delete PKI leftovers, which does not require access to the CA keys.
+  // Cleanup also lists and deletes CAs and certificates that were left behind, which needs no access to the CA keys.
   const swept = { ...handlers, ...createPkiHandlers(clients, settings) };
   const permits = cachedLeaseChecks(fenceReader(clients.s3, settings.bucket));
   return {

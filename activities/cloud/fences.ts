@@ -13,7 +13,7 @@ import { readStored } from '../../domain/store/formats.ts';
 import type { MutationCheck } from './mutation-guard.ts';
 import { readObject } from './store/objects.ts';
 
-/** Reads a zone's current fence, never a cached one. */
+/** Reads a zone's current fencing token and lock holder from the zone store, without caching. */
 export type ReadFence = (zone: string, signal: AbortSignal) => Promise<CurrentLease | undefined>;
 
 const parseFence = (text: string, zone: string): CurrentLease =>
@@ -58,15 +58,18 @@ function describeHolder(current: CurrentLease | undefined): string {
 /** The longest that a Temporal worker's request can take before it times out, unless configured higher. */
 export const LONGEST_REQUEST_MS = 60_000;
 
-/** How long a fence check stays valid. The next lock holder waits longer, and also for requests sent in that time. */
+/**
+ * How long a successful fence check is reused. After a lost lease, the next lock holder waits longer than this, plus
+ * the time that requests in flight need to finish.
+ */
 export const FENCE_CHECK_TTL_MS = 2_000;
 
 /**
  * Returns the check that runs before each mutating request under a lease. It rereads the fence if the last read began
- * more than `FRESH_MS` ago, even if the process was suspended in between.
+ * more than `FENCE_CHECK_TTL_MS` ago, even if the process was suspended in between.
  *
  * The check throws `Fenced` if the lease has ended, or if the request writes a zone store object that the lease does
- * not cover (a shared lock covers only service objects). Operations that need no lock may send any other request.
+ * not cover (a shared lock covers only service objects). An operation without a lock passes for all other requests.
  */
 export function createLeaseCheck(readFence: ReadFence | undefined, lease: Lease): MutationCheck {
   const mustBeOpen = 'none' in lease ? () => Promise.resolve() : openLeaseCheck(readFence, lease);
@@ -97,10 +100,10 @@ function openLeaseCheck(readFence: ReadFence | undefined, lease: Fence): (reques
 
 export type LeaseChecks = (lease: Lease) => MutationCheck;
 
-/** Cache size. Evicting an entry only costs another read of the fence. */
+/** Maximum number of cached lease checks. Evicting one only costs another read of the fence. */
 const MAX_CACHED_CHECKS = 100;
 
-/** Caches the checks of a process, so that activities under the same lease share their reads of the fence. */
+/** Returns a cache of lease checks for this process, so that activities under one lease share their fence reads. */
 export function cachedLeaseChecks(readFence: ReadFence | undefined): LeaseChecks {
   const cache = new Map<string, { readonly fence: Fence; readonly mustHold: MutationCheck }>();
   return (lease) => {
@@ -115,7 +118,10 @@ export function cachedLeaseChecks(readFence: ReadFence | undefined): LeaseChecks
   };
 }
 
-/** Measures with two clocks and takes the larger: the wall clock can go back, and the monotonic one stops in sleep. */
+/**
+ * Starts a timer and returns a function that reads the elapsed milliseconds. It takes the larger of two clocks, because
+ * the wall clock can jump back and the monotonic clock stops while the machine is suspended.
+ */
 function stopwatch(): () => number {
   const [wall, monotonic] = [Date.now(), performance.now()];
   return () => Math.max(Date.now() - wall, performance.now() - monotonic);

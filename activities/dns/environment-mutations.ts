@@ -15,7 +15,7 @@ export type EnvironmentUpdate = Pick<EnvironmentRecord, 'promoted' | 'shares' | 
 
 export const environmentMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /**
-   * Records which zones the environment's DNS records point at, or may point at during a promotion.
+   * Records which zones the environment's DNS records point at, or might point at while a promotion is running.
    * Fails with `Conflict` while another promotion still holds its zone's lock. A terminated promotion holds no lock.
    */
   'environment.note': asActivity(

@@ -107,7 +107,7 @@ async function zonesNamed(route53: Route53Client, name: string, signal: AbortSig
   return zones.filter(({ Name }) => Name === name);
 }
 
-/** Builds `zonewright:operation=… zonewright:zone=…`. The limit is 256 characters, so sweep keys come first. */
+/** Encodes the owner as a hosted zone comment. It is cut at 256 characters, so the keys that cleanup needs are first. */
 const ownerComment = ({ operation, zone, environment, step }: Owner): string =>
   Object.entries({ operation, zone, environment, step })
     .filter(([, value]) => value !== undefined)
@@ -170,14 +170,14 @@ export const delegationSetHandler = ({
     return refOf(requiredField(DelegationSet, 'DelegationSet'));
   },
 
-  /** Never deleted: parent domains delegate to its name servers, and a new set would get different ones. */
+  /** Does nothing: parent domains delegate to the set's name servers, and a new set would get different ones. */
   async remove() {},
 
-  /** Shared by all zones in the account, so it is never a leftover. */
+  /** The delegation set is shared by all zones in the account, so it is never reported as left behind. */
   leftovers: () => Promise.resolve([]),
 });
 
-/** Strips the prefix `/delegationset/` from the id; it is optional in requests. */
+/** Returns a delegation set's name servers and its id, without the optional prefix `/delegationset/`. */
 const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
   id: requiredField(set.Id, 'Id').split('/').at(-1) ?? '',
   nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),

@@ -85,11 +85,11 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
     /** CREATE fails on an existing record, whereas UPSERT would overwrite a record that is not ours. */
     create: (plan, { signal }) => change(plan, 'CREATE', signal),
 
-    /** Rewrites adopted records with the same values, to get a change id to wait for. */
+    /** If the records already existed, rewrites them with the same values to get a change id to wait for. */
     complete: async (ref, plan, { signal }) =>
       ref.changeId === undefined ? change(plan, 'UPSERT', signal) : ref,
 
-    /** Uses a single change batch, so every name keeps resolving throughout. */
+    /** Updates the records and deletes obsolete ones in a single change batch, so every name keeps resolving. */
     async amend(_ref, plan, former, { signal }) {
       const wanted = plan.records.map(toRecordSet);
       const obsolete = new Set(former.flatMap(({ records }) => records.map(toRecordSet).map(setKey)));
@@ -116,8 +116,8 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
     },
 
     /**
-     * Records in a zone's own hosted zone are deleted with it. Only the delegation in a parent domain's hosted zone
-     * can be left behind. Its name identifies the zone, but not the operation that created it.
+     * Lists the zone's delegation records that remain in a parent domain's hosted zone; all other records are deleted
+     * with the zone's own hosted zone. A record's name identifies the zone, but not the operation that created it.
      */
     async leftovers(scope, { signal }) {
       if (!('environment' in scope && 'zone' in scope)) return [];
@@ -142,7 +142,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
   };
 }
 
-/** Includes the set identifier, because weighted record sets share a name. */
+/** Identifies a record set by name, type and set identifier, because weighted record sets share a name and type. */
 const setKey = ({ Name, Type, SetIdentifier = '' }: ResourceRecordSet): string =>
   `${recordKey(Name, Type)} ${SetIdentifier}`;
 
@@ -241,7 +241,7 @@ const textOf = (sets: readonly ResourceRecordSet[]): string =>
 
 type HealthCheckPlan = PlanOf<'health-check'>;
 
-/** The shortest interval that Route 53 offers. Three failed checks mark an endpoint as unhealthy. */
+/** Route 53 health check settings: the shortest interval offered, and unhealthy after three failed checks. */
 const CHECK_SETTINGS = { RequestInterval: 10, FailureThreshold: 3 } as const;
 
 /** Handler for Route 53 health checks. The step's token is the caller reference, which makes creation idempotent. */

@@ -26,8 +26,8 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
 /**
- * Handler for a backup's folder in the zone store. It writes the first object, the claim, which identifies the owner.
- * The zone's own Temporal worker writes the rest, and has no permission to delete.
+ * Handler for a backup's folder in the zone store. It writes the first object, the claim, which names the operation
+ * that owns the backup. The zone's own Temporal worker uploads the snapshot, and has no permission to delete.
  */
 export const etcdBackupHandler = (
   { s3 }: Pick<Clients, 's3'>,
@@ -62,7 +62,7 @@ export const etcdBackupHandler = (
     await removeBackup(s3, bucket, id, signal);
   },
 
-  /** Only applies to an operation's scope, because backups outlive their zone. A pinned backup is not a leftover. */
+  /** Lists the backup of an operation, unless it is pinned. Lists none for a zone, because backups outlive it. */
   async leftovers(scope, { signal }) {
     if (!('operation' in scope) || scope.zone === undefined) return [];
     const { pins } = await readRetention(s3BackupStore(s3, store, signal), scope.zone);

@@ -187,7 +187,7 @@ async function nonceAt(client: Etcd3, { key, revision }: NonNullable<SnapshotRec
   return kv && { value: kv.value.toString(), revision: kv.mod_revision };
 }
 
-/** The source may have compacted further before it was hashed, so this compacts the copy to the same revision. */
+/** Hashes the restored data at a revision, after compacting it as far as the source etcd was when it was hashed. */
 async function hashAsOf(client: Etcd3, revision: string, { compactRevision }: StateHash): Promise<StateHash> {
   const hash = await hashAtRevision(client, revision);
   if (BigInt(hash.compactRevision) >= BigInt(compactRevision)) return hash;

@@ -28,7 +28,7 @@ import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.
 type Plan = PlanOf<'etcd-member'>;
 type Ref = RefOf<'etcd-member'>;
 
-/** etcd members cannot be tagged, so this key records the operation that added a member. */
+/** The etcd key that records which operation added a member, because etcd members cannot be tagged. */
 const ownerKey = (name: string): string => `/zonewright/members/${name}`;
 const ownerSchema = z.object({ operation: z.string() });
 

@@ -5,7 +5,7 @@ import { listEtcdAlarms, withEtcdVoters, type EtcdAccess } from '../cloud/etcd/c
 import { asActivity } from '../runtime/failures.ts';
 import { HEALTH_KEY } from './member-mutations.ts';
 
-/** Marker written just before a restore. It is newer than any backup, so it must be absent afterwards. */
+/** The etcd key of the marker written just before a restore. No backup has its value, so the restore must erase it. */
 const MARK_KEY = '/zonewright/restore';
 /** Prefix under which API servers register their addresses, each with a lease of a few seconds. */
 const API_SERVER_LEASES = '/registry/masterleases/';
@@ -13,7 +13,7 @@ const API_SERVER_LEASES = '/registry/masterleases/';
 const DEFRAGMENT_MS = 50_000;
 
 export interface RestoreCheck {
-  /** The nonce written before the backup. Absent if an alarm made etcd read-only at the time. */
+  /** The unique value written to etcd before the backup. Absent if an alarm made etcd read-only at the time. */
   readonly nonce?: SnapshotRecord['nonce'];
   /** The marker that `etcd.mark` wrote. Absent if etcd could not be written to. */
   readonly mark?: string;

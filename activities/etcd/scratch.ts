@@ -7,15 +7,15 @@ import type { Etcd3 } from 'etcd3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { connectEtcdSocket, fullReadTimeoutMs } from './state.ts';
 
-/** Working directory and binaries for the scratch etcd that proves a backup. The binaries are the zone image's. */
+/** Working directory and binaries for the temporary etcd that a backup is restored into, in order to verify it. */
 export interface ScratchSettings {
-  /** Must be short, because Unix socket paths are limited to 107 characters. */
+  /** The working directory. Its path must be short, because Unix socket paths are limited to 107 characters. */
   readonly folder: string;
   readonly etcd: string;
   readonly etcdutl: string;
 }
 
-/** etcd or etcdutl rejected the snapshot. This is a result of the proof, not a failure of the activity. */
+/** etcd or etcdutl rejected a snapshot. This marks the backup as invalid; it does not fail the activity. */
 export class SnapshotRejected extends Error {}
 
 const PREFIX = 'proof-';
@@ -39,7 +39,7 @@ export async function withScratchFolder<T>(
   }
 }
 
-/** Directory names contain the creating process's id and start time, because process ids are reused. */
+/** Deletes the scratch directories of dead processes. A directory's name has its process's id and start time. */
 async function removeAbandoned(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
     const [pid, startTime] = name.startsWith(PREFIX) ? name.slice(PREFIX.length).split('-') : [];
@@ -49,7 +49,7 @@ async function removeAbandoned(folder: string): Promise<void> {
   }
 }
 
-/** etcd normally dies with its parent process. If it survived, this finds it by its directory and kills it. */
+/** Kills the etcd that uses this directory, in case it survived the death of its parent process. */
 async function killAbandoned(workDir: string): Promise<void> {
   const pid = Number(await readFile(join(workDir, 'etcd.pid'), 'utf8').catch(() => '0'));
   const command = pid > 0 ? await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '') : '';

@@ -29,7 +29,7 @@ export interface SourceMember {
   readonly dbBytes: number;
 }
 
-/** What a snapshot must contain to be up to date. */
+/** The nonce and revision that a snapshot must contain, which show that it was taken after the backup started. */
 export type SnapshotMarker = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms'>;
 
 /**
@@ -105,8 +105,8 @@ async function inspect(access: EtcdAccess, endpoint: string, revision: string): 
 }
 
 /**
- * Reads the key count and hash at `revision` from a member that has started streaming its snapshot. They also hold
- * for the snapshot: it contains whatever is compacted later, and earlier compactions can be repeated on a copy.
+ * Reads the key count and hash at `revision` from a member that has started streaming its snapshot. A restored copy of
+ * the snapshot must yield the same values: later compactions do not affect it, and earlier ones can be repeated on it.
  *
  * @throws {NotYet} if the revision has been compacted; the next attempt uses a later one
  */

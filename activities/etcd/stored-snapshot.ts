@@ -15,7 +15,7 @@ import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readObject, type ObjectName } from '../cloud/store/objects.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
 
-/** Returns `undefined` if the record does not exist. */
+/** Reads the metadata record of an etcd snapshot. Returns `undefined` if the record does not exist. */
 export async function readSnapshotRecord(
   s3: S3Client,
   name: ObjectName,
@@ -57,8 +57,8 @@ export async function downloadSnapshot(s3: S3Client, { bucket, record, file }: F
 }
 
 /**
- * Without permission to list the bucket, S3 returns 403 both for missing and for forbidden objects.
- * If the backup's claim, which is written first, is readable, the object is treated as missing.
+ * Awaits a read of a backup object, and returns `undefined` if it is missing. Without permission to list the bucket,
+ * S3 returns 403 for missing objects too; a 403 counts as missing if the backup's first object (its claim) is readable.
  */
 async function orUnlisted<T>(
   s3: S3Client,
@@ -77,7 +77,7 @@ async function orUnlisted<T>(
   }
 }
 
-/** S3 reports a version id that never existed as `InvalidArgument`. */
+/** Awaits a read; `undefined` if the version does not exist. S3 reports an unknown version as `InvalidArgument`. */
 async function orNoVersion<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await undefinedIfNotFound(call);

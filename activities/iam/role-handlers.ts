@@ -36,7 +36,7 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'role'>;
 
-/** IAM path of the roles and instance profiles that zonewright creates. Sweeps list it and policies refer to it. */
+/** IAM path of the roles and instance profiles that zonewright creates. Cleanup and IAM policies select by it. */
 export const IAM_PATH = '/zonewright/';
 const POLICY_NAME = 'zonewright';
 
@@ -48,11 +48,11 @@ const trustPolicy = (region: string) => ({
 const policyOf = (plan: Plan) => ({ Version: '2012-10-17', Statement: plan.statements });
 
 export interface RoleSettings {
-  /** ARN of the permissions boundary for new roles. Needed if the workers may only create roles that have one. */
+  /** ARN of the permissions boundary for new roles. Set it if the Temporal workers' IAM policy requires one. */
   readonly permissionsBoundary?: string | undefined;
 }
 
-/** Handler for IAM roles. `complete` adds the inline policy. A role with a different policy is not adopted. */
+/** Handler for IAM roles. `complete` adds the inline policy. An existing role with another policy is not reused. */
 export function roleHandler(
   { iam }: Pick<Clients, 'iam'>,
   { permissionsBoundary: PermissionsBoundary }: RoleSettings = {},
@@ -134,7 +134,7 @@ export function roleHandler(
   };
 }
 
-/** IAM returns policy documents as URL-encoded JSON. */
+/** Parses an IAM policy document, which IAM returns as URL-encoded JSON. */
 const parseDocument = (encoded: string | undefined): unknown => {
   const text = requiredField(encoded, 'PolicyDocument');
   return JSON.parse(text.trimStart().startsWith('{') ? text : decodeURIComponent(text));
@@ -148,7 +148,7 @@ const roleRefOf = (role: Role) => ({
   roleName: requiredField(role.RoleName, 'RoleName'),
 });
 
-/** Handler for instance profiles. `complete` adds the role. A profile with a different role is not adopted. */
+/** Handler for instance profiles. `complete` adds the role. An existing profile with another role is not reused. */
 export function instanceProfileHandler({
   iam,
 }: Pick<Clients, 'iam'>): ResourceHandler<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {

@@ -13,7 +13,7 @@ export interface BakeResultInput {
   readonly bucket: string;
   /** Key of the result that the builder or boot-test instance uploaded before it powered off. */
   readonly key: string;
-  /** On failure, this instance's console output is saved under `consoleKey`. */
+  /** The builder or boot-test instance. If it failed, its console output is saved under `consoleKey`. */
   readonly instanceId: string;
   readonly consoleKey: string;
 }

@@ -76,7 +76,7 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
     return { id: requiredField(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
   },
 
-  /** EC2 reports snapshot ids only later, so they are omitted to make every attempt return the same ref. */
+  /** Returns the image without snapshot ids. EC2 reports them late, and every attempt must return the same result. */
   complete: (ref) => Promise.resolve({ ...ref, snapshotIds: [] }),
 
   /** Deregisters the image first, because its snapshots cannot be deleted while it uses them. */
@@ -164,7 +164,7 @@ export const imageVerificationHandler = ({
     return [{ ref: { id: plan.imageId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
   },
 
-  /** Also requires IMDSv2: CreateImage has no option for it, and a pending image's attributes cannot be changed. */
+  /** Tags the image as verified. Also enforces IMDSv2 if planned, which can only be set on an available image. */
   async create(plan, { signal }) {
     if (plan.imdsV2Only) {
       const ImdsSupport = { Value: 'v2.0' };

@@ -30,7 +30,7 @@ interface Settings {
 
 /** How often lock holders are checked, in poll intervals: 20 s by default, backing off on long waits. */
 const HOLDER_CHECK_POLLS = 10;
-/** An operation that reports it is about to end normally closes within a few tenths of a second. */
+/** How to poll for an operation that has reported it is about to end; its workflow normally closes within a second. */
 const ENDING = { everyMs: 100, attempts: 20 };
 
 /** Activities of the zone lock manager. The lock state is kept only in the zone store. */
@@ -50,7 +50,7 @@ export const lockManagerMutations = (
   };
   return {
     /**
-     * Updates the lock until it is stable: releases the leases of closed operations and grants leases to eligible ones.
+     * Updates the zone lock until it is stable: releases the leases of closed operations and grants leases to queued ones.
      * If two lock managers race, the conditional write fails for one, which retries.
      * A zone managed by another Temporal namespace is left unchanged, unless a request adopts it.
      */
@@ -130,7 +130,7 @@ function settledOf(
   };
 }
 
-/** Result for a zone managed by another Temporal namespace: every request is dropped. */
+/** Builds the lock result for a zone that another Temporal namespace manages: every lock request is dropped. */
 const managedElsewhere = (holding: LockState, requests: readonly AdmissionRequest[]): SettleLockResult => {
   const { holders, since } = holding;
   const [first] = holders;

@@ -16,7 +16,7 @@ import { asActivity } from '../runtime/failures.ts';
 import { sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
 
-/** How often a queued operation checks again, in poll intervals: 20 s by default, backing off on long waits. */
+/** How often a queued operation rechecks its lock request, in poll intervals: 20 s by default, then backing off. */
 const QUEUE_CHECK_POLLS = 10;
 
 /** Activities that an operation uses to talk to its zone's lock manager. */

@@ -9,12 +9,15 @@ import type { AdmissionRequest, Holder, Liveness } from '../../domain/lock/lease
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { QUEUES } from '../../domain/queues.ts';
 
-/** Statuses of operations that waited for their activities before they closed. */
+/** Workflow statuses that mean an operation waited for its activities to finish before it closed. */
 const ORDERLY_ENDINGS: readonly string[] = ['COMPLETED', 'FAILED', 'CANCELLED'];
 
 type Known = Holder & Partial<Pick<AdmissionRequest, 'under'>>;
 
-/** Returns each operation's liveness according to Temporal. One that does not match its request counts as ended. */
+/**
+ * Asks Temporal whether each operation is running, has ended, or was lost (closed without waiting for its activities).
+ * An operation whose workflow id, run id or parent differs from its lock request counts as ended.
+ */
 export async function getOperationLiveness(
   temporal: Client,
   operations: readonly Known[],
@@ -88,7 +91,11 @@ function mayHaveRequestsInFlight(runs: readonly (readonly Event[])[], quietMs: n
   return runs.some((events) => hasUnfinishedActivity(events, closedAtMs - quietMs));
 }
 
-/** @param sinceMs attempts whose timeout expired before this time can have no further effect */
+/**
+ * True if a workflow history has an activity that might still be running: one that is still open, or that timed out.
+ *
+ * @param sinceMs attempts whose timeout expired before this time can have no further effect
+ */
 function hasUnfinishedActivity(events: readonly Event[], sinceMs: number): boolean {
   const open = new Map<string, number>();
   for (const event of events) {

@@ -16,7 +16,10 @@ import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
-/** Handler for the invitation of a host (a non-EC2 machine). Borders only serve a host while its invitation exists. */
+/**
+ * Handler for the invitation of a host: the zone store object that allows a non-EC2 machine to join the zone. Borders
+ * serve a host only while its invitation exists.
+ */
 export const hostHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket }: StoreSettings,
@@ -46,7 +49,7 @@ export const hostHandler = (
     return { id, zone, privateIp: address };
   },
 
-  /** Deletes the invitation first. If the claim were deleted first, the invitation could be used again. */
+  /** Deletes the host's invitation before the record that it was used, so that it can never be used a second time. */
   async remove({ zone, id }, _plan, { signal }) {
     const { invitation, folder } = hostKeys(zone, id);
     for (const prefix of [invitation, folder]) await deletePrefixes(s3, bucket, [prefix], signal);

@@ -73,7 +73,7 @@ export function instanceHandler({
       return refOf(requiredField(Instances[0], 'Instances'));
     },
 
-    /** RunInstances can neither attach an existing volume nor disable the source/destination check. */
+    /** Attaches the data volume and disables the source/destination check, because RunInstances can do neither. */
     async complete(ref, plan, { signal }) {
       const { volumeId } = plan;
       if (volumeId !== undefined) await attachVolume(ec2, { volumeId, instanceId: ref.id }, signal);
@@ -108,8 +108,8 @@ export function instanceHandler({
 const PROFILE_PROPAGATION_MS = 20_000;
 
 /**
- * A launch rejected for that reason has created nothing, so it is retried within the attempt.
- * A new attempt would first have to search for the instance.
+ * Retry settings for a launch that EC2 rejects because a new instance profile is not visible yet. Such a launch created
+ * nothing, so it is retried within the activity attempt; a new attempt would first have to search for the instance.
  */
 const LAUNCH_RETRIES = {
   isWaitedFor: isDependencyNotReady,
@@ -120,7 +120,7 @@ const LAUNCH_RETRIES = {
 
 const isTerminating = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
 
-/** A builder instance may finish and power off before the first poll. */
+/** True if the instance has powered itself off as planned. An image builder can finish before the first poll. */
 const hasRun = (plan: Plan, instance: Instance): boolean =>
   plan.shutdownBehavior === 'stop' &&
   ['stopping', 'stopped'].includes(instance.State?.Name ?? '') &&
@@ -150,7 +150,7 @@ const runRequest = (plan: Plan, userData: string, { tags, token }: HandlerContex
   ),
 });
 
-/** An existing interface brings its own subnet, address and security groups, and survives termination. */
+/** Builds the launch request's network interface. An existing one keeps its own subnet, address and groups. */
 const interfaceOf = ({ networkInterfaceId, ...plan }: Plan) =>
   networkInterfaceId === undefined
     ? {
@@ -179,7 +179,7 @@ const comparedTo = (plan: Plan, instance: Instance) =>
     profile: [instance.IamInstanceProfile?.Arn?.split('/').at(-1), plan.profileName],
   }) as const;
 
-/** A terminating instance may no longer have an address or interface. */
+/** Builds the reference to an instance. Fields can be empty, because a terminating instance loses its interface. */
 const refOf = (instance: Instance): RefOf<'instance'> => ({
   id: requiredField(instance.InstanceId, 'InstanceId'),
   privateIp: instance.PrivateIpAddress ?? '',
@@ -187,7 +187,7 @@ const refOf = (instance: Instance): RefOf<'instance'> => ({
   availabilityZone: instance.Placement?.AvailabilityZone ?? '',
 });
 
-const HALTED = new Set(['stopping', 'stopped']);
+const STOPPED_STATES = new Set(['stopping', 'stopped']);
 const GONE = new Set(['shutting-down', 'terminated']);
 
 /** Handler that stops the instance named in the plan. It writes no owner tags. The undo starts the instance. */
@@ -196,7 +196,9 @@ export const instanceHaltHandler = ({
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
   async describe({ instanceId }, { signal }) {
     const state = await stateOf(ec2, instanceId, signal);
-    return HALTED.has(state) ? [{ ref: { id: instanceId }, owned: true, attempt: 0, mismatch: [] }] : [];
+    return STOPPED_STATES.has(state)
+      ? [{ ref: { id: instanceId }, owned: true, attempt: 0, mismatch: [] }]
+      : [];
   },
 
   async create({ instanceId }, { signal }) {
@@ -207,9 +209,9 @@ export const instanceHaltHandler = ({
     return { id: instanceId };
   },
 
-  /** Waits while the instance is still stopping. Does nothing if it has been terminated. */
+  /** Undoes the stop by starting the instance. Waits while it is still stopping; does nothing if it is terminated. */
   async remove({ id }, _plan, { signal }) {
-    if (!HALTED.has(await stateOf(ec2, id, signal))) return;
+    if (!STOPPED_STATES.has(await stateOf(ec2, id, signal))) return;
     try {
       await ignoreNotFound(
         ec2.send(new StartInstancesCommand({ InstanceIds: [id] }), { abortSignal: signal }),
@@ -270,7 +272,7 @@ export function dataVolumeHandler({
       return { id: requiredField((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
     },
 
-    /** EC2 refuses while the volume is attached, so the instance must be terminated first. */
+    /** Deletes the volume. EC2 refuses while it is attached, so its instance must be terminated first. */
     async remove({ id }, _plan, { signal }) {
       await ignoreNotFound(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal: signal }));
     },
@@ -285,7 +287,7 @@ export function dataVolumeHandler({
 }
 
 /**
- * A volume enters the `error` state if its KMS key is disabled or inaccessible.
+ * Builds the error for a volume in the `error` state, which it enters if its KMS key is disabled or inaccessible.
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-describing-volumes.html
  */
 const unusable = (id: string, { KmsKeyId: key = 'none' }: Volume): ZonewrightError =>

@@ -31,11 +31,11 @@ import type { HandlerSettings } from '../runtime/handler-types.ts';
 export interface MachineWatchInput {
   readonly bucket: string;
   readonly zone: string;
-  /** Instances already known to be down, and those known to fail their status checks (marked with `?`). */
+  /** Ids of the instances that the caller knows to be down, or to fail EC2 status checks (those are marked `?`). */
   readonly known: readonly string[];
   /** The activity returns after this time even if nothing has changed. */
   readonly limitMs: number;
-  /** The standing approval that the watch started with. If the stored one differs, the zone is reported inactive. */
+  /** The advance approval that the ZoneWatch workflow started with. If it has changed, the result is `active: false`. */
   readonly approval?: StandingApproval;
 }
 
@@ -62,7 +62,7 @@ export const machineQueries = (
       // Skip hosts (non-EC2 machines): zonewright can neither stop nor replace them.
       if (isHost(id)) return [];
       if (id !== undefined) return [{ machine, instanceId: id }];
-      // A slot with a data volume outlives its instance, and may be waiting for a replacement.
+      // A machine's data volume outlives its instance, so a volume alone means the machine is awaiting a replacement.
       return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
         ? [{ machine, instanceId: machine, state: NO_MACHINE }]
         : [];
@@ -84,7 +84,10 @@ export const machineQueries = (
       impaired: capDownMachines((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };
   };
-  /** A Temporal database restored from a backup may contain a watch that a user has since stopped or changed. */
+  /**
+   * True if the zone store still has the approval that this ZoneWatch workflow started with. A Temporal database restored
+   * from a backup can contain a ZoneWatch that a user has since stopped or changed.
+   */
   const isApproved = async ({ bucket, zone, approval }: MachineWatchInput, signal: AbortSignal) => {
     if (approval === undefined) return true;
     const kept = await readWatch(s3, bucket, zone, signal);
@@ -149,7 +152,7 @@ async function impairedOf(
     .flatMap(({ InstanceId }) => InstanceId ?? []);
 }
 
-/** Uses a filter instead of `InstanceIds`, because a single unknown id would fail the whole request. */
+/** Returns each instance's state. Uses a filter, because with `InstanceIds` one unknown id fails the whole request. */
 async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: AbortSignal) {
   const answers = chunksOf(ids, MAX_FILTER_VALUES).map((Values) => {
     const pages = paginateDescribeInstances(

@@ -40,7 +40,7 @@ export function elasticIpHandler({
       return refOf(await ec2.send(command, { abortSignal: signal }));
     },
 
-    /** EC2 refuses while the address is in use, so the resource that uses it must be deleted first. */
+    /** Releases the Elastic IP. EC2 refuses while it is in use, so the resource that uses it must be deleted first. */
     async remove(ref, _plan, { signal }) {
       const command = new ReleaseAddressCommand({ AllocationId: ref.id });
       await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
@@ -122,7 +122,7 @@ export const networkInterfaceHandler = ({
     return { id: requiredField(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
   },
 
-  /** EC2 refuses while the interface is attached, so the instance must be terminated first. */
+  /** Deletes the network interface. EC2 refuses while it is attached, so its instance must be terminated first. */
   async remove({ id }, _plan, { signal }) {
     const command = new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id });
     await ignoreNotFound(ec2.send(command, { abortSignal: signal }));

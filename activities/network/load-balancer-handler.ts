@@ -89,7 +89,7 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
     );
   },
 
-  /** Includes target groups whose load balancer was deleted outside zonewright. */
+  /** Lists load balancers left behind, and target groups whose load balancer was deleted outside zonewright. */
   async leftovers(scope, { signal }) {
     const [balancers, groups] = await Promise.all([list(elb, signal), listTargetGroups(elb, signal)]);
     const orphans = groups.filter(
@@ -107,7 +107,10 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       .map(({ ref, tags }) => leftoverOf(ref, tags));
   },
 
-  /** Does not wait for healthy targets: their machines may not exist yet, and a port may have no service behind it. */
+  /**
+   * Returns a reason to wait while the load balancer is not active or a target is initializing or draining. Targets need
+   * not be healthy: their machines might not exist yet, and a port might have no service behind it.
+   */
   async pending({ id }, { name }, { signal }) {
     const { Code = 'not visible yet', Reason = 'no reason given' } =
       (await list(elb, signal, name))[0]?.State ?? {};
@@ -133,7 +136,7 @@ async function list(
   return (await undefinedIfNotFound(collectPages(pages, (page) => page.LoadBalancers))) ?? [];
 }
 
-/** Returns `undefined` if the resource has been deleted in the meantime. */
+/** Returns the tags of a load balancer or target group, or `undefined` if it has been deleted in the meantime. */
 async function tagsAt(elb: Clients['elb'], { id }: Ref, abortSignal: AbortSignal) {
   const answer = await undefinedIfNotFound(
     elb.send(new DescribeTagsCommand({ ResourceArns: [id] }), { abortSignal }),

@@ -131,7 +131,7 @@ export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
 
 const refOf = (plan: Plan) => ({ id: `${plan.routeTableId}/${plan.destination}` });
 
-/** A route to an instance's network interface lists both ids; the interface id is the one to compare. */
+/** Returns the id of a route's target. For a route to an instance, that is the id of its network interface. */
 const targetOf = (route: Route): string | undefined =>
   route.NatGatewayId ?? route.NetworkInterfaceId ?? route.TransitGatewayId ?? route.GatewayId;
 

@@ -80,7 +80,7 @@ export function securityGroupHandler({
   };
 }
 
-/** Our rules have a description; EC2's default egress rule does not. */
+/** True for the allow-all egress rule that EC2 adds. Unlike zonewright's rules, it has no description. */
 const isDefaultEgress = (rule: ReturnType<typeof securityGroupRulesOf>[number]): boolean =>
   rule.direction === 'egress' &&
   rule.protocol === DEFAULT_EGRESS.protocol &&
@@ -90,7 +90,7 @@ const isDefaultEgress = (rule: ReturnType<typeof securityGroupRulesOf>[number]):
 
 type Plan = PlanOf<'security-group-rules'>;
 
-/** Handler for all rules of a security group, identified by the group id. An unplanned rule counts as foreign. */
+/** Handler for all rules of one security group. If the group has an unplanned rule, its rules count as not ours. */
 export function securityGroupRulesHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'security-group-rules'>> {
@@ -131,7 +131,7 @@ export function securityGroupRulesHandler({
       return { id: plan.groupId };
     },
 
-    /** Ingress and egress rules take separate calls, so a crash can leave one direction missing. */
+    /** Adds any missing rules. Ingress and egress take separate calls, so a crash can leave one direction missing. */
     complete: (_ref, plan, { signal }) => authorizeMissing(plan, signal),
 
     /** Adds new rules before revoking old ones, so a peer whose rule is rewritten never loses access. */

@@ -162,7 +162,7 @@ export function internetGatewayHandler({
 
 const vpcOf = (gateway: InternetGateway): string | undefined => gateway.Attachments?.[0]?.VpcId;
 
-/** This name is the same in all partitions. Only interface endpoints have partition-specific names. */
+/** The service name of the S3 gateway endpoint. Unlike for interface endpoints, it is the same in all partitions. */
 const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.${region}.s3`;
 
 export const s3EndpointHandler = ({
@@ -196,7 +196,7 @@ export const s3EndpointHandler = ({
     return { id: requiredField(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
   },
 
-  /** EC2 reports failures in the `Unsuccessful` list of the response instead of failing the request. */
+  /** Deletes the VPC endpoint. EC2 reports a failure in the response's `Unsuccessful` list, not as an error. */
   async remove(ref, _plan, { signal }) {
     const command = new DeleteVpcEndpointsCommand({ VpcEndpointIds: [ref.id] });
     const { Unsuccessful = [] } =

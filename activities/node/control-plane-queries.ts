@@ -14,7 +14,7 @@ export interface ApiServerCheck {
 }
 
 export interface ComponentsCheck {
-  /** The director that must hold the leases. A restored etcd still contains the leases of the former leaders. */
+  /** The director that must hold the leader election leases. A restored etcd still has those of former leaders. */
   readonly instanceId?: string;
 }
 
@@ -84,11 +84,11 @@ export const controlPlaneQueries = (access: KubernetesAccess) => ({
 
 /** A lease renewed within this time is considered live. Leaders lose their lease after 15 s without renewal. */
 const FRESH_MS = 30_000;
-/** How long to wait for a renewal. Leaders renew every 2 s. */
+/** How long to wait for a leader election lease to be renewed. Leaders renew it every 2 s. */
 const RENEWED_MS = 2_500;
 
 const renewedAt = (lease: V1Lease | undefined): number => new Date(lease?.spec?.renewTime ?? 0).getTime();
-/** A leader that steps down updates the renew time and clears the holder identity. */
+/** Returns a lease's holder, or `undefined` if the leader has stepped down and cleared the holder identity. */
 const holderOf = (lease: V1Lease | undefined): string | undefined => lease?.spec?.holderIdentity || undefined;
 
 /**

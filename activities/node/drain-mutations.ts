@@ -49,7 +49,7 @@ export interface DrainInput extends NodePlan, EvictionOptions {
   readonly uid: string;
   /** When the node was cordoned, ISO 8601. */
   readonly cordonedAt: string;
-  /** The state that the caller last saw. The activity returns when it changes, or immediately if this is omitted. */
+  /** The drain state that the caller last saw. The activity returns when it changes, or at once if it is omitted. */
   readonly known?: { readonly ready: boolean; readonly blocked: string };
 }
 
@@ -148,7 +148,7 @@ export interface EvictionOptions {
   readonly skipBudgets?: boolean;
 }
 
-/** The API server retries for 10 s when many pods of one budget are evicted at once, and webhooks can take 30 s. */
+/** Timeout for eviction requests. The API server itself retries for up to 10 s, and webhooks can take 30 s. */
 const REQUEST_TIMEOUT_MS = 40_000;
 
 /** Advances every pod by one step towards eviction, in parallel. A blocked pod does not hold up the others. */
@@ -201,7 +201,7 @@ async function evict(
   return { until: terminationDeadline(new Date(Date.now() + graceMs).toISOString()) };
 }
 
-/** Treats any error as a reason to report and retry, because budgets, webhooks, namespaces and quotas can change. */
+/** Converts a failed eviction to a blocked status. It is always retried, since budgets and webhooks can change. */
 function refusedStatus(view: PodView, budgets: readonly BudgetView[], error: unknown): EvictionStatus {
   if (kubernetesStatus(error) === 404) return {};
   // The API server does not name the budgets if several match, and version 1.34 does not report a failed budget sync.
@@ -248,7 +248,7 @@ async function prepareDeregistration(
   };
 }
 
-/** Checks whether a deregistered instance can still receive or is serving requests. Returns `undefined` if not. */
+/** Returns what a deregistered service instance is waiting for, or `undefined` once it can have no more requests. */
 async function drainStatus(
   cluster: KubernetesApis,
   pod: V1Pod,

@@ -247,8 +247,8 @@ export const nodeOutOfServiceHandler = (
 type DeregistrationPlan = PlanOf<'node-withdrawal'>;
 
 /**
- * Provides the undo for service instances that a drain deregisters. `node.drain` annotates each with the operation id;
- * `remove` registers those again that have not been evicted.
+ * Handler that undoes the deregistration of service instances during a drain. `node.drain` annotates each deregistered
+ * pod with the operation id; `remove` registers the annotated pods again, unless they have been evicted.
  */
 export const nodeWithdrawalHandler = (
   access: KubernetesAccess,

@@ -17,7 +17,7 @@ export interface PodCheck extends ProbePod {
 
 const PORT = 8080;
 const DELAY_MS = 1_000;
-/** Every cluster has this service. */
+/** The DNS name that the probe pod always resolves, because every cluster has this Service. */
 const API = 'kubernetes.default.svc.cluster.local';
 
 export const probePodMutations = (access: KubernetesAccess, port = PORT) => ({
@@ -60,7 +60,7 @@ async function mustResolve(pod: V1Pod, port: number, name: string, signal: Abort
   throw new NotYet(`waiting for pod "${pod.metadata?.name}" to resolve ${name}: ${because}`, DELAY_MS);
 }
 
-/** The nonce is the same in every attempt, so a retry can reuse the pod. */
+/** Derives the value that the probe pod serves. It is the same in every attempt, so a retry can reuse the pod. */
 function nonceOf(name: string): string {
   const { workflowExecution, activityId } = Context.current().info;
   return createHash('sha256')

@@ -90,8 +90,8 @@ export const cleanUpMutations = (
 
   return {
     /**
-     * Writes missing operation records. Returns the interrupted operations, newest first, followed by those that have
-     * leftovers but are unknown to Temporal.
+     * Writes missing operation records. Returns the interrupted operations, newest first, followed by operations that
+     * left resources behind but are no longer known to Temporal.
      */
     'records.complete': asActivity(
       'write missing operation records',
@@ -130,7 +130,10 @@ async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise
   return (await getOperationLiveness(temporal, [holder])).get(operation) === 'at work';
 }
 
-/** Operations without a zone create these resources first and delete them last, so they reveal any leftovers. */
+/**
+ * Handlers for VPCs and IAM roles. An operation without a zone (an image bake) creates these first and deletes them
+ * last, so one of them exists whenever the operation has left anything behind.
+ */
 export type RootResourceHandlers = Pick<ResourceHandlers, 'vpc' | 'role'>;
 
 interface SearchScope {
@@ -160,7 +163,7 @@ export async function findForgottenOperations(
   return found;
 }
 
-/** A running operation is the latest run of its workflow id, so `describe` finds it at once. Others are listed. */
+/** True if Temporal has a workflow run of the operation. Tries the latest run first, then searches older ones. */
 async function isKnown(temporal: Client, operation: string): Promise<boolean> {
   const workflowId = workflowIdOf(operation);
   try {
@@ -176,7 +179,10 @@ async function isKnown(temporal: Client, operation: string): Promise<boolean> {
 
 const endingSchema = z.object({ type: z.string(), outcome: z.string() });
 
-/** Without a readable record the operation may still be running, on another Temporal server. */
+/**
+ * Reads an operation's outcome from its record in the zone store. Without a readable record the outcome is `unknown`,
+ * because the operation might still be running on another Temporal server.
+ */
 export async function readRecordedOutcome(
   { s3, bucket }: SearchScope,
   operation: string,
@@ -216,7 +222,7 @@ function endIn(events: readonly Event[]): string {
   return `terminated by ${printable(terminated.identity || 'an unknown user')}${reasonSuffix(terminated.reason ?? '')}`;
 }
 
-/** Reconstructs the steps. A create that was scheduled but never completed may have taken effect, so it is `left`. */
+/** Rebuilds an operation's steps from its history. An unfinished create might have taken effect, so it is `left`. */
 function stepsIn(events: readonly Event[]): StepView[] {
   const steps = new Map<string, StepView>();
   const scheduled = new Map<string, { readonly step: string; readonly verb: string }>();

@@ -106,7 +106,8 @@ function recordReads(dependencies: PlannerDependencies) {
 }
 
 /**
- * Another release may compute a different plan from the same inputs. The approved plan still applies in that case.
+ * Checks that a stored plan's inputs are unchanged. If they are, the approved plan stays valid even if this release
+ * computes a different plan from them.
  *
  * @throws {ZonewrightError} `Declined` if the inputs have changed since the plan was computed
  */
@@ -142,7 +143,7 @@ export const createPlannerDependencies = (
   };
 };
 
-/** Repeats the clients' checks, because a schedule, a watch or the Temporal UI starts workflows without a client. */
+/** Creates the compatibility checks that the CLI also runs, since schedules and the Temporal UI bypass the CLI. */
 export const createPlanChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: string): PlanChecks => ({
   async beforePlanning(type, { zone, machine }) {
     // A new zone has no border yet, and its image is checked with the plan.

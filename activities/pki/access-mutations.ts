@@ -28,7 +28,7 @@ import { backdatedNotBefore } from './certificate.ts';
 import { signPublicKey, requireStrongKey } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
-/** Issues credentials to users. It needs no lease, so operators can get access while an operation holds the zone. */
+/** The activity that issues credentials to users. It takes no zone lock, so it works while an operation is running. */
 export const accessMutations = (
   clients: Pick<Clients, 's3' | 'kms' | 'sts'>,
   { bucket, people = {} }: { readonly bucket: string; readonly people?: People | undefined },

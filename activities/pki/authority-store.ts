@@ -21,7 +21,7 @@ export const caObjectNames = ({ bucket, prefix, profile }: CaLocation) => ({
 /** Returns the KMS encryption context for an object, so a copy at another location cannot be decrypted. */
 export const encryptionContextOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
 
-/** The key object also contains the certificate, so one write creates the CA and a retry can finish the rest. */
+/** The stored object with a CA's encrypted key. It includes the certificate, so a single write creates the CA. */
 export const sealedKeySchema = z.strictObject({ certificate: z.string(), key: sealedSchema });
 
 export interface StoredCa {
@@ -45,7 +45,7 @@ export async function readStoredCa(
 /**
  * Reads a CA and decrypts its key for signing.
  *
- * @throws {ZonewrightError} `GateFailed` if the CA does not exist, `ForeignResource` if only one half exists
+ * @throws {ZonewrightError} `GateFailed` if the CA does not exist, `ForeignResource` if its key or certificate is missing
  */
 export async function loadCaKeyPair(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,

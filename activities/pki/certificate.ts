@@ -4,12 +4,12 @@ import { DAY, MINUTE } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { subjectFields, type Subject } from './subject.ts';
 
-/** Exported by node-forge, absent from its types. */
+/** Types `getTBSCertificate`, which node-forge exports but its type definitions omit. */
 const tbs = forge.pki as unknown as {
   getTBSCertificate(certificate: forge.pki.Certificate): forge.asn1.Asn1;
 };
 
-/** One year more than the longest CA lifetime. Keeps dates within the range of UTCTime. */
+/** The longest certificate lifetime allowed: a year more than any CA's. Keeps dates within the range of UTCTime. */
 const MAX_LIFETIME_DAYS = 4015;
 
 /** Backdates `notBefore` by a minute, so machines whose clock is behind accept the certificate. */
@@ -19,7 +19,7 @@ export interface CertificateContents {
   readonly subject: Subject;
   readonly issuer: forge.pki.CertificateField[];
   readonly publicKey: forge.pki.PublicKey;
-  /** Positive, in hexadecimal, at most 20 bytes (RFC 5280, 4.1.2.2). */
+  /** The serial number: positive, in hexadecimal, at most 20 bytes (RFC 5280, 4.1.2.2). */
   readonly serial: string;
   readonly notBefore: Date;
   readonly lifetimeDays: number;
@@ -60,7 +60,7 @@ export interface ParsedCertificate {
   readonly serial: string;
   readonly notBefore: Date;
   readonly notAfter: Date;
-  /** In Node's format: `DNS:name`, `IP Address:10.0.0.1`. */
+  /** Subject alternative names in Node.js's format: `DNS:name`, `IP Address:10.0.0.1`. */
   readonly subjectAltNames: readonly string[];
   readonly isAuthority: boolean;
   /** SHA-256 of the DER, upper-case hexadecimal with colons. */

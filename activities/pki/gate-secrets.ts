@@ -5,7 +5,10 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { deliverSecrets } from './service-secrets.ts';
 
-/** Delivers to a border the secrets used by the metric gates in the services record, which machines cannot modify. */
+/**
+ * Delivers to a border the secrets that services' metric gates use. The secret names come from the services record,
+ * which machines cannot modify.
+ */
 export async function deliverMetricGateSecrets(
   clients: Pick<Clients, 's3' | 'kms'>,
   zone: string,

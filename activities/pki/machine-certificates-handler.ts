@@ -72,7 +72,7 @@ export const machineCertificatesHandler = (
     return refOf(plan, document);
   },
 
-  /** Also deletes the machine's CSRs and secrets. Its reports and logs are kept for troubleshooting. */
+  /** Deletes the machine's certificates, CSRs and secrets. Its reports and logs are kept for troubleshooting. */
   async remove(ref, plan, { signal }) {
     const from = plan?.bucket ?? bucket;
     const folder = ref.id.slice(0, ref.id.lastIndexOf('/') + 1);

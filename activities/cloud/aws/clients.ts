@@ -30,9 +30,9 @@ export interface ConnectionOptions {
   readonly credentials?: NonNullable<STSClientConfig['credentials']>;
   /** HTTP agents for the proxy, if one is configured. */
   readonly requestHandler?: { readonly httpAgent: Agent; readonly httpsAgent: Agent };
-  /** A request that times out has an unknown outcome. Must be shorter than every activity timeout. */
+  /** Timeout of one AWS request, after which its outcome is unknown. Must be shorter than every activity timeout. */
   readonly requestTimeoutMs: number;
-  /** Called after each request. */
+  /** Callbacks that receive the outcome and duration of each AWS request. */
   readonly listeners?: readonly RequestListener[];
 }
 

@@ -23,7 +23,10 @@ export interface AwsServiceError extends Error {
 
 type Rule = readonly [AwsErrorClass, code: RegExp, message?: RegExp];
 
-/** The first match wins. Some codes are ambiguous without their message, so the rules for those come first. */
+/**
+ * Maps AWS error codes to error classes; the first matching rule wins. Some codes are ambiguous without their message,
+ * so the rules that also match the message come first.
+ */
 const RULES: readonly Rule[] = [
   ['gone', /^InvalidAMIID\.Unavailable$/, /no longer available/],
   ['wait', /^InvalidAMIID\.Unavailable$/],
@@ -36,7 +39,7 @@ const RULES: readonly Rule[] = [
   ['there', /^LimitExceeded$/, /InstanceSessionsPerInstanceProfile/],
   ['wait', /^InvalidParameterValue$/, /not in state|currently in use/],
   ['wait', /^InvalidInstanceID$/, /pending instance/],
-  // An Elastic IP address that a deleted NAT gateway has just released.
+  // EC2 returns this for an Elastic IP address that a deleted NAT gateway has only just released.
   ['wait', /^AuthFailure$/, /permission to access the specified resource/],
 
   [

@@ -47,7 +47,10 @@ export const isRejectedByAws = (error: unknown): boolean => {
 const isConnectionLost = (code: unknown): boolean =>
   typeof code === 'string' && (NETWORK.has(code) || TLS.test(code));
 
-/** The failure type decides whether the activity is retried soon, is retried later, or waits for an operator. */
+/**
+ * The failure type for each class of AWS error. The type decides whether the activity is retried soon, is retried
+ * later, or waits for an operator.
+ */
 const FAILURE_FOR: Readonly<Record<AwsErrorClass, FailureType>> = {
   slower: 'CloudUnavailable',
   retry: 'CloudUnavailable',
@@ -91,8 +94,8 @@ export async function ignoreNotFound(call: Promise<unknown>): Promise<void> {
 }
 
 /**
- * Like `unlessGone`, for IAM. A missing IAM resource has no path, so a caller whose policy is limited to a path gets
- * `AccessDenied` instead of "not found".
+ * Awaits an IAM delete request, and treats "not found" as success. A missing IAM resource has no path, so a caller
+ * whose policy is limited to a path gets `AccessDenied` instead; `describe` tells that apart from a real denial.
  *
  * @param describe returns `undefined` if the resource does not exist
  */

@@ -1,4 +1,4 @@
-/** Result types of the resource handlers' `describe` and `leftovers`. */
+/** Types that resource handlers return when they look up existing resources or list those that were left behind. */
 
 /** An existing resource that may be the one that a plan step asks for. */
 export interface FoundResource<Ref> {
@@ -14,17 +14,17 @@ export interface FoundResource<Ref> {
   readonly mismatch: readonly string[];
   /** Planned components that are missing, because creation was interrupted or they were deleted later. */
   readonly lacks?: readonly string[];
-  /** True while it is being deleted. It is then never adopted, and a removal waits until it is gone. */
+  /** True while the resource is being deleted. A step never reuses such a resource, and waits until it is gone. */
   readonly leaving?: boolean;
-  /** Only with `leaving`: the deletion was interrupted and will not finish by itself. */
+  /** True if the resource's deletion was interrupted and will not finish by itself. Set only with `leaving`. */
   readonly stalled?: boolean;
 }
 
-/** A resource that an operation or zone left behind, as found by a sweep. */
+/** A resource that an operation or zone left behind, as found by a sweep (a search by owner tags). */
 export interface Leftover<Ref = unknown> {
   readonly id: string;
   readonly ref: Ref;
-  /** The step and operation in its tags; absent if it has no tags. */
+  /** The step id in the resource's owner tags. Like `operation` and `zone`, absent if the resource has no tags. */
   readonly step?: string;
   readonly operation?: string;
   readonly zone?: string;

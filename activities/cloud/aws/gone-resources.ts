@@ -1,6 +1,7 @@
 /**
- * Our policy allows deleting, stopping and tagging only resources that have zonewright's tags. A resource that no longer exists
- * has no tags, so EC2 answers `UnauthorizedOperation` where an administrator would get `….NotFound`. This restores that answer.
+ * Turns EC2's `UnauthorizedOperation` back into `….NotFound` for resources that no longer exist. zonewright's IAM policy
+ * allows deleting, stopping and tagging only resources that have its tags. A deleted resource has no tags, so EC2 denies
+ * the request where an administrator would get "not found".
  */
 import {
   DescribeAddressesCommand,
@@ -24,7 +25,7 @@ import { NEEDS_OUR_TAG } from '../../../domain/aws/worker-roles.ts';
 /** Describes resources by id. Returns one entry per resource: its state, for types that EC2 lists after deletion. */
 type Describe = (ec2: EC2Client, ids: string[]) => Promise<readonly unknown[] | undefined>;
 
-/** By the prefix of the id: the error code for a missing resource, and how to describe it. */
+/** For each EC2 id prefix: the error code for a missing resource of that type, and a function that describes it. */
 const TYPES: Readonly<Record<string, readonly [notFound: string, describe: Describe]>> = {
   i: [
     'InvalidInstanceID.NotFound',
@@ -97,7 +98,7 @@ const TYPES: Readonly<Record<string, readonly [notFound: string, describe: Descr
 
 const stateOf = ({ State }: { readonly State?: string | undefined }): string | undefined => State;
 
-/** EC2 lists some resources for a while after their deletion, possibly without tags. */
+/** True for the state of a deleted resource. EC2 lists some for a while after deletion, possibly without tags. */
 const isEnded = (state: unknown): boolean =>
   typeof state === 'string' && /^(terminated|deleted|deregistered)$/i.test(state);
 
@@ -122,7 +123,10 @@ export function withNotFoundErrors(ec2: EC2Client): EC2Client {
 const isUnauthorized = (error: unknown): error is Error =>
   error instanceof Error && error.name === 'UnauthorizedOperation';
 
-/** Returns if every resource that the request names exists, or if the caller may not describe it either. */
+/**
+ * Throws EC2's `….NotFound` error if a resource that the request names no longer exists. Returns normally if all of
+ * them exist, or if the caller has no permission to describe them.
+ */
 async function mustExist(ec2: EC2Client, input: object, refusal: Error): Promise<void> {
   const named = Object.values(input)
     .flat()

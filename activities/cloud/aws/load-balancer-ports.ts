@@ -22,7 +22,7 @@ type Plan = PlanOf<'load-balancer'>;
 
 export interface LoadBalancerPort {
   readonly port: number;
-  /** ARNs of the target group and the listener. */
+  /** ARN of the port's target group. `listener` is the ARN of the port's listener. */
   readonly group: string;
   readonly listener?: string | undefined;
   /** Health state by target address: `initial`, `healthy`, `unhealthy`, `draining`, … */
@@ -86,7 +86,10 @@ export class LoadBalancerPorts {
     );
   }
 
-  /** Creates whatever is missing. The listener is created last, so a port that has one is fully configured. */
+  /**
+   * Creates the missing target groups, targets and listeners of the planned ports. The listener is created last, so a
+   * port that has a listener is fully configured.
+   */
   async open(plan: Plan, tags: Readonly<Record<string, string>>): Promise<void> {
     const [all, Tags] = [await this.list(), tagList(tags)];
     for (const Port of plan.ports) {

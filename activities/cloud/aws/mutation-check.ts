@@ -9,7 +9,7 @@ export interface SdkClient {
   readonly middlewareStack: Pick<MiddlewareStack<object, object>, 'add'>;
 }
 
-/** Makes a client check the mutation guard immediately before it sends any request that is not read-only. */
+/** Makes an AWS client verify, immediately before each mutating request, that the running activity may send it. */
 export function withMutationCheck<C extends SdkClient>(client: C): C {
   client.middlewareStack.add(
     (next, { commandName = '' }) =>

@@ -51,7 +51,7 @@ export class AwsRateLimiter {
     this.#limiter.updateClientSendingRate(isThrottled ? { errorType: 'THROTTLING' } : {});
   }
 
-  /** Only the head of the queue waits for a token, so a request that gives up does not use one. */
+  /** Releases queued requests in order. Tokens go to the head of the queue, so a request that gives up wastes none. */
   async #admit(): Promise<void> {
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;

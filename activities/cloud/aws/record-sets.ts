@@ -119,7 +119,7 @@ export const toRecordSet = ({ weighted, aliasIn, ...record }: Planned): Resource
       }),
 });
 
-/** TXT values are quoted, in pieces of at most 255 characters. */
+/** Formats a record value for Route 53: TXT values are quoted, in pieces of at most 255 characters. */
 function valueText(type: DnsRecord['type'], value: string): string {
   if (type !== 'TXT' || value.startsWith('"')) return value;
   const pieces = value.match(/.{1,255}/gs) ?? [''];

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
 import type { SdkClient } from './mutation-check.ts';
 
-/** One line of the file: a request and its response. */
+/** One line of the recording file: an AWS request and its response. */
 export interface RecordedCall {
   readonly at: string;
   /** The SDK client's name: `EC2`, `S3`. */
@@ -48,7 +48,7 @@ export function withRecording<C extends SdkClient>(client: C, file = process.env
   return client;
 }
 
-/** Fields that hold object bodies, user data or keys. Policies are kept, because AWS validates their content. */
+/** Request and response fields to redact: object bodies, user data and keys. IAM policies are recorded in full. */
 const CONTENT = /^(Body|UserData|Plaintext|CiphertextBlob|SecretAccessKey|SessionToken)$/;
 
 /** Matches an account id, also in the URL-encoded policies that IAM returns. */
@@ -64,7 +64,7 @@ function redacted(value: unknown, name = ''): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, redacted(one, key)]));
 }
 
-/** A stream gets no digest, because reading it here would consume the request's body. */
+/** Returns a short SHA-256 digest of a payload. A stream gets none, because reading it would consume the body. */
 const digestOf = (content: unknown): string =>
   typeof content === 'string' || content instanceof Uint8Array
     ? `sha256:${createHash('sha256').update(content).digest('hex').slice(0, 12)}`

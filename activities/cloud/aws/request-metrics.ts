@@ -17,7 +17,7 @@ const OUTCOMES: Readonly<Record<AwsErrorClass, string>> = {
 
 export const REQUEST_SECONDS = 'zonewright_aws_request_seconds';
 
-/** AWS's names, e.g. `EC2` and `DescribeVpcs`. */
+/** Identifies an AWS request by its service and action, e.g. `EC2` and `DescribeVpcs`. */
 export interface AwsRequest {
   readonly service: string;
   readonly action: string;
@@ -57,7 +57,10 @@ const requestOf = ({ clientName = '', commandName = '' }: HandlerExecutionContex
   action: commandName.replace(/Command$/, ''),
 });
 
-/** Reports a client's requests to listeners. Excludes rate limiter waits and requests that the guard rejects. */
+/**
+ * Reports the outcome and duration of a client's requests to listeners. The duration excludes time in the rate limiter.
+ * Requests that the mutation guard blocks are not reported.
+ */
 export function withRequestListeners<C extends SdkClient>(
   client: C,
   listeners: readonly RequestListener[],

@@ -64,7 +64,7 @@ export const ruleKey = ({ direction, protocol, fromPort, toPort, peer }: Securit
   return `${direction} ${protocol}${ports} ${'cidr' in peer ? peer.cidr : peer.securityGroupId}`;
 };
 
-/** Includes the description even when revoking: emulators compare it, although AWS does not. */
+/** Converts a rule to EC2's format. Includes the description even for a revoke, because AWS emulators compare it. */
 function permissionOf(rule: SecurityGroupRule): IpPermission {
   const { protocol, fromPort, toPort, peer, description } = rule;
   const described = description === undefined ? {} : { Description: description };
@@ -77,7 +77,7 @@ function permissionOf(rule: SecurityGroupRule): IpPermission {
   };
 }
 
-/** Adds rules with at most two requests. */
+/** Adds rules to a security group, with one request for ingress and one for egress. */
 export async function authorizeRules(
   ec2: EC2Client,
   GroupId: string,
@@ -95,7 +95,7 @@ export async function authorizeRules(
     await ec2.send(new AuthorizeSecurityGroupEgressCommand(egress), { abortSignal: signal });
 }
 
-/** Removes rules with at most two requests. */
+/** Removes rules from a security group, with one request for ingress and one for egress. */
 export async function revokeRules(
   ec2: EC2Client,
   GroupId: string,

@@ -22,14 +22,14 @@ const tagFilter = (key: string, value: string): Filter => ({
   Values: [value],
 });
 
-/** Filters for the resources that one step created. */
+/** Returns EC2 tag filters that match the resources that one step of an operation created. */
 export const ownerFilters = (owner: Owner): Filter[] => [
   tagFilter('operation', owner.operation),
   tagFilter('step', owner.step),
   tagFilter('incarnation', String(owner.incarnation)),
 ];
 
-/** Filters for all resources of an operation or a zone. */
+/** Returns EC2 tag filters that match all resources of an operation, a zone or an environment. */
 export const scopeFilters = (scope: SweepScope): Filter[] =>
   Object.entries(scope).map(([key, value]) => tagFilter(key, String(value)));
 
@@ -47,7 +47,7 @@ export const describeDifferences = (compared: ComparedProperties): string[] =>
 const text = (value: unknown): string =>
   value === undefined ? 'none' : typeof value === 'string' ? value : JSON.stringify(value);
 
-/** Builds a resource handler's `describe` result for a tagged resource. */
+/** Describes an existing tagged resource: whether this step created it, and how it differs from the plan. */
 export function foundByTags<Ref>(
   owner: Owner,
   tags: TagPairs,
@@ -63,7 +63,7 @@ export function foundByTags<Ref>(
   };
 }
 
-/** Builds a resource handler's `leftovers` entry for a tagged resource. */
+/** Describes a resource that was left behind, with the zone, operation and step from its owner tags. */
 export function leftoverOf<Ref extends { readonly id: string }>(ref: Ref, tags: Tags): Leftover<Ref> {
   const step = tags[`${TAG_PREFIX}step`];
   const operation = tags[`${TAG_PREFIX}operation`];
@@ -87,6 +87,6 @@ export function requiredField<T>(value: T | undefined, field: string): T {
   throw new ZonewrightError('CloudUnavailable', `Cannot read the AWS response: field "${field}" is missing`);
 }
 
-/** Builds the `lacks` field of a `describe` result; omits it if nothing is missing. */
+/** Returns `{ lacks }`, the list of a resource's missing components, or an empty object if none are missing. */
 export const lacksField = (lacks: readonly string[] = []): Pick<FoundResource<unknown>, 'lacks'> =>
   lacks.length === 0 ? {} : { lacks };

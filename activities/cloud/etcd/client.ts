@@ -44,7 +44,7 @@ const STATUS_MS = 3_000;
 /** How long to wait for other members after the first responds. Healthy members respond within milliseconds. */
 const GRACE_MS = 100;
 
-/** Creates a client, which the caller closes. Rereads the certificate files, so renewal needs no restart. */
+/** Creates an etcd client, which the caller must close. Rereads the certificate files, so renewal needs no restart. */
 export function connectEtcd(
   { caFile, certFile, keyFile }: EtcdAccess,
   endpoints: readonly string[],
@@ -170,7 +170,7 @@ export const toEtcdNotYet =
   ({ message }: Error): NotYet =>
     new NotYet(`waiting for ${what} at ${endpoints.join(', ')}: ${message}`, delayMs);
 
-/** Probes with a plain TCP connection, which times out. gRPC would silently keep redialing a dead endpoint. */
+/** True if the endpoint accepts a TCP connection in time. A gRPC call would keep redialing a dead endpoint. */
 function acceptsConnections(endpoint: string): Promise<boolean> {
   const { hostname, port } = new URL(endpoint);
   return new Promise((resolve) => {
@@ -192,7 +192,7 @@ const READ_ONLY_METHODS = new Set([
   ...['status', 'hash', 'hashKV', 'snapshot'].map((method) => `Maintenance.${method}`),
 ]);
 
-/** Transactions are also used to read several keys at one revision. */
+/** True if an etcd transaction only reads. Such transactions are used to read several keys at one revision. */
 const onlyReads = ({ success = [], failure = [] }: ITxnRequest): boolean =>
   [...success, ...failure].every((operation) => Object.keys(operation).join() === 'request_range');
 

@@ -99,7 +99,7 @@ export async function removeDiscoveryUser({ auth }: Etcd3, { name }: DiscoveryUs
   await auth.roleDelete({ role: name }).catch(ignoring(EtcdRoleNotFoundError));
 }
 
-/** A key that ends with a slash is a prefix: the permission covers every key that starts with it. */
+/** Converts a grant to an etcd permission. A key that ends with a slash covers every key with that prefix. */
 const permission = ({ key, permission: permType }: Grant) => ({
   permType,
   key: Buffer.from(key),

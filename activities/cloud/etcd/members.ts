@@ -169,7 +169,10 @@ export async function removeMember(
   await withEtcd(access, action, remove, id);
 }
 
-/** Removing the leader directly would leave etcd leaderless for a second and stall in-flight writes for seven. */
+/**
+ * Moves etcd leadership to another voter if member `id` is the leader. Removing the leader directly would leave etcd
+ * without one for a second, and stall in-flight writes for seven seconds.
+ */
 async function transferLeadership(access: EtcdAccess, action: string, id: string): Promise<void> {
   const members = await getMemberStatuses(access);
   const leader = members.find((member) => member.id === id && member.leader === id);

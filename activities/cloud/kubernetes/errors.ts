@@ -2,7 +2,7 @@ import type { ApiException } from '@kubernetes/client-node';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import { reasonOf, parseKubernetesStatus } from '../../../domain/failures/failure.ts';
 
-/** Checks the shape instead of using `instanceof`, so that Temporal workers need not load the client library for it. */
+/** True for an error of the Kubernetes client. Checks its shape, because `instanceof` would load the whole library. */
 const isApiException = (error: unknown): error is ApiException<unknown> =>
   error instanceof Error &&
   'code' in error &&

@@ -36,7 +36,7 @@ export const nodeUid = (node: V1Node): string => requiredField(node.metadata?.ui
 export const labelsOn = ({ metadata }: V1Node, keys: readonly string[]): Record<string, string | null> =>
   Object.fromEntries(keys.map((key) => [key, metadata?.labels?.[key] ?? null]));
 
-/** Builds a resource handler's `describe` result for a node. The node of another instance is not `owned`. */
+/** Describes an existing Kubernetes node. It counts as `owned` only if it belongs to the planned EC2 instance. */
 export function foundNode(node: V1Node, { instanceId }: NodePlan): FoundResource<{ id: string }> {
   const mismatch = describeDifferences({ instance: [instanceIdOfNode(node), instanceId] });
   return { ref: { id: nodeUid(node) }, owned: mismatch.length === 0, attempt: 0, mismatch };
@@ -56,7 +56,7 @@ export interface NodeChange {
   readonly unschedulable?: boolean | null;
 }
 
-/** Fails with a conflict if the node has changed since it was read. */
+/** Patches a node's annotations, labels and spec. Fails with a conflict if the node has changed since it was read. */
 export async function patchNode(
   access: KubernetesAccess,
   node: V1Node,

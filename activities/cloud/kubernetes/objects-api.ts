@@ -19,7 +19,7 @@ const DELAY_MS = 2_000;
 const STRICT = `fieldManager=${MANAGER}&fieldValidation=Strict`;
 const APPLY_PATCH = 'application/apply-patch+yaml';
 
-/** Server-side apply refuses, with status 500, an object that does not fit its schema exactly. */
+/** True for the status 500 with which server-side apply rejects an object that does not match its schema exactly. */
 const isUntyped = (error: unknown): boolean =>
   kubernetesStatus(error) === 500 && (error as Error).message.includes('failed to create typed patch object');
 
@@ -89,7 +89,8 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
       await send('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object, APPLY_PATCH);
     } catch (error) {
       if (!isUntyped(error)) throw error;
-      // Plain `kubectl apply` accepts some of these, such as a variable that is set twice, and gets a final answer for the others.
+      // Fall back to create or merge patch. Like plain `kubectl apply`, they accept some objects that server-side apply
+      // rejects (such as one that sets a variable twice), and return a non-retryable error for the really invalid ones.
       if (!(await create(path, object)))
         await send('PATCH', `${path}?${STRICT}`, object, 'application/merge-patch+json');
     }

@@ -12,7 +12,7 @@ type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 type Labels = Readonly<Record<string, string>>;
 
 const labelsOf = ({ metadata }: V1Node): Labels => metadata?.labels ?? {};
-/** Matches by node name, the only property of a node that the kubelet's certificate authenticates. */
+/** True if the node belongs to the instance. Compares the node name, which the kubelet's certificate authenticates. */
 const isNodeOf = ({ metadata }: V1Node, instanceId: string): boolean =>
   metadata?.name === nodeName({ instanceId, role: 'worker' });
 
@@ -36,7 +36,7 @@ async function misplaced({ core }: Cluster, service: string, placement: Placemen
     .filter(({ node, group }) => labelsOf(node)[placementLabel(service)] !== group);
 }
 
-/** True if exactly the existing nodes of `placement` are labeled for the service (none if there is no placement). */
+/** True if the service's placement label is on all existing nodes of `placement` and on no other node. */
 export const isPlacementApplied = async (
   cluster: Cluster,
   service: string,

@@ -74,7 +74,7 @@ export function podView({ metadata, spec, status }: V1Pod): PodView {
   };
 }
 
-/** Annotation on a deregistered pod, for later polls: when the routers dropped it, and until when it may still serve. */
+/** Annotation on a deregistered pod: when the routers stopped sending it traffic, and when its requests must end. */
 export const UNROUTED_ANNOTATION = 'zonewright.dev/unrouted';
 
 export interface PodName {

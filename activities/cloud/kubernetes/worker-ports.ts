@@ -10,7 +10,7 @@ import { undefinedIf404 } from './errors.ts';
 
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 
-/** A custom class, so that no load balancer controller handles these Services. */
+/** A custom `loadBalancerClass`, so that no load balancer controller handles the Services that expose worker ports. */
 const CLASS = 'zonewright.dev/host-port';
 
 const named = (service: string) => ({ name: `${service}-host`, namespace: NAMESPACE });
@@ -43,7 +43,7 @@ export async function openWorkerPort(
   if (port !== undefined) await syncWorkerPortAddresses(cluster);
 }
 
-/** Sets the ingress addresses of all these Services to the current worker nodes. */
+/** Sets the ingress addresses of every Service that exposes a worker port to the IPs of the current worker nodes. */
 export async function syncWorkerPortAddresses({ core }: Cluster): Promise<void> {
   const all = await core.listNamespacedService({ namespace: NAMESPACE, labelSelector: SERVICE_LABEL });
   const ours = all.items.filter(({ spec }) => spec?.loadBalancerClass === CLASS);

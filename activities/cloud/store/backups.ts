@@ -40,7 +40,7 @@ export interface BackupName extends ZoneBackupsRef {
   readonly backup: string;
 }
 
-/** Describes one backup. `seen` holds the highest etcd revision in any backup of the zone, if there is one. */
+/** Reads one backup's records. `seen` holds the highest etcd revision in any backup of the zone, if there is one. */
 export async function describeBackup(
   s3: S3Client,
   { bucket, zone, backup }: BackupName,

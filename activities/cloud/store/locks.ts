@@ -9,9 +9,9 @@ import { deleteVersion, ifUnchanged, putObject, readObject } from './objects.ts'
 /** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
 export interface StoredLock {
   readonly holding: LockState;
-  /** Undefined if the record has never been written. */
+  /** The lock record's ETag; undefined if the record has never been written. */
   readonly etag: string | undefined;
-  /** Absent if there is no record or the bucket is not versioned. */
+  /** The lock record's S3 version id; absent if there is no record or the bucket is not versioned. */
   readonly versionId?: string;
 }
 

@@ -31,7 +31,7 @@ export interface CopyResult {
   readonly sha256?: string;
 }
 
-/** S3 copies about 100 MB a second, so a part of this size finishes well within the timeout. S3's limit is 5 GiB. */
+/** Part size of a multipart copy. At S3's roughly 100 MB/s, a part finishes well within the request timeout. */
 export const COPY_PART_BYTES = 512 * 1024 ** 2;
 const CONCURRENCY = 4;
 

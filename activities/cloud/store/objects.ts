@@ -24,12 +24,12 @@ export interface ObjectName {
 
 export interface StoredObject {
   readonly text: string;
-  /** For conditional writes with `If-Match`. */
+  /** The object's ETag, for conditional writes with `If-Match`. */
   readonly etag: string;
-  /** The string `null` if the bucket is not versioned, as in S3's API. */
+  /** The object's version id. It is the string `null` if the bucket is not versioned, as in S3's API. */
   readonly versionId: string;
   readonly modifiedAt: Date;
-  /** The owner tags that it was written with. */
+  /** The tags that identify the operation and step that wrote the object. */
   readonly tags: Readonly<Record<string, string>>;
 }
 
@@ -148,7 +148,7 @@ export async function mustBeWritable(s3: S3Client, name: ObjectName, signal: Abo
 export interface PutOptions {
   readonly signal: AbortSignal;
   readonly tags?: Tags;
-  /** In addition to the owner tags. */
+  /** S3 object metadata to write in addition to the owner tags. */
   readonly metadata?: ObjectMetadata | undefined;
   readonly contentType?: string;
 }

@@ -1,4 +1,4 @@
-/** Reads which release each machine of a zone runs. Clients use clients/zones/releases.ts. */
+/** Reads which zonewright release each machine of a zone runs. The CLI's version is clients/zones/releases.ts. */
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { collectPages } from '../../../domain/pagination.ts';
 import { mustHaveCapableBorders, type OperationOn } from '../../../domain/zone/state/border-needs.ts';
@@ -15,7 +15,7 @@ import { readManifest } from './manifests.ts';
 import { readObject } from './objects.ts';
 import { tagsOf } from '../aws/tags.ts';
 
-/** @param role only the machines of this role */
+/** Returns the zonewright release of each machine of a zone, or only of the machines with the given role. */
 export function machineReleases(
   { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
@@ -44,7 +44,7 @@ export async function mustHaveBordersFor(
   );
 }
 
-/** @throws {InvalidInput} if machines of one of these images could not join */
+/** @throws {InvalidInput} if one of the images is too old for a machine launched from it to join the zone */
 export async function mustHaveUsableImages(
   { ec2 }: Pick<Clients, 'ec2'>,
   zone: string,

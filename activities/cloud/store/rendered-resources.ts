@@ -27,7 +27,7 @@ export async function readRenderedResources(
   return parseExactJson(found.text) as RenderedDocument;
 }
 
-/** Refers to the objects of one stage. Workflow histories hold this instead of the objects. */
+/** Identifies one stage (a batch of Kubernetes objects) in S3. Workflow histories hold this instead of the objects. */
 export interface StageRef {
   readonly bucket: string;
   readonly digest: string;
@@ -36,9 +36,9 @@ export interface StageRef {
 
 export interface StagedObject {
   readonly object: KubernetesObject;
-  /** For messages: `Role "scraper" (roles.yaml, line 12)`. */
+  /** Names the object and its source in messages: `Role "scraper" (roles.yaml, line 12)`. */
   readonly label: string;
-  /** Set if `object` is a placeholder: the position of the real one among the entry's sealed objects. */
+  /** If `object` is a placeholder for an encrypted object: the index of the real one in the encrypted list. */
   readonly sealedAt?: number | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Reads the zone store's copies of schedules and watches. The live ones are in Temporal. */
+/** Reads the zone store's copies of Temporal schedules and of ZoneWatch settings. Temporal has the live ones. */
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
 import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
@@ -7,7 +7,7 @@ import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/s
 import { storedWatchSchema, watchKey, type StoredWatch } from '../../../domain/zone/operations/watch.ts';
 import { readObject, type ObjectName } from './objects.ts';
 
-/** Reads a zone's watch settings; undefined if the zone is not watched. */
+/** Reads the stored settings of a zone's ZoneWatch workflow; undefined if the zone is not watched. */
 export async function readWatch(
   s3: S3Client,
   bucket: string,
@@ -18,7 +18,7 @@ export async function readWatch(
   const object = await readObject(s3, name, signal);
   if (object === undefined) return undefined;
   const watch = readStored(storedWatchSchema, object.text, `watch "${name.key}"`);
-  // The watch is a workflow input and part of the plan of `zone adopt`, whose hash must not depend on the format number.
+  // Drop the format number: these settings go into the plan of `zone adopt`, whose hash must not depend on it.
   Reflect.deleteProperty(watch, 'format');
   return watch;
 }

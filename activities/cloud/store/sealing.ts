@@ -26,7 +26,7 @@ export const sealedSchema = z.strictObject({
 });
 export type Sealed = z.infer<typeof sealedSchema>;
 
-/** Encrypts a text and binds it to `place`, its location: a copy elsewhere cannot be decrypted. */
+/** Encrypts a text with a new KMS data key. Decrypting requires the same `place`, the location where it is stored. */
 export async function seal(
   kms: KMSClient,
   text: string,
@@ -95,7 +95,7 @@ async function generateDataKey(kms: KMSClient, place: string, signal: AbortSigna
   }
 }
 
-/** Key creations in progress. The five CAs of a new zone all need the key at the same time. */
+/** KMS key creations in progress, shared because the five CAs of a new zone all need the key at the same time. */
 const pendingKeys = new WeakMap<KMSClient, Promise<void>>();
 
 function createKeyOnce(kms: KMSClient): Promise<void> {
@@ -104,7 +104,10 @@ function createKeyOnce(kms: KMSClient): Promise<void> {
   return pending;
 }
 
-/** CreateKey has no idempotency token. If Temporal workers race, one gets the alias and the others delete their keys. */
+/**
+ * Creates the KMS key and its alias. CreateKey has no idempotency token, so if Temporal workers race, one gets the alias
+ * and the others delete their keys.
+ */
 async function createAliasedKey(kms: KMSClient): Promise<void> {
   const create = new CreateKeyCommand({
     Description: 'Seals the keys of zone authorities',

@@ -20,7 +20,7 @@ import { requiredField } from '../aws/tags.ts';
 
 export interface UploadOptions {
   readonly signal: AbortSignal;
-  /** Called as bytes arrive. */
+  /** Called after each chunk with the total number of bytes read so far. */
   readonly onBytes?: (total: number) => void;
   /** Part size. S3 requires at least 5 MiB for all but the last part, and allows at most 10,000 parts. */
   readonly partBytes?: number;
@@ -238,7 +238,7 @@ class PartUploader {
   }
 }
 
-/** Retries the part from memory, so throttling or a lost connection does not restart the whole stream. */
+/** Uploads one part, with retries from memory, so throttling or a lost connection does not restart the stream. */
 async function sendPart(
   s3: S3Client,
   part: UploadPartCommandInput,
