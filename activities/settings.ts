@@ -4,7 +4,7 @@ import type { StoreSettings } from './store/document-handler.ts';
 import type { Dns } from '../domain/network/dns.ts';
 
 export interface ActivitySettings extends HandlerSettings, StoreSettings, RoleSettings {
-  /** Request timeout in milliseconds, after which the outcome is unknown. */
+  /** Timeout of one AWS request in milliseconds, after which its outcome is unknown. */
   readonly requestTimeoutMs: number;
   readonly dns: Dns;
 }

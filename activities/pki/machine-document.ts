@@ -115,7 +115,7 @@ function sshOf(
   };
 }
 
-/** All directors must sign service account tokens with the same key, so each gets an encrypted copy. */
+/** Returns the service account signing key, encrypted for one director. All directors must use the same key. */
 async function serviceAccountKey(
   clients: Keys,
   plan: Plan,
@@ -130,7 +130,7 @@ async function serviceAccountKey(
   return { serviceAccountKey: sealForMachine(request.csr.text, id, keyPem) };
 }
 
-/** All agents expect these CAs. Never add one: agents of 0.1.0 and 0.2.0 reject a CA that they do not know. */
+/** The CAs sent to every machine. Never add one: machine agents of 0.1.0 and 0.2.0 reject a CA they do not know. */
 const ALWAYS_SENT: readonly AuthorityId[] = ['kubernetes', 'etcd', 'front-proxy', 'discovery'];
 
 /** Returns the CAs that a machine needs along with a certificate. */
@@ -178,7 +178,9 @@ interface Machine {
 }
 
 /**
- * @param optional profiles that the machine may request but does not have to
+ * Reads a machine's uploaded CSRs for the given certificate profiles.
+ *
+ * @param optional profiles that the machine is allowed, but not required, to request
  * @throws {NotYet} listing the required CSRs that are still missing
  */
 async function readRequests(

@@ -42,7 +42,7 @@ export interface ServiceOAuth2Clients {
 }
 
 /**
- * Registers the declared clients that are not registered yet.
+ * Registers a service's OAuth 2.0 clients with the OpenID provider, skipping those that are already registered.
  *
  * @throws {ZonewrightError} with the provider's error message
  */
@@ -105,7 +105,7 @@ export async function readClientSecret(
 }
 
 /**
- * Deletes the clients that no service uses any more.
+ * Deletes from the OpenID provider the OAuth 2.0 clients that no service uses any more.
  *
  * @returns a message for each client that could not be deleted
  */
@@ -131,14 +131,14 @@ export async function deleteUnusedClients(
   return problems;
 }
 
-/** Returns false if the provider does not support deleting the client. */
+/** Deletes an OAuth 2.0 client from its provider. Returns false if the provider does not support deletion. */
 async function unregister({ uri, token, authority }: Registration): Promise<boolean> {
   if (uri === undefined || token === undefined) return false;
   await unregisterClient(uri, token, authority);
   return true;
 }
 
-/** Checks the current services record. Operations update it before any machine can request the secrets. */
+/** True if a service in the services record uses the client. The record is updated before machines get secrets. */
 async function isUsed({ s3 }: Store, { bucket, key }: ObjectName, signal: AbortSignal): Promise<boolean> {
   const [zone = '', service = '', file = ''] = key.slice(REGISTRATIONS.length).split('/');
   const { manifest, stored } = await readZoneServices(s3, { bucket, zone }, signal);
@@ -170,7 +170,7 @@ export interface OpenidProvider {
 }
 
 const providerSchema = z.object({ registration_endpoint: z.url() });
-/** Deliberately lenient: the client exists at this point, so whatever is known about it must be stored. */
+/** The provider's registration response. Lenient, because the client already exists and its id must not be lost. */
 const registeredSchema = z.object({
   client_id: z.string().min(1),
   client_secret: z.string().default(''),
@@ -181,11 +181,13 @@ const registeredSchema = z.object({
 export type ClientRegistrationResponse = z.output<typeof registeredSchema>;
 
 const REQUEST_TIMEOUT_MS = 10_000;
-/** After a provider fails to respond, skip it for this long, so that it does not delay other machines' requests. */
+/** How long to skip an OpenID provider that did not respond, so that it does not delay other machines' requests. */
 const BACKOFF_MS = 60_000;
 const backoffUntil = new Map<string, number>();
 
 /**
+ * Registers one OAuth 2.0 client with an OpenID provider (RFC 7591).
+ *
  * @param token initial access token, if the provider requires one
  * @throws {ZonewrightError} `CloudRefused` with the provider's error, or `CloudUnavailable` if it does not respond
  */
@@ -215,7 +217,7 @@ export async function registerClient(
   );
 }
 
-/** Also succeeds if the client is already deleted, in which case the provider rejects its token. */
+/** Deletes an OAuth 2.0 client (RFC 7592). Succeeds if it is already deleted, which the provider reports as 401. */
 export async function unregisterClient(uri: string, token: string, authority?: string): Promise<void> {
   const request = { method: 'DELETE', headers: { authorization: `Bearer ${token}` } };
   await callProvider('remove a client', uri, request, [204, 401, 404], authority);
@@ -257,7 +259,7 @@ async function callProvider(
   }
 }
 
-/** Extracts only the standard error fields: https://www.rfc-editor.org/rfc/rfc7591#section-3.2.2 */
+/** Extracts the standard error fields from a provider's response: https://www.rfc-editor.org/rfc/rfc7591#section-3.2.2 */
 function reasonIn(text: string): string {
   const { error, error_description } = (tryParseJson(text) ?? {}) as Readonly<Record<string, unknown>>;
   return [error, error_description].filter((one) => typeof one === 'string').join(': ');

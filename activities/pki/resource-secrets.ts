@@ -32,7 +32,7 @@ export async function deliverResourceSecrets(
   );
   if (request === undefined) return;
   const name = { bucket, key: resourceSecretsKey(zone) };
-  // Escaping can double the size, and Base64 adds a third.
+  // Allow three times the plaintext limit: JSON escaping can double the size, and Base64 adds a third.
   const stored = await readObject(s3, name, signal, 3 * MAX_SEALED_BYTES);
   if (stored === undefined) return;
   const text = await unseal(kms, parseObjectJson(stored.text, name), `${bucket}/${name.key}`, signal);

@@ -7,7 +7,7 @@ import type { KeyPair } from './certificate.ts';
 
 export interface SshCertificateContents {
   readonly of: 'person' | 'host';
-  /** PEM. */
+  /** The public key to certify, as PEM. */
   readonly publicKey: string;
   /** The identity that sshd logs on login. */
   readonly keyId: string;

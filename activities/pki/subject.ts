@@ -1,6 +1,6 @@
 import forge from 'node-forge';
 
-/** A subject in the order of X.509: organization, then common name. */
+/** The subject of an X.509 certificate. */
 export interface Subject {
   readonly commonName: string;
   readonly organization?: string;

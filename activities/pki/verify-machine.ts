@@ -37,7 +37,7 @@ export async function verifyMachineIdentity(
   const { roleId, authorities, role, facts } = plan;
   if (!isDeepStrictEqual({ roleId, authorities, role, facts }, expected))
     throw foreign(plan, `the request does not match the manifest of zone "${zone}"`);
-  // A host is not in EC2. It can only have uploaded its CSRs with its join token, from its own address.
+  // A non-EC2 host cannot be looked up. It can only have uploaded its CSRs with its join token, from its own address.
   if (isHost(plan.instanceId) && role === 'worker') return;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
   const { Reservations = [] } = await ec2.send(command, { abortSignal: signal });

@@ -24,7 +24,7 @@ interface TagLookup<Resource, Plan, Ref> {
   compare(resource: Resource, plan: Plan): ComparedProperties;
   /** Returns filters that find the resource by its unique name, even without our tags. */
   name?(plan: Plan): Filter[];
-  /** Lists what is still missing and would be added by `complete`. */
+  /** Lists the resource's missing components, which the handler's `complete` method would add. */
   lacks?(resource: Resource, plan: Plan): readonly string[];
   isLeaving?(resource: Resource): boolean;
 }
@@ -53,7 +53,7 @@ export const findByTags = <Resource extends Tagged, Plan, Ref extends { readonly
   },
 });
 
-/** Lists the resources that have the step's tags. With a `survey` cache, lists the whole zone once and filters. */
+/** Lists the resources that have the step's tags. During a drift check, lists the whole zone once and filters that. */
 async function listOwned<Resource extends Tagged>(
   lookup: Pick<TagLookup<Resource, never, unknown>, 'list'>,
   context: HandlerContext,

@@ -13,8 +13,8 @@ export function markAttemptStart(): void {
 }
 
 /**
- * Returns the local time in epoch milliseconds, clamped to be consistent with the attempt's scheduled time.
- * It is at most one second ahead of Temporal, so waits do not end early, and behind by at most the queueing time.
+ * Estimates the Temporal server's time in epoch milliseconds, by clamping the local time to the attempt's scheduled
+ * time. It is at most one second ahead of the server, and behind it by at most the time the attempt spent in the queue.
  */
 export function temporalNow(): number {
   markAttemptStart();

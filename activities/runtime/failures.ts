@@ -31,10 +31,10 @@ export function asActivity<A extends unknown[], R>(
   };
 }
 
-/** Temporal drops the last failure of a retrying activity if it exceeds 4 KB, including stack and cause. */
+/** Length limit for the message of a retryable error. Temporal drops a last failure over 4 KB, including its stack. */
 const MAX_RETRYABLE_MESSAGE_LENGTH = 1_500;
 
-/** Cancellations and Temporal's own errors pass through unchanged. */
+/** Converts a known error to an `ApplicationFailure`. Cancellations and unknown errors pass through unchanged. */
 function toFailure(action: string, error: unknown): unknown {
   if (error instanceof ApplicationFailure) return error;
   if (error instanceof Error && (error.name === 'CancelledFailure' || error.name === 'CompleteAsyncError'))

@@ -69,7 +69,7 @@ export function activitiesForHandlers<K extends Kind>(
   return Object.assign({}, ...all) as HandlerActivities<K>;
 }
 
-/** Creates a step's resource exactly once: adopts it if an earlier attempt created it, and creates it otherwise. */
+/** Creates a step's resource exactly once: reuses it if an earlier attempt created it, and creates it otherwise. */
 export async function createResourceOnce<K extends Kind>(
   kind: K,
   handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
@@ -116,8 +116,8 @@ async function retryUntilConsistent<T>(
 }
 
 /**
- * "Already exists" is always retried for a named resource, because `describe` will eventually show who owns it.
- * Other errors are only retried within the consistency window.
+ * Returns a test for whether an error is due to AWS's eventual consistency. "Already exists" always is for a uniquely
+ * named resource, because `describe` will eventually show who owns it. Other errors are only for a limited time.
  */
 const isConsistencyDelay =
   (kind: Kind, { consistencyWindowMs }: HandlerSettings) =>
@@ -134,7 +134,7 @@ async function findExisting<T>(kind: Kind, settings: HandlerSettings, find: () =
   }
 }
 
-/** Waits out the consistency window if an earlier attempt's request may be in flight, to avoid a duplicate. */
+/** Polls for a resource that an earlier attempt's request might still create, so that no duplicate is created. */
 async function awaitInFlightCreate<T>(
   kind: Kind,
   settings: HandlerSettings,
@@ -228,13 +228,13 @@ function foreignResource(
   );
 }
 
-/** True until a request that was in flight when this activity was scheduled has timed out and would be visible. */
+/** True while a create request that was in flight when this activity was scheduled could still produce a resource. */
 const mayStillAppear = ({ requestTimeoutMs = 0, consistencyWindowMs }: HandlerSettings): boolean =>
   earliestNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
 
 /**
- * Deletes a step's resources. A resource known by its id is deleted even if it was modified since, or reported if that
- * fails. Any other resource is only deleted if it matches the plan, because tags can be forged.
+ * Deletes the resources that a step created. The one whose id the step returned is deleted even if it has been modified
+ * since. Any other resource with the step's tags is deleted only if it matches the plan, because tags can be forged.
  */
 export async function deleteStepResources<K extends Kind>(
   kind: K,

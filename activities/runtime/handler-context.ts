@@ -17,7 +17,7 @@ export function createHandlerContext(kind: Kind, owner: Owner): HandlerContext {
   return { owner, token: stepToken(owner), tags: ownerTags(owner, attempt), signal: cancellationSignal };
 }
 
-/** Runs `read`, caching the result under `key` if the context has a `survey` cache. */
+/** Calls `read`. During a drift check, which describes many resources, caches the result under `key`. */
 export function cachedRead<T>({ survey }: HandlerContext, key: unknown, read: () => Promise<T>): Promise<T> {
   const answer = (survey?.get(key) as Promise<T> | undefined) ?? read();
   survey?.set(key, answer);

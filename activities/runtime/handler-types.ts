@@ -6,9 +6,9 @@ import type { FoundResource, Leftover, SweepScope } from '../cloud/aws/found.ts'
 /** Information about the current activity attempt, passed to a resource handler. */
 export interface HandlerContext {
   readonly owner: Owner;
-  /** Idempotency token for AWS calls: a 64-character hash of operation, step and incarnation. Never random. */
+  /** Idempotency token for AWS calls: a 64-character hash that identifies the step and is the same in every attempt. */
   readonly token: string;
-  /** Tags for new resources. They identify the operation, step, incarnation and attempt. */
+  /** Tags to put on new resources. They identify the operation, step and attempt that created the resource. */
   readonly tags: Readonly<Record<string, string>>;
   /** Aborted when the activity is cancelled or its worker shuts down. */
   readonly signal: AbortSignal;
@@ -21,7 +21,7 @@ export type CallContext = Pick<HandlerContext, 'signal'>;
 
 /**
  * Describes, creates and deletes one kind of resource. Each method makes one or a few plain API calls;
- * `handlerActivities` adds retries, adoption, duplicate removal and waiting.
+ * `handlerActivities` adds retries, reuse of existing resources, duplicate removal and waiting.
  */
 export interface ResourceHandler<Plan, Ref> {
   /** Finds all resources that have this step's tags or the unique name in the plan. Read-only. */
@@ -30,7 +30,7 @@ export interface ResourceHandler<Plan, Ref> {
   create(plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
    * Adds what `create` could not do in one call, such as attachments, policies and attributes. Runs after `create` and
-   * after each adoption, so it must be idempotent. Returns the updated ref.
+   * also when an existing resource is reused, so it must be idempotent. Returns the updated resource reference.
    */
   complete?(ref: Ref, plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
@@ -38,14 +38,17 @@ export interface ResourceHandler<Plan, Ref> {
    * outside zonewright are kept. Must be idempotent. Omitted if any change requires replacing the resource.
    */
   amend?(ref: Ref, plan: Plan, former: readonly Plan[], context: CallContext): Promise<Ref>;
-  /** Deletes the resource. Succeeds if it is already gone. `plan` is undefined during a sweep. */
+  /** Deletes the resource. Succeeds if it is already gone. `plan` is undefined when cleaning up leftover resources. */
   remove(ref: Ref, plan: Plan | undefined, context: CallContext): Promise<void>;
-  /** Lists all resources tagged with the scope. `'with its parent'` marks kinds that cannot outlive their parent. */
+  /**
+   * Lists the resources tagged with an operation, zone or environment. Set to `'with its parent'` for a kind of resource
+   * that is deleted with its parent, such as a route.
+   */
   leftovers:
     ((scope: SweepScope, context: CallContext) => Promise<readonly Leftover<Ref>[]>) | 'with its parent';
   /** Returns why the new resource is not ready yet, or `undefined` once it is. Omitted if it is ready immediately. */
   pending?(ref: Ref, plan: Plan, context: CallContext): Promise<string | undefined>;
-  /** Marks a resource that all zones share. It is always adopted and never deleted. */
+  /** Marks a resource that all zones share. An existing one is always reused, and it is never deleted. */
   readonly shared?: true;
 }
 
@@ -56,14 +59,14 @@ export interface HandlerInput<K extends Kind = Kind> {
   readonly plan: PlanOf<K>;
   /** Tags to set at creation, in addition to the owner tags. */
   readonly tags?: Readonly<Record<string, string>>;
-  /** The ref that this step returned earlier. It takes precedence over any other resource that is found. */
+  /** The resource that this step returned earlier. It takes precedence over any other resource that is found. */
   readonly known?: RefOf<K>;
   /** True when undoing a create that was abandoned before it returned, so the resource may still appear. */
   readonly mayAppear?: boolean;
 }
 
 export interface HandlerSettings {
-  /** How long a resource may still appear after a request with an unknown outcome, in milliseconds. */
+  /** How long AWS can take to show a resource after a create request with an unknown outcome, in milliseconds. */
   readonly consistencyWindowMs: number;
   /** Request timeout in milliseconds, after which the outcome is unknown. Default: 0. */
   readonly requestTimeoutMs?: number;

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 
-/** The worker sends heartbeats to Temporal every two seconds, and learns of a cancellation from the response. */
+/** How often an activity heartbeats. The worker forwards one to Temporal every 2 s, and so learns of cancellation. */
 const INTERVAL_MS = 1_000;
 
 const latest = new WeakMap<Context, unknown>();

@@ -6,7 +6,7 @@ export interface RetryOptions {
   readonly isWaitedFor: (error: unknown) => boolean;
   /** Pause between tries. */
   readonly pauseMs: number;
-  /** After this time the attempt fails, which makes its wait reason visible to users. */
+  /** How long one activity attempt keeps retrying. It then fails, which shows users what it is waiting for. */
   readonly attemptMs: number;
   /** Once the activity is this old, each attempt tries only once and Temporal's retry backoff takes over. */
   readonly youngMs: number;

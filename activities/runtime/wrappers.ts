@@ -3,7 +3,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import type { LeaseChecks } from '../cloud/fences.ts';
 import { withMutationGuard } from '../cloud/mutation-guard.ts';
 
-/** Added to the input of every mutation. */
+/** The field that the operation runtime adds to the input of every mutating activity. */
 export interface Leased {
   /** The calling operation's lease on the zone. */
   readonly lease: Lease;

@@ -13,7 +13,7 @@ import { updateUserGrants, readPrefix, withDiscovery } from '../cloud/etcd/disco
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { parseDefinitions } from './definitions.ts';
 
-/** Revisions kept when compacting. A watcher that is further behind has to start over. */
+/** How many etcd revisions to keep when compacting. An etcd watcher that is further behind has to resync. */
 const KEPT_REVISIONS = 100;
 /** Keys per range request. Small, because a value can be 1.5 MiB. */
 const PAGE_SIZE = 32;
@@ -54,7 +54,7 @@ async function bytesInUse({ maintenance }: Etcd3): Promise<number> {
   return Number(dbSizeInUse);
 }
 
-/** Succeeds if the revision is already compacted. */
+/** Compacts etcd's history up to a revision. Succeeds if that revision is already compacted. */
 async function compactHistory({ kv }: Etcd3, revision: number): Promise<void> {
   if (revision <= 0) return;
   await kv.compact({ revision, physical: true }).catch((error: Error) => {

@@ -13,7 +13,7 @@ import type { ServicesAccess } from './access.ts';
 import { claimDefinition, writeDefinition } from './definitions.ts';
 import { readRouting } from './routing.ts';
 
-/** Handler for a service's definition in discovery. It needs no owner tag: the lease allows only one writer. */
+/** Handler for a service's definition in the discovery etcd. It records no owner: the lock allows only one writer. */
 export function serviceDefinitionHandler({
   discovery,
   kubernetes,
@@ -25,7 +25,7 @@ export function serviceDefinitionHandler({
       return [{ ref: { id: definitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
     },
 
-    /** Checks again for conflicts with other services, because the plan only saw the services record. */
+    /** Writes the definition, after checking in etcd that no other service has taken its ports or names since planning. */
     async create({ service, definition }) {
       await claimDefinition(discovery, service, definition, (held) =>
         assertClaimsAreFree('the zone', { [service]: definition }, held),
@@ -33,7 +33,7 @@ export function serviceDefinitionHandler({
       return { id: definitionKey(service) };
     },
 
-    /** An update never deletes the service's etcd user, because old instances may still need it. */
+    /** Creates the service's etcd user and opens its worker port. Never deletes the user: old instances might need it. */
     async complete(ref, { service, definition, before }, { signal }) {
       if (definition.coordination)
         await withDiscovery(discovery, (client) => ensureDiscoveryUser(client, serviceUser(service)));

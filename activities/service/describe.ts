@@ -15,7 +15,7 @@ export interface ServiceDescription {
   /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets. */
   readonly autoscalers: readonly string[];
   readonly frozenSince?: string;
-  /** The newer `services.yml` features that this Temporal worker supports. Older workers omit the field. */
+  /** Names of the recently added `services.yml` features that this Temporal worker supports. Older ones omit this. */
   readonly known?: readonly string[];
 }
 

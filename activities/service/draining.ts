@@ -4,9 +4,9 @@ import { temporalNow } from '../runtime/clock.ts';
 
 /** Progress of connection draining for deregistered instances. */
 export interface DrainProgress {
-  /** The wait reason. `undefined` once no connection can reach the instances, or the drain has timed out. */
+  /** Why draining is not finished. `undefined` once no connection can reach the instances, or after the deadline. */
   readonly because?: string;
-  /** State to store for the next check: the routing revision without the instances, and the drain deadline. */
+  /** State to pass to the next check: the routing revision that dropped the instances, and the drain deadline. */
   readonly note?: string;
   /** Routers that may still have connections to the instances. */
   readonly open: readonly string[];
@@ -26,7 +26,7 @@ export function checkDrainProgress(
   drainSeconds: number,
 ): DrainProgress {
   const { frozenSince } = routing;
-  // If a lagging agent has registered an instance again, the note is dropped and draining starts over.
+  // If a lagging agent has registered an instance again, the saved state is dropped and draining starts over.
   if (numbers.some((number) => routing.hosts.has(number)))
     return {
       because: frozenSince

@@ -1,6 +1,6 @@
 /**
- * Static discovery: syncs `/groups/<service>` from the node labels that place services. It therefore stays correct
- * whatever changes the labels: a roll, a successor node, an undo or a restore.
+ * Publishes the host names of the nodes that each service is placed on, as `/groups/<service>` in the discovery etcd.
+ * The list is derived from node labels, so it stays correct after a roll, a node replacement, an undo or a restore.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GROUPS } from '../../domain/discovery/keys.ts';
@@ -15,7 +15,7 @@ const EVERY_MS = 60_000;
 /** Minimum pause after a successful and after a failed sync. */
 const PAUSE_MS = { done: 500, failed: 5_000 };
 
-/** Syncs the groups until the signal is aborted. Every border runs this, and all write the same values. */
+/** Keeps each service's host list in etcd up to date until aborted. Every border runs this and writes the same. */
 export async function syncHostGroups(
   access: ServicesAccess,
   signal: AbortSignal,

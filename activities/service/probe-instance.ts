@@ -3,7 +3,7 @@ import { Agent, fetch } from 'undici';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 
-/** Skips certificate verification, as kubelet probes do: this checks health, not identity. */
+/** HTTPS agent for health checks. Like a kubelet probe, it does not verify the instance's certificate. */
 const insecureAgent = new Agent({ connect: { rejectUnauthorized: false } });
 
 /**

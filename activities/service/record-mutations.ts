@@ -117,7 +117,7 @@ async function addRevision(
   );
 }
 
-/** Enough for thirty service specs of several kilobytes each. */
+/** Size limit of a service's revision history: enough for thirty specs of several kilobytes each. */
 const MAX_REVISIONS_BYTES = 4 * 1_048_576;
 
 const applyChanges = (

@@ -8,8 +8,8 @@ import { asActivity } from '../runtime/failures.ts';
 type Aws = Pick<Clients, 'ec2' | 's3'>;
 
 /**
- * Service operations query the border and correct the record before planning, so the check in `plan.make` would come
- * too late. They always start with one of the two activities below, which therefore run it too.
+ * Throws if the zone's borders are too old for the running service operation. Service operations call a border before
+ * they plan, so the check in `plan.make` would come too late; their first activity, one of those below, runs this.
  */
 async function checkBorders(clients: Aws, name: ServicesName): Promise<void> {
   const { info, cancellationSignal } = Context.current();

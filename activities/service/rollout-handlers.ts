@@ -89,7 +89,7 @@ export function serviceGenerationHandler(
   };
 }
 
-/** Provides the undo for a scale-up. `create` records the operation, `service.grow` scales up, `remove` reverts it. */
+/** Handler that makes a scale-up undoable: `create` only records it on the StatefulSet, `remove` scales back down. */
 export function serviceGrowthHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -238,7 +238,7 @@ async function reregisterPods(
 ): Promise<string | undefined> {
   const pods = await listLeavingPods(cluster, set, plan);
   const withdrawn = pods.filter(({ isWithdrawn, isLeaving }) => isWithdrawn && !isLeaving);
-  // While routing is frozen, routers drop no instances, so there is nothing to wait for.
+  // While routers keep the last known routes (frozen routing), they drop no instances, so do not wait for that.
   const isRouted = ({ number }: Pod) => frozenSince === undefined && hosts.has(number);
   await Promise.all(withdrawn.map((pod) => isRouted(pod) || setPodDeregistered(cluster, pod, null)));
   const late = withdrawn.filter(isRouted).map(({ number }) => `${plan.service}@${number}`);
@@ -257,7 +257,7 @@ function reregistrationWaitReason(plan: DeregistrationPlan, routing: Routing): s
   return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
 }
 
-/** Handler that scales a generation down. Fails if an instance is still registered, which means a misordered plan. */
+/** Handler that scales a StatefulSet down. Fails if an instance to stop is still registered in discovery. */
 export function serviceShrinkHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -299,7 +299,7 @@ export function serviceShrinkHandler(
       return { id: name };
     },
 
-    /** Waits until all the pods are terminating. That is irreversible, and the kubelets do the rest. */
+    /** Waits until all the pods to stop are terminating. That is irreversible, so it does not wait for them to exit. */
     async complete(ref, plan, { signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const set = await readStatefulSet(cluster, plan.service, plan.generation);

@@ -30,7 +30,7 @@ export interface Routing {
   readonly hosts: ReadonlyMap<number, string>;
   /** Revision of the last change to the data that routers read. */
   readonly revision: number;
-  /** When routing was frozen because the service lost all its registrations. No instance is dropped while frozen. */
+  /** When the service lost all its registrations in discovery, if it has. Routers then keep its last known routes. */
   readonly frozenSince: string | undefined;
   /**
    * Router reports by machine. Every border is included, with `undefined` if its router does not report. Worker nodes
@@ -48,7 +48,11 @@ export const prefixRange = (prefix: string) => ({
 });
 const exactly = (key: string) => ({ key: Buffer.from(key) });
 
-/** @throws {InvalidInput} if the service's definition is unreadable, which must not be mistaken for a missing one */
+/**
+ * Reads a service's registered instances, its definition and the routers' status from the discovery etcd.
+ *
+ * @throws {InvalidInput} if the service's definition is unreadable, which must not be mistaken for a missing one
+ */
 export const readRouting = (access: EtcdAccess, service: string): Promise<Routing> =>
   withDiscovery(access, async (client) => {
     const ranges = [
@@ -104,7 +108,7 @@ function portConflict(
   );
 }
 
-/** Builds the wait reason from the problems that the projector has reported for the service. */
+/** Explains why routers lack a service's definition, from the problems that the discovery projector has reported. */
 function reasonOf(service: string, problems = '[]'): string {
   const known = problemSchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
@@ -130,7 +134,7 @@ export function parseJsonOrText(text: string): unknown {
   }
 }
 
-/** An unreadable report counts as missing, so the router is never assumed to be up to date. */
+/** Parses a router's status report. An unreadable one counts as missing, so the router is not taken as up to date. */
 const reportOf = (text: string): RouterReport | undefined =>
   routerReportSchema.safeParse(parseJsonOrText(text)).data;
 

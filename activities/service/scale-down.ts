@@ -38,8 +38,8 @@ export async function listLeavingPods(
 }
 
 /**
- * Advances instances by one stage: deregistered, dropped by all routers, drained. Progress is stored on the
- * StatefulSet, so any Temporal worker can continue.
+ * Takes the instances to remove one stage further: deregistered, then dropped by all routers, then drained of
+ * connections. Progress is stored on the StatefulSet, so any Temporal worker can continue.
  *
  * @throws {NotYet} until the instances are drained
  */

@@ -40,7 +40,7 @@ export const serviceQueries = (access: ServicesAccess) => ({
       return Object.fromEntries(await Promise.all(found));
     },
   ),
-  /** Waits until the service has registrations again and its routing is no longer frozen, then describes it. */
+  /** Waits until a service that lost all its registrations in discovery has some again, then describes it. */
   'service.thawed': asActivity(
     'wait for instances to register',
     async ({ service }: { readonly service: string }): Promise<ServiceDescription> => {

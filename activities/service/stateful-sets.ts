@@ -48,7 +48,7 @@ const UNDO_ANNOTATIONS = [
 export const batchAnnotationKey = (annotation: string, { first }: { readonly first: number }): string =>
   `${annotation}-${first}`;
 
-/** Returns a patch that removes these annotations, after which no undo applies to the StatefulSet. */
+/** Returns a patch that removes the annotations recording in-progress changes, so that they can no longer be undone. */
 export const clearUndoAnnotations = ({ annotations }: Pick<StatefulSet, 'annotations'>): Annotations =>
   Object.fromEntries(
     Object.keys(annotations)
@@ -61,7 +61,7 @@ type Annotations = Readonly<Record<string, string | null>>;
 export interface StatefulSetPatch {
   readonly replicas?: number;
   readonly annotations?: Annotations;
-  /** Id of the operation on whose behalf new pods start deregistered, or `null` to clear it. */
+  /** Id of an operation, to make new pods start deregistered on its behalf; `null` lets them register again. */
   readonly withdrawn?: string | null;
 }
 
@@ -111,7 +111,7 @@ function setOf({ metadata, spec, status }: V1StatefulSet): StatefulSet {
 export const creatingOperation = ({ annotations }: StatefulSet): string | undefined =>
   annotations[OPERATION_ANNOTATION];
 
-/** Applies all changes in one atomic patch. */
+/** Updates a StatefulSet's replica count, annotations and pod template in one atomic patch. */
 export async function patchStatefulSet(
   { apps }: KubernetesClients,
   name: string,

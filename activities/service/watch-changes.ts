@@ -11,13 +11,13 @@ import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 
-/** How long an unused watch stays open, so the next wait can reuse it. */
+/** How long an unused watch on pods and discovery keys stays open, so that the next activity can reuse it. */
 const IDLE_MS = 3_000;
 /** Pause before reconnecting a lost watch. */
 const RECONNECT_MS = 500;
 
 const INSTANCES = `/api/v1/namespaces/${NAMESPACE}/pods?labelSelector=${SERVICE_LABEL}`;
-/** The projector also writes under `/projector/` whenever it changes the data that routers read. */
+/** The discovery etcd prefixes to watch. A key under `/projector/` changes whenever the routers' data does. */
 const WATCHED = [SERVICES, '/projector/', BORDERS, ROUTERS, NODE_ROUTERS] as const;
 
 /** Counts change events and wakes up waiters. */
@@ -25,7 +25,7 @@ export class ChangeCounter {
   #count = 0;
   readonly #waiting = new Set<() => void>();
 
-  /** Read this before a check and pass it to `after`, so no change in between is missed. */
+  /** The number of changes so far. Read it before a check and pass it to `after`, so that no change is missed. */
   get count(): number {
     return this.#count;
   }
@@ -59,7 +59,7 @@ interface SharedWatch {
 }
 const watches = new Map<string, SharedWatch>();
 
-/** Keeps a shared watch open while `run` is running, and briefly afterwards. */
+/** Runs `run` with a shared watch on service pods and discovery keys, which stays open briefly afterwards. */
 export async function withServiceWatch<T>(
   access: ServicesAccess,
   run: (changes: ChangeCounter) => Promise<T>,
@@ -125,7 +125,7 @@ async function watchKeys(
   }
 }
 
-/** After this time an attempt fails, which makes its wait reason visible to users, and the next one continues. */
+/** How long one activity attempt polls. It then fails, which shows users what it waits for, and the next continues. */
 const ATTEMPT_MS = 5_000;
 /** Minimum pause between checks. After a slower check the pause is as long as the check, to limit server load. */
 const MIN_PAUSE_MS = 20;

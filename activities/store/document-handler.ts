@@ -7,9 +7,9 @@ import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-/** Tells handlers which bucket to search during a sweep, when they have no plan. */
+/** Tells resource handlers which bucket to search for leftover objects, when there is no plan that names it. */
 export interface StoreSettings {
-  /** The zone store. */
+  /** Name of the zone store's S3 bucket. */
   readonly bucket: string;
 }
 

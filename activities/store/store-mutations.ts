@@ -26,7 +26,7 @@ export interface PageWrite extends PageName {
 export interface RecordWrite {
   readonly operation: string;
   readonly content: object;
-  /** Page count of the stored text `steps`, to be merged into the record. Absent if `content` contains the steps. */
+  /** If the operation's steps were stored separately in S3, the number of pages to read and merge into the record. */
   readonly stepPages?: number;
   /** Number of the record within the operation. Default: the first unused number. */
   readonly number?: number;

@@ -20,7 +20,7 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 export interface RecreatedAutomation {
-  /** True if the zone's watch was restarted. */
+  /** True if the zone's ZoneWatch workflow was restarted. */
   readonly watched: boolean;
   /** Ids of the schedules that were recreated. */
   readonly schedules: readonly string[];
@@ -31,13 +31,13 @@ interface WatchInput extends Pick<ZoneSpec, 'selfReplace'> {
   readonly approvedBy: string;
 }
 
-/** Manages a zone's long-lived Temporal objects, its watch and schedules, and recreates them if Temporal lost them. */
+/** Activities that manage a zone's ZoneWatch workflow and Temporal schedules, and recreate them if they were lost. */
 export const adoptionMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
-  /** Starts or replaces the zone's watch with the `selfReplace` settings, or stops it if they are omitted. */
+  /** Starts or replaces the zone's ZoneWatch workflow with the `selfReplace` settings, or stops it if there are none. */
   'zone.watched': asActivity(
     'start or stop the zone watch',
     async ({ zone, selfReplace, approvedBy }: WatchInput) => {
@@ -66,8 +66,8 @@ export const adoptionMutations = (
   ),
 
   /**
-   * Recreates the zone's watch and schedules from the zone store. Existing schedules are kept. A running watch is
-   * replaced, because it may come from a restored Temporal database and have outdated settings.
+   * Recreates the zone's ZoneWatch workflow and schedules from the zone store. Existing schedules are kept. A running
+   * ZoneWatch is replaced, because it might come from a restored Temporal database and have outdated settings.
    */
   'zone.revive': asActivity(
     'recreate the zone watch and schedules',

@@ -8,7 +8,7 @@ import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 const FOLDER = '/usr/share/zonewright/bootstrap';
-/** Excludes `admission.yaml`, which could reject the pods of services started by 0.1.0. */
+/** The manifests to apply. `admission.yaml` is left out: it could reject the pods of services started by 0.1.0. */
 const FILES = ['operators.yaml', 'dns.yaml'];
 
 export const bootstrapMutations = (access: KubernetesAccess) => ({

@@ -20,9 +20,9 @@ export interface DriftPage {
   readonly next?: number;
 }
 
-/** Limits that keep a page within the payload size and the activity timeout. */
+/** Limits that keep one page of drift results within Temporal's payload size and the activity timeout. */
 const PAGE_LIMITS = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
-/** Not compared: only pki workers can read keys, and `zone health` covers the resources inside the cluster. */
+/** Resource kinds that the drift check skips: only pki workers can read keys, and `zone health` covers the cluster. */
 const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];
 
 export const driftQueries = (

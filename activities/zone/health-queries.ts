@@ -24,19 +24,19 @@ import type { controlPlaneQueries } from '../node/control-plane-queries.ts';
 
 export interface ClusterWatchInput {
   readonly directors: readonly Director[];
-  /** Summary of the last result. If omitted, the first check is returned immediately. */
+  /** Summary of the health that the caller last saw. If omitted, the result of the first check is returned at once. */
   readonly known?: string | undefined;
   /** The activity returns after this time even if nothing has changed. */
   readonly limitMs: number;
 }
 
-/** The health checks that operations wait on. The watch runs each of them once per round. */
+/** The health check activities that operations wait on. `cluster.watch` calls each of them directly. */
 type HealthChecks = ReturnType<typeof discoveryQueries> &
   ReturnType<typeof etcdMemberQueries> &
   ReturnType<typeof controlPlaneQueries>;
 
 const EVERY_MS = 15_000;
-/** Longer than the activity runs, so it never heartbeats. Temporal persists every heartbeat. */
+/** A heartbeat interval longer than the activity runs, so it never heartbeats: Temporal persists every heartbeat. */
 const HEARTBEAT_MS = 3_600_000;
 const CLUSTER_NAME = 'kubernetes.default.svc.cluster.local';
 const ZONE_NAME = 'border.zone.local';
@@ -165,14 +165,14 @@ async function probeHttp(url: string): Promise<void> {
   if (!answer.ok) throw new Error(`it returned HTTP ${answer.status}`);
 }
 
-/** @param server address and port, e.g. `10.64.0.2:1053` */
+/** Resolves names with one DNS server, given as address and port (`10.64.0.2:1053`). Throws if a lookup fails. */
 async function probeDns(server: string, names: readonly string[]): Promise<void> {
   const resolver = new Resolver({ timeout: PROBE_MS / 2, tries: 2 });
   resolver.setServers([server]);
   await Promise.all(names.map((name) => resolver.resolve4(name)));
 }
 
-/** Returns the probe's result, or its error or timeout as a problem. */
+/** Awaits a health probe for a limited time. Returns its result, or its error or timeout as a message. */
 export async function runProbe<T>(probe: Promise<T>): Promise<{ found?: T; problems: string[] }> {
   const late = sleep(
     PROBE_MS - 100,
@@ -186,7 +186,7 @@ export async function runProbe<T>(probe: Promise<T>): Promise<{ found?: T; probl
   return Promise.race([answer, late]);
 }
 
-/** Probing hundreds of machines at once would overload the border and make all of them time out. */
+/** How many machines to probe at once. Hundreds would overload the border and make all probes time out. */
 const BATCH_SIZE = 20;
 
 /** Returns the machines whose probe fails, in order. A batch starts when the previous one ends or its time is up. */

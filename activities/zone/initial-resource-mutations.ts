@@ -46,7 +46,7 @@ function withoutContent(error: unknown): unknown {
   return new ApiException(error.code, message, body, {});
 }
 
-/** @throws {NotYet} until a pki worker has delivered the Secrets */
+/** Returns the Secrets among the initial resources. @throws {NotYet} until a pki worker has delivered them */
 async function sealedObjects(
   read: ZoneAccess['resourceSecrets'],
   digest: string,
@@ -57,7 +57,11 @@ async function sealedObjects(
   return parseExactJson(text) as KubernetesObject[];
 }
 
-/** @param s3 client with the border's IAM role, which can read its own zone's initial resources */
+/**
+ * The activity that applies a zone's initial Kubernetes resources, which it reads from the zone store.
+ *
+ * @param s3 client with the border's IAM role, which can read its own zone's initial resources
+ */
 export const storedResourceMutations = (
   access: KubernetesAccess,
   s3: S3Client,

@@ -26,7 +26,7 @@ import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-/** Every change names its operation, because a manifest has only one writer at a time. */
+/** Common input of zone manifest updates. It names the operation, because only one may write the manifest at a time. */
 export interface ManifestChange extends ObjectName {
   readonly operation: string;
   readonly at: string;
@@ -47,7 +47,7 @@ export interface ManifestEntriesUpdate extends ManifestChange {
 
 const signalOf = () => Context.current().cancellationSignal;
 
-/** Activities that update a zone manifest. They take only the change, because a manifest can exceed a payload. */
+/** Activities that update a zone manifest. Their input is only the change: a manifest can exceed the payload limit. */
 export const manifestMutations = (
   { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,

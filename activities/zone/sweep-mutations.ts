@@ -23,7 +23,7 @@ import {
 } from './sweep-queries.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-/** Instances and gateways take a while to delete. Resources that still exist after this time are reported. */
+/** How long cleanup keeps trying, since instances and gateways are slow to delete. What remains is then reported. */
 const REMOVAL_MS = 30_000;
 
 export const sweepMutations = (

@@ -14,9 +14,9 @@ export interface SweepInput {
   readonly scope: SweepScope;
   /** Ids of resources to keep. They are neither deleted nor reported. */
   readonly kept?: readonly string[];
-  /** If set, limits the sweep to these resource ids. */
+  /** If set, only the resources with these ids are listed or deleted. */
   readonly only?: readonly string[];
-  /** If set, limits the sweep to resources created by these steps. */
+  /** If set, only the resources that these steps created are listed or deleted. */
   readonly steps?: readonly string[] | undefined;
   /** Resource kinds to search. Default: all. */
   readonly kinds?: readonly Kind[];
@@ -68,7 +68,7 @@ export const sweepQueries = (
   }),
 });
 
-/** In a large zone these listings are megabytes each and could all time out in parallel, so they run in sequence. */
+/** Resource kinds that are listed one after another: in a large zone each listing is megabytes, and could time out. */
 const LARGE_KINDS: readonly Kind[] = ['instance', 'network-interface', 'data-volume', 'route-table'];
 
 export async function findLeftovers(
