@@ -359,11 +359,11 @@ suite('services on a real API server and etcd', () => {
         'cart',
         ['all.example.com'],
         undefined,
-        /"all\.example\.com" — expected another name than that of service "shop"/,
+        /"all\.example\.com" — expected a name other than that of service "shop"/,
       ],
-      ['cart', ['shop.example.com'], undefined, /"shop\.example\.com" — expected another name/],
-      ['cart', [], 5432, /5432 — expected another port than that of service "shop"/],
-      ['all', [], undefined, /"all" — expected another name than that of service "shop"/],
+      ['cart', ['shop.example.com'], undefined, /"shop\.example\.com" — expected a name other than/],
+      ['cart', [], 5432, /5432 — expected a port other than that of service "shop"/],
+      ['all', [], undefined, /"all" — expected a name other than that of service "shop"/],
     ] as const)
       await assert.rejects(define(service, [...names], port), { type: 'InvalidInput', message });
     await route('shop', [1]);
@@ -392,7 +392,7 @@ suite('services on a real API server and etcd', () => {
     const ended = await Promise.allSettled(claims.map((claim) => definitions.create(claim)));
     const refused = ended.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []));
     assert.equal(refused.length, names.length - 1);
-    for (const reason of refused) assert.match(reason, /expected another name than that of service "claims-/);
+    for (const reason of refused) assert.match(reason, /expected a name other than that of service "claims-/);
     for (const claim of claims) await definitions.delete(claim);
   });
 
