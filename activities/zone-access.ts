@@ -10,13 +10,17 @@ export interface ZoneAccess {
   /** The discovery etcd, accessed as root. It stores service definitions and registrations. */
   readonly discovery: EtcdAccess;
   readonly backups: BackupAccess;
-  /** Returns the Kubernetes Secrets of one set of initial resources as JSON, or `undefined` until they are delivered. */
+  /**
+   * Returns the Kubernetes Secrets of one set of initial resources as JSON, or `undefined` until they are delivered.
+   */
   readonly resourceSecrets?: ((digest: string) => Promise<string | undefined>) | undefined;
 }
 
 /** What the border needs to take and prove backups. */
 export interface BackupAccess {
-  /** S3 client with the border's IAM role, which can read initial resources, and read and write (not delete) backups. */
+  /**
+   * S3 client with the border's IAM role, which can read initial resources, and read and write (not delete) backups.
+   */
   readonly s3: S3Client;
   readonly scratch: ScratchSettings;
 }

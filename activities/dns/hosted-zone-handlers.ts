@@ -107,7 +107,9 @@ async function zonesNamed(route53: Route53Client, name: string, signal: AbortSig
   return zones.filter(({ Name }) => Name === name);
 }
 
-/** Encodes the owner as a hosted zone comment. It is cut at 256 characters, so the keys that cleanup needs are first. */
+/**
+ * Encodes the owner as a hosted zone comment. It is cut at 256 characters, so the keys that cleanup needs are first.
+ */
 const ownerComment = ({ operation, zone, environment, step }: Owner): string =>
   Object.entries({ operation, zone, environment, step })
     .filter(([, value]) => value !== undefined)

@@ -50,9 +50,9 @@ export const lockManagerMutations = (
   };
   return {
     /**
-     * Updates the zone lock until it is stable: releases the leases of closed operations and grants leases to queued ones.
-     * If two lock managers race, the conditional write fails for one, which retries.
-     * A zone managed by another Temporal namespace is left unchanged, unless a request adopts it.
+     * Updates the zone lock until it is stable: releases the leases of closed operations and grants leases to queued
+     * ones. If two lock managers race, the conditional write fails for one, which retries. A zone managed by another
+     * Temporal namespace is left unchanged, unless a request adopts it.
      */
     'keeper.settle': asActivity(
       'update the zone lock',
@@ -104,7 +104,7 @@ const isForeign = ({ namespace }: LockState, own: string): boolean =>
 function awaitEnd(ending: readonly string[], lives: LockObservations['lives']): void {
   const open = ending.find((operation) => lives.get(operation) === 'at work');
   if (open === undefined || Context.current().info.attempt > ENDING.attempts) return;
-  throw new NotYet(`"${open}" is about to end`, ENDING.everyMs);
+  throw new NotYet(`waiting for operation "${open}" to end and release its lock`, ENDING.everyMs);
 }
 
 function settledOf(

@@ -35,7 +35,9 @@ export interface MachineWatchInput {
   readonly known: readonly string[];
   /** The activity returns after this time even if nothing has changed. */
   readonly limitMs: number;
-  /** The advance approval that the ZoneWatch workflow started with. If it has changed, the result is `active: false`. */
+  /**
+   * The advance approval that the ZoneWatch workflow started with. If it has changed, the result is `active: false`.
+   */
   readonly approval?: StandingApproval;
 }
 
@@ -85,8 +87,8 @@ export const machineQueries = (
     };
   };
   /**
-   * True if the zone store still has the approval that this ZoneWatch workflow started with. A Temporal database restored
-   * from a backup can contain a ZoneWatch that a user has since stopped or changed.
+   * True if the zone store still has the approval that this ZoneWatch workflow started with. A Temporal database
+   * restored from a backup can contain a ZoneWatch that a user has since stopped or changed.
    */
   const isApproved = async ({ bucket, zone, approval }: MachineWatchInput, signal: AbortSignal) => {
     if (approval === undefined) return true;

@@ -108,8 +108,8 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
   },
 
   /**
-   * Returns a reason to wait while the load balancer is not active or a target is initializing or draining. Targets need
-   * not be healthy: their machines might not exist yet, and a port might have no service behind it.
+   * Returns a reason to wait while the load balancer is not active or a target is initializing or draining. Targets
+   * need not be healthy: their machines might not exist yet, and a port might have no service behind it.
    */
   async pending({ id }, { name }, { signal }) {
     const { Code = 'not visible yet', Reason = 'no reason given' } =

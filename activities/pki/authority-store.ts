@@ -45,7 +45,8 @@ export async function readStoredCa(
 /**
  * Reads a CA and decrypts its key for signing.
  *
- * @throws {ZonewrightError} `GateFailed` if the CA does not exist, `ForeignResource` if its key or certificate is missing
+ * @throws {ZonewrightError} `GateFailed` if the CA does not exist, `ForeignResource` if its key or certificate is
+ * missing
  */
 export async function loadCaKeyPair(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,

@@ -41,8 +41,8 @@ export interface ResourceHandler<Plan, Ref> {
   /** Deletes the resource. Succeeds if it is already gone. `plan` is undefined when cleaning up leftover resources. */
   remove(ref: Ref, plan: Plan | undefined, context: CallContext): Promise<void>;
   /**
-   * Lists the resources tagged with an operation, zone or environment. Set to `'with its parent'` for a kind of resource
-   * that is deleted with its parent, such as a route.
+   * Lists the resources tagged with an operation, zone or environment. Set to `'with its parent'` for a kind of
+   * resource that is deleted with its parent, such as a route.
    */
   leftovers:
     ((scope: SweepScope, context: CallContext) => Promise<readonly Leftover<Ref>[]>) | 'with its parent';

@@ -6,7 +6,8 @@ import { connectCluster, listPods } from './stateful-sets.ts';
 /**
  * Reads a service's routing, corrected with data from Kubernetes. When a service loses all its registrations in
  * discovery, routers keep its last routes ("frozen" routing), whether discovery broke or the instances really died. If
- * Kubernetes reports no running instance, this drops those routes, so the service can be updated, rolled back or removed.
+ * Kubernetes reports no running instance, this drops those routes, so the service can be updated, rolled back or
+ * removed.
  *
  * @param unwanted numbers of instances that are being removed regardless; they do not count as running
  */

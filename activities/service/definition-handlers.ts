@@ -25,7 +25,10 @@ export function serviceDefinitionHandler({
       return [{ ref: { id: definitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
     },
 
-    /** Writes the definition, after checking in etcd that no other service has taken its ports or names since planning. */
+    /**
+     * Writes the definition, after checking in etcd that no other service has taken its ports or names since
+     * planning.
+     */
     async create({ service, definition }) {
       await claimDefinition(discovery, service, definition, (held) =>
         assertClaimsAreFree('the zone', { [service]: definition }, held),
@@ -33,7 +36,9 @@ export function serviceDefinitionHandler({
       return { id: definitionKey(service) };
     },
 
-    /** Creates the service's etcd user and opens its worker port. Never deletes the user: old instances might need it. */
+    /**
+     * Creates the service's etcd user and opens its worker port. Never deletes the user: old instances might need it.
+     */
     async complete(ref, { service, definition, before }, { signal }) {
       if (definition.coordination)
         await withDiscovery(discovery, (client) => ensureDiscoveryUser(client, serviceUser(service)));

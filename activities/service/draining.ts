@@ -30,7 +30,7 @@ export function checkDrainProgress(
   if (numbers.some((number) => routing.hosts.has(number)))
     return {
       because: frozenSince
-        ? `routing is frozen because all registrations were lost (since ${formatTime(frozenSince)})`
+        ? `routers keep the last known routes because all registrations in service discovery were lost (since ${formatTime(frozenSince)})`
         : 'still registered with routers',
       open: [],
     };

@@ -4,8 +4,8 @@ import { outdatedRouters, type Routing } from './routing.ts';
 const DELAY_MS = 1_000;
 
 /**
- * Checks that instances can safely be deregistered or stopped, in a roll or a rollback: the service has not lost all its
- * registrations in discovery, at least `keep` other instances are registered, and every router has loaded them.
+ * Checks that instances can safely be deregistered or stopped, in a roll or a rollback: the service has not lost all
+ * its registrations in discovery, at least `keep` other instances are registered, and every router has loaded them.
  *
  * @param leaving numbers of the instances to remove
  * @throws {NotYet} with the condition that is not met
@@ -29,5 +29,8 @@ export function requireSafeToDeregister(
 
 export function requireRoutingNotFrozen(service: string, { frozenSince }: Routing): void {
   if (frozenSince !== undefined)
-    throw new NotYet(`paused: "${service}" has lost all its registrations (since ${frozenSince})`, DELAY_MS);
+    throw new NotYet(
+      `paused: "${service}" has lost all its registrations in service discovery (since ${frozenSince})`,
+      DELAY_MS,
+    );
 }

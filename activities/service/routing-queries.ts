@@ -15,7 +15,9 @@ import { connectCluster, listPods } from './stateful-sets.ts';
 
 const DELAY_MS = 1_000;
 
-/** Result of waiting for routers. `frozenSince` is set if the wait ended because the service vanished from discovery. */
+/**
+ * Result of waiting for routers. `frozenSince` is set if the wait ended because the service vanished from discovery.
+ */
 export interface RouterWaitResult {
   readonly revision: number;
   readonly frozenSince?: string;

@@ -112,7 +112,7 @@ function portConflict(
 function reasonOf(service: string, problems = '[]'): string {
   const known = problemSchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
-  const why = own.join('; ') || 'the projector has not written it yet';
+  const why = own.join('; ') || 'the projector has not written it to the routing table yet';
   return `waiting until routers load the definition of "${service}": ${why}`;
 }
 
@@ -158,7 +158,7 @@ export const undrainedRouters = ({ routers }: Routing, revision: number): string
   describeLateRouters(
     routers,
     (report) => report.drained >= revision,
-    `the point where connections from before ${revision} are closed`,
+    `the point where connections opened before revision ${revision} are closed`,
   );
 
 function describeLateRouters(

@@ -48,7 +48,10 @@ export const serviceQueries = (access: ServicesAccess) => ({
       return pollOnChanges(access, async () => {
         const found = await describeService(access, service, cancellationSignal);
         if (found.frozenSince === undefined) return found;
-        throw new NotYet(`"${service}" has lost all its registrations (since ${found.frozenSince})`, 1_000);
+        throw new NotYet(
+          `"${service}" has lost all its registrations in service discovery (since ${found.frozenSince})`,
+          1_000,
+        );
       });
     },
   ),
@@ -149,7 +152,7 @@ async function requireSteady(
     `watching ${instancesText(service, instances)}: ${[
       ...(routing.frozenSince === undefined
         ? []
-        : [`all registrations are lost (since ${routing.frozenSince})`]),
+        : [`the service has lost all its registrations in service discovery (since ${routing.frozenSince})`]),
       ...(unregistered.length === 0 ? [] : [`not registered: @${unregistered.join(', @')}`]),
       ...(unhealthy.length === 0 ? [] : [`not healthy: ${unhealthy.join('; ')}`]),
     ].join('; ')}`,

@@ -37,7 +37,9 @@ export const adoptionMutations = (
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
-  /** Starts or replaces the zone's ZoneWatch workflow with the `selfReplace` settings, or stops it if there are none. */
+  /**
+   * Starts or replaces the zone's ZoneWatch workflow with the `selfReplace` settings, or stops it if there are none.
+   */
   'zone.watched': asActivity(
     'start or stop the zone watch',
     async ({ zone, selfReplace, approvedBy }: WatchInput) => {

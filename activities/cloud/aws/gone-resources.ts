@@ -1,7 +1,7 @@
 /**
- * Turns EC2's `UnauthorizedOperation` back into `….NotFound` for resources that no longer exist. zonewright's IAM policy
- * allows deleting, stopping and tagging only resources that have its tags. A deleted resource has no tags, so EC2 denies
- * the request where an administrator would get "not found".
+ * Turns EC2's `UnauthorizedOperation` back into `….NotFound` for resources that no longer exist. zonewright's IAM
+ * policy allows deleting, stopping and tagging only resources that have its tags. A deleted resource has no tags, so
+ * EC2 denies the request where an administrator would get "not found".
  */
 import {
   DescribeAddressesCommand,

@@ -74,7 +74,8 @@ const timeoutError = (request: string): ZonewrightError =>
 /**
  * Adds rate limiting to a client. Requests wait before they are signed and before the fence is checked.
  *
- * @param bucketOf returns a request's rate limit bucket. EC2 throttles each action separately, other services as a whole.
+ * @param bucketOf returns a request's rate limit bucket. EC2 throttles each action separately, other services as a
+ * whole.
  */
 export function withRateLimit<C extends SdkClient>(
   client: C,

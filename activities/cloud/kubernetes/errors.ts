@@ -39,7 +39,9 @@ export function fromKubernetesError(action: string, error: unknown): ZonewrightE
   return new ZonewrightError('CloudRefused', text, { details, cause: error });
 }
 
-/** The API server's reason for an error. Prefers `causes`, which has the detail for disruption budgets and namespaces. */
+/**
+ * The API server's reason for an error. Prefers `causes`, which has the detail for disruption budgets and namespaces.
+ */
 export function kubernetesErrorReason(error: unknown): string {
   const { causes } = parseKubernetesStatus(isApiException(error) ? error.body : '');
   return causes.length > 0 ? causes.join('; ') : reasonOf(error);

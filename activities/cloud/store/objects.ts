@@ -35,7 +35,9 @@ export interface StoredObject {
 
 type Tags = Readonly<Record<string, string>>;
 
-/** Encodes owner tags as object metadata (ASCII only), which S3 writes with the object instead of in a second request. */
+/**
+ * Encodes owner tags as object metadata (ASCII only), which S3 writes with the object instead of in a second request.
+ */
 export const tagsToMetadata = (tags: Tags): Record<string, string> =>
   Object.fromEntries(
     Object.entries(tags)

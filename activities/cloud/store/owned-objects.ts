@@ -13,8 +13,8 @@ export interface OwnedObject {
 }
 
 /**
- * Lists the objects that match `isWanted` and whose owner metadata is in `scope`. Checks only the newest version of each
- * key: objects with an owner are written once, while leases and manifests have thousands of versions.
+ * Lists the objects that match `isWanted` and whose owner metadata is in `scope`. Checks only the newest version of
+ * each key: objects with an owner are written once, while leases and manifests have thousands of versions.
  */
 export async function objectsInScope(
   s3: S3Client,

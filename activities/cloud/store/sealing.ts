@@ -105,8 +105,8 @@ function createKeyOnce(kms: KMSClient): Promise<void> {
 }
 
 /**
- * Creates the KMS key and its alias. CreateKey has no idempotency token, so if Temporal workers race, one gets the alias
- * and the others delete their keys.
+ * Creates the KMS key and its alias. CreateKey has no idempotency token, so if Temporal workers race, one gets the
+ * alias and the others delete their keys.
  */
 async function createAliasedKey(kms: KMSClient): Promise<void> {
   const create = new CreateKeyCommand({
