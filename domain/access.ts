@@ -7,7 +7,7 @@ import { z } from 'zod';
 export const ACCESS_LEVELS = ['cluster-admin', 'edit', 'view'] as const;
 export type AccessLevel = (typeof ACCESS_LEVELS)[number];
 
-/** The group in a user's client certificate. The first director binds it to the ClusterRole. */
+/** Returns the Kubernetes group for a user's client certificate. The group is bound to the level's ClusterRole. */
 export const accessGroup = (may: AccessLevel): string => `zonewright:${may}`;
 
 export const peopleSchema = z.record(
@@ -33,7 +33,7 @@ export const PROOF_HEADER = 'x-zonewright-proves';
 
 export const accessRequestSchema = z.strictObject({
   zone: z.string().regex(/^zone\d\d$/, 'the name of a zone, e.g. "zone03"'),
-  /** RSA, in PEM format. The private key stays with the user. */
+  /** The user's RSA public key, in PEM format. The private key stays with the user. */
   publicKey: z.string().max(2_000),
   /**
    * Headers of a signed STS `GetCallerIdentity` request. Sending it to STS reveals who signed it. The signature covers
@@ -51,7 +51,7 @@ export const proofSubject = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>):
 export interface AccessPass {
   readonly person: string;
   readonly may: AccessLevel;
-  /** ISO 8601. */
+  /** When the certificates expire, in ISO 8601 format. */
   readonly expiresAt: string;
   /** The client certificate for the API server, and the CA that verifies the server, in PEM format. */
   readonly certificate: string;
@@ -61,7 +61,7 @@ export interface AccessPass {
   readonly sshAuthority: string;
 }
 
-/** The audit record of a pass. It is written before the pass is returned. */
+/** The audit record of access certificates issued to a user. It is written before the user receives them. */
 export interface PassRecord extends Pick<AccessPass, 'person' | 'may' | 'expiresAt'> {
   readonly format: 1;
   readonly zone: string;

@@ -6,7 +6,7 @@ import { hasEnded, type PodView } from './zone/kubernetes/pods.ts';
 /** An instance of a service on a node. */
 export interface NodeInstance {
   readonly service: string;
-  /** `web@3` */
+  /** The instance name: the service and the instance number, such as `web@3`. */
   readonly instance: string;
   readonly ready: boolean;
 }
@@ -18,9 +18,9 @@ export interface NodeState {
   readonly instanceId: string;
   /** The kubelet's reason why the node is not ready; absent if it is ready. */
   readonly unready?: string;
-  /** True if no new pods are scheduled on it. */
+  /** True if the node is cordoned, so that no new pods are scheduled on it. */
   readonly cordoned: boolean;
-  /** The number of pods on it, not counting those that have terminated. */
+  /** The number of pods on the node, excluding terminated pods. */
   readonly pods: number;
   readonly instances: readonly NodeInstance[];
 }
@@ -59,7 +59,8 @@ export function nodeWorkload(pods: readonly PodView[]): Pick<NodeState, 'pods' |
 }
 
 /**
- * Callers that poll ask only for unhealthy nodes: listing all nodes of a large zone would fill the workflow history.
+ * Options for reading the cluster state. `onlyIll` returns only unhealthy nodes. Callers that poll set it, because
+ * listing all nodes of a large zone would fill the workflow history.
  */
 export interface ClusterStateOptions {
   readonly onlyIll?: boolean;

@@ -7,16 +7,16 @@ import type { Volume } from './volume.ts';
 /** Hours per month in AWS pricing. */
 const HOURS = 730;
 
-/** A planned step or a manifest entry. */
+/** A resource to price, taken from a plan step or from an entry of the zone manifest. */
 interface PricedResource {
   readonly kind: Kind;
   readonly plan: unknown;
 }
 
 interface Priced {
-  /** `instance`, `volume`, `NAT gateway`, … */
+  /** The kind of billed resource, such as `instance`, `volume` or `NAT gateway`. */
   readonly what: string;
-  /** For example `t3.medium` or `gp3 64 GiB`. Absent if the resource has no types. */
+  /** The instance or volume type, such as `t3.medium` or `gp3 64 GiB`. Absent for other resources. */
   readonly type?: string;
 }
 
@@ -26,7 +26,7 @@ export interface CostPart extends Priced {
   readonly monthly: number;
 }
 
-/** In US dollars, to the cent. */
+/** A monthly cost estimate. Amounts are in US dollars, rounded to the cent. */
 export interface Costs {
   /** The total, excluding unpriced resources. Null if no resource has a price. */
   readonly monthly: number | null;
@@ -104,7 +104,7 @@ function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
   }
 }
 
-/** A volume without a type is priced as gp3. */
+/** Returns the monthly cost of an EBS volume. A volume without a type is priced as gp3. */
 function volumeItem({ sizeGib, type = 'gp3', iops, throughput }: Volume, { volumes }: RegionPrices): Item {
   if (sizeGib === undefined) return { what: 'volume', type: 'volume of its image', monthly: undefined };
   const prices = volumes?.[type];
@@ -146,12 +146,10 @@ const dollars = (amount: number): string => `$${amount < 10 ? amount.toFixed(2) 
 
 const price = z.number({ error: 'a price in US dollars, e.g. 0.0416' }).min(0);
 
-const rates = z
-  .array(z.strictObject({ above: z.number().min(0), price }))
-  .meta({
-    description:
-      'Tiered monthly price per unit above each threshold. Units below the lowest threshold are free.',
-  });
+const rates = z.array(z.strictObject({ above: z.number().min(0), price })).meta({
+  description:
+    'Tiered monthly price per unit above each threshold. Units below the lowest threshold are free.',
+});
 
 const volume = z.strictObject({
   gib: price.meta({ description: 'Price per GiB and month.' }),
@@ -161,12 +159,10 @@ const volume = z.strictObject({
 
 const region = z
   .strictObject({
-    instances: z
-      .record(z.string(), price)
-      .meta({
-        description:
-          'Hourly price by instance type. For dedicated instances, use a key like "m6i.large dedicated".',
-      }),
+    instances: z.record(z.string(), price).meta({
+      description:
+        'Hourly price by instance type. For dedicated instances, use a key like "m6i.large dedicated".',
+    }),
     volumes: z.strictObject({ gp3: volume, io2: volume }).partial(),
     natGateway: price.meta({ description: 'Hourly price of a NAT gateway.' }),
     loadBalancer: price.meta({

@@ -4,7 +4,7 @@ import { z } from 'zod';
 const FROM_MACHINES = 'use "zoneProxy.address"';
 const TEMPORAL_UI = 'use "temporal.ui" in the context';
 
-/** Part of `temporal` in a context. */
+/** Returns the schemas of the deprecated keys in the `temporal` section of a context file. */
 export const deprecatedTemporalKeys = (address: z.ZodString) => ({
   fromMachines: address.exactOptional().meta({
     deprecated: true,

@@ -5,8 +5,8 @@ export const DAY = 24 * HOUR;
 export const YEAR = 365 * DAY;
 
 /**
- * Longer durations are cut to this. It is the limit of Temporal's timers, and a date that far away can still be
- * printed.
+ * The maximum duration; longer ones are capped to it. Temporal's timers allow no more, and a date 100 years ahead can
+ * still be formatted.
  */
 export const LONGEST_MS = 100 * YEAR;
 

@@ -10,7 +10,7 @@ export const environmentRecordSchema = z.object({
   promoted: z.string().min(1).optional(),
   /** The percentage of DNS traffic per zone, if the records point at several. */
   shares: z.record(z.string(), z.number()).optional(),
-  /** A promotion in progress. Records may already point at this zone. */
+  /** The promotion that is in progress. The environment's DNS records might already point at its zone. */
   promotion: z.object({ zone: z.string().min(1), operation: z.string().min(1) }).optional(),
   updatedAt: z.iso.datetime(),
 });

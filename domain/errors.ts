@@ -14,7 +14,7 @@ export const FAILURES = {
   InvalidInput: { retryable: false },
   /** A polled condition is not met yet. This requests a retry and is not a fault. */
   NotYet: { retryable: true },
-  /** A resource has our tags or name but does not match the plan. It is neither adopted nor deleted. */
+  /** A resource has zonewright's tags or name but does not match the plan. It is neither adopted nor deleted. */
   ForeignResource: { retryable: false },
   /** The cloud rejected the request permanently: permissions, quotas or parameters. */
   CloudRefused: { retryable: false },
@@ -28,7 +28,7 @@ export const FAILURES = {
   MachineFailed: { retryable: false },
   /** A created resource is permanently unusable. Retrying the step creates a new one. */
   Broken: { retryable: false },
-  /** A wait timed out without a negative result. The message has the last reason. */
+  /** A wait timed out before its condition was met. The message says what was still pending. */
   GaveUp: { retryable: false },
   /** A health check, a metric gate or a backup proof failed. */
   GateFailed: { retryable: false },
@@ -60,7 +60,7 @@ export class ZonewrightError extends Error {
 
 /** One problem with user input. */
 export interface InputIssue {
-  /** Where, e.g. `examples/zone.yaml: workers[0].count`. */
+  /** The location of the invalid value, e.g. `examples/zone.yaml: workers[0].count`. */
   readonly path: string;
   readonly value: unknown;
   /**
@@ -93,7 +93,7 @@ export class NotYet extends ZonewrightError {
   }
 }
 
-/** Issues are printed, and Temporal stores them with a failure. */
+/** Redacts secrets from an input issue, because issues are printed and Temporal stores them with the failure. */
 const withoutSecrets = (issue: InputIssue): InputIssue => ({
   ...issue,
   path: redactUrls(issue.path),
@@ -102,7 +102,7 @@ const withoutSecrets = (issue: InputIssue): InputIssue => ({
   expected: redactUrls(issue.expected),
 });
 
-/** Keeps the message to one screen. `issues` has the complete list. */
+/** The maximum length of the error message, about one screen. The error's `issues` field has the complete list. */
 const LONGEST_MESSAGE = 2_000;
 
 function messageOf(what: string, issues: readonly InputIssue[]): string {

@@ -34,7 +34,7 @@ export interface Grant {
 export const ROOT_USER = 'root';
 
 /**
- * A worker node can read and write only below its own prefix.
+ * Returns the etcd user of a worker node, which can read and write only the keys below the node's own prefix.
  *
  * @param isRouting true if the node runs a router, which reads the same keys as the routers on borders
  */
@@ -62,7 +62,7 @@ export const projectorUser = (instanceId: string): DiscoveryUser => ({
   ],
 });
 
-/** The DNS server can read only the DNS records. */
+/** Returns the etcd user of the zone's DNS server, which can read only the DNS records. */
 export const namesUser = (instanceId: string): DiscoveryUser => ({
   name: `names:${instanceId}`,
   grants: [{ key: NAMES, permission: 'Read' }],

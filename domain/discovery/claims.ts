@@ -17,7 +17,7 @@ export interface RoutingClaims {
 
 /** A name or port that a service claims, and that is already in use. */
 export interface ClaimConflict {
-  /** `service` is the service's own name, which cannot be dropped. */
+  /** What is in conflict. `service` means the service's own name, which the service cannot give up. */
   readonly of: 'service' | 'name' | 'port' | 'host_port';
   readonly value: string | number;
   /** Describes the current owner, to follow "other than" in a message: `that of service "web"`. */

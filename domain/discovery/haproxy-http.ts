@@ -4,7 +4,7 @@ import type { NamedServiceView } from './values.ts';
 
 /** A router's settings in a zone with HTTPS. */
 export interface RouterHttps {
-  /** Default 443. */
+  /** The port on which the router accepts HTTPS. Default: 443. */
   readonly port?: number;
   /** Path of HAProxy's `crt-list` file. */
   readonly list: string;
@@ -15,7 +15,7 @@ export interface RouterHttps {
   /** The key thumbprint of the ACME account. */
   readonly thumbprint?: string | undefined;
   readonly hstsSeconds: number;
-  /** Absent if the zone has no sign-in. */
+  /** The settings for single sign-on. Absent if the zone has none. */
   readonly signIn?: RouterSignIn | undefined;
 }
 

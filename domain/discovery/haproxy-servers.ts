@@ -33,7 +33,7 @@ export function serversIn(config: string): ReadonlyMap<string, RoutedServer> {
   return servers;
 }
 
-/** The rest of the configuration, which only a reload can change. */
+/** Returns an HAProxy configuration without its `server` lines: the part that only a reload can change. */
 export const withoutServers = (config: string): string =>
   config
     .split('\n')

@@ -5,11 +5,11 @@
 import type { NamedServiceView } from './values.ts';
 
 export interface RouterSignIn {
-  /** Socket of the proxy. */
+  /** The Unix socket on which the authenticating proxy listens. */
   readonly proxy: string;
   /** The socket on which HAProxy receives authenticated requests. */
   readonly router: string;
-  /** The proxy's Unix group, which may open that socket. Default: only HAProxy's own user and group. */
+  /** The Unix group of the proxy, which is allowed to open the `router` socket. Default: HAProxy's group. */
   readonly group?: string | undefined;
   readonly issuer: string;
 }
@@ -26,7 +26,8 @@ export const STRIP_IDENTITY_HEADERS =
   'http-request del-header ^x.forwarded.(user|email|groups|preferred.username|access.token)$ -m reg';
 
 /**
- * Sign-in rules for the public frontend. `rules` follow the choice of service; `backend` precedes other `use_backend`s.
+ * Returns the sign-in lines of HAProxy's public frontend. Place `rules` after the lines that select the service, and
+ * `backend` before any other `use_backend` line.
  */
 export function signInRules(services: readonly NamedServiceView[]): {
   readonly rules: string[];
@@ -51,7 +52,7 @@ export function signInRules(services: readonly NamedServiceView[]): {
   };
 }
 
-/** Part of the hashed configuration: rewording it reloads every router. */
+/** The error text when sign-in is down. It is part of the hashed configuration: rewording it reloads every router. */
 const UNAVAILABLE = 'nobody can sign in at the moment';
 
 /** The backend for the proxy and the frontend for authenticated requests. Empty if no service requires sign-in. */
@@ -71,7 +72,7 @@ export function signInSections(
       'backend sign_in',
       [
         unavailable,
-        // A user with a session does not need the provider.
+        // Reject only requests without a session cookie: signed-in users do not need the OpenID provider.
         `http-request return status 503 content-type text/plain string "${UNAVAILABLE}: ${host} does not answer" if { nbsrv(provider) eq 0 } !{ req.cook(${SESSION_COOKIE}) -m found }`,
         `server proxy unix@${proxy}`,
       ],

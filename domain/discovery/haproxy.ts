@@ -13,11 +13,11 @@ export interface RouterSettings {
   readonly statsSocket: string;
   /** The address to listen on. Default: all. */
   readonly bind?: string;
-  /** Default 80. */
+  /** The port on which the router accepts HTTP. Default: 80. */
   readonly httpPort?: number;
-  /** Absent if the zone has no HTTPS. */
+  /** The router's HTTPS settings. Absent if the zone has no HTTPS. */
   readonly https?: RouterHttps | undefined;
-  /** The CA file that verifies HTTPS services. If it is absent, they get no traffic. */
+  /** The CA file for verifying services that use HTTPS. If it is absent, those services get no traffic. */
   readonly servicesAuthority?: string | undefined;
   /** True if every node runs a router. Health checks are then less frequent, to limit the load on instances. */
   readonly isOneOfMany?: boolean;
@@ -50,8 +50,8 @@ const configDigest = (body: string, settings: RouterSettings): string =>
   `zonewright-${sha256Hex(`${global(settings)}\n${withoutServers(body)}`).slice(0, 32)}`;
 
 /**
- * A reload cuts no connections: the old process exits when its last connection closes. `hard-stop-after` is for TCP
- * connections that never close.
+ * Renders HAProxy's `global` section. A reload cuts no connections: the old process exits when its last connection
+ * closes. `hard-stop-after` limits the wait for TCP connections that never close.
  */
 const global = ({ statsSocket }: RouterSettings): string => `\
   log stderr format raw daemon notice
@@ -61,6 +61,8 @@ const global = ({ statsSocket }: RouterSettings): string => `\
 `;
 
 /**
+ * HAProxy's `defaults` section. The reasons for its settings:
+ *
  * - A request that was sent is never retried, because it may not be idempotent. Only failed connection attempts are
  *   retried, on another server, for seven seconds: health checks take five to fail after a machine loses power.
  * - Each request gets a new connection to the service, which could close a kept-alive one just as it is reused.

@@ -9,7 +9,7 @@ import {
   type ServiceViews,
 } from './values.ts';
 
-/** Skips unreadable entries, so their certificates are ordered again. */
+/** Parses the status of each public certificate from etcd. Unreadable entries are skipped, which causes a new order. */
 export const readPublicCertificates = (entries: readonly EtcdEntry[]): PublicCertificates =>
   Object.fromEntries(
     entries.flatMap(({ key, value }) => {
@@ -28,9 +28,9 @@ function jsonOf(text: string): unknown {
 }
 
 export interface PublicDomains {
-  /** The zone's domain, under which its borders are named. */
+  /** The zone's own DNS domain. Its borders have host names under this domain. */
   readonly domain: string;
-  /** The public domain, under which services are named. */
+  /** The public DNS domain. Services have host names under this domain. */
   readonly publicDomain: string;
   /** `dns` orders one wildcard certificate per domain with the DNS-01 challenge. */
   readonly challenge?: 'dns' | undefined;

@@ -7,27 +7,27 @@ export const GROUPS = '/groups/';
 export const NODES = '/nodes/';
 export const SERVICES = '/services/';
 export const ROUTERS = '/routers/';
-/** Reports of the routers on worker nodes. They have leases, so rolls do not wait for a router that is gone. */
+/** The key prefix for status reports of routers on worker nodes. The keys have leases, so they expire with a router. */
 export const NODE_ROUTERS = '/node-routers/';
 /** The zone's DNS records in SkyDNS layout, which CoreDNS reads. */
 export const NAMES = '/skydns/';
-/** The status of public certificates, and the lock for ordering them. */
+/** The key prefix for the status of public certificates and for the lock on ordering them. */
 export const HTTPS = '/https/';
 export const HTTPS_NAMES = `${HTTPS}names/`;
 /** Host names whose certificate was issued recently. The keys expire by etcd's clock. */
 export const HTTPS_RENEWED = `${HTTPS}renewed/`;
 /** The key thumbprint of the ACME account, with which any router can answer any challenge. */
 export const HTTPS_ACCOUNT = `${HTTPS}account`;
-/** The lock of the border that is ordering certificates. It has a lease. */
+/** The key of the lock that a border holds, under an etcd lease, while it orders certificates. */
 export const HTTPS_ORDER_LOCK = `${HTTPS}turn`;
-/** The services' own data: locks, elections and small values. */
+/** The key prefix for data that services store themselves: locks, leader elections and small values. */
 const COORDINATION = '/coordination/';
-/** Services that are over their storage quota and cannot write. */
+/** The key prefix that marks services that are over their storage quota and cannot write. */
 export const OVERFULL = '/overfull/';
 export const FROZEN = '/projector/frozen/';
-/** What the projector skipped, and why: a list of `Problem`. */
+/** The key that lists the entries that were skipped when the routing table was built, each with the reason. */
 export const PROBLEMS_KEY = '/projector/problems';
-/** Written with every change below `/services/`, so its revision is that of the last change, including deletions. */
+/** A key that is written with every change below `/services/`. Its revision dates the last change or deletion. */
 export const CHANGED_KEY = '/projector/changed';
 
 /** The exclusive `range_end` for a prefix that ends with a slash. */
@@ -41,14 +41,17 @@ export const nodeRouterKey = (node: string): string => `${NODE_ROUTERS}${node}`;
 export const overfullKey = (service: string): string => `${OVERFULL}${service}`;
 export const frozenKey = (service: string): string => `${FROZEN}${service}`;
 export const nodePrefix = (node: string): string => `${NODES}${node}/`;
-/** Exists while the node's agent holds its lease. A missing instance was deregistered only if this key exists. */
+/**
+ * Returns the key that exists while a node's agent holds its etcd lease. It distinguishes a service instance that was
+ * deregistered (the key exists) from one whose registration expired with the lease.
+ */
 export const agentKey = (node: string): string => `${nodePrefix(node)}agent`;
 export const instanceRegistrationKey = (node: string, service: string, number: number): string =>
   `${nodePrefix(node)}${service}/${number}`;
 export const coordinationPrefix = (service: string): string => `${COORDINATION}${service}/`;
 export const servicePrefix = (service: string): string => `${SERVICES}${service}/`;
 
-/** A DNS label that leaves room for the number and generation in the names of pods. */
+/** Matches a service name: a DNS label short enough for pod names, which append a number and a generation. */
 export const SERVICE_NAME = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
 export const INSTANCE_NUMBER = /^(0|[1-9]\d{0,8})$/;
 const NODE_NAME = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;

@@ -62,7 +62,7 @@ function readKey(drafts: Map<string, Draft>, path: readonly string[], value: str
   if (field === 'scheme' && index === undefined) return readField(draft, 'scheme', value);
   if (field === 'host_port' && index === undefined) return readField(draft, 'hostPort', value);
   if (field === 'sign_in') {
-    // Fail closed: any value requires sign-in.
+    // Fail closed: the service requires sign-in whenever this key exists, whatever its value.
     draft.signIn = true;
     return undefined;
   }

@@ -13,14 +13,14 @@ const ZONE = `${NAMES}local/zone/`;
 export const DNS_TTL_SECONDS = 5;
 
 export interface NamedMachine {
-  /** `worker-2` */
+  /** The machine's name, such as `worker-2`. */
   readonly name: string;
   readonly instanceId: string;
   readonly privateIp: string;
 }
 
 const ROUTER = 'router';
-/** The label for the caller's own node. It has no record, because each node's DNS server answers it. */
+/** The DNS label that resolves to the client's own node. It has no etcd record: each node's DNS server answers it. */
 export const LOCAL_NODE_LABEL = 'node';
 
 /** True for a label that is reserved for machines. A service with such a name gets no DNS record. */

@@ -106,7 +106,8 @@ function addRegistration(
     claims.set(key.number, claim);
     return undefined;
   }
-  // A registration ends with its node's lease, so both nodes are alive. A pod that moves is deregistered first.
+  // Two live nodes have registered the same instance, since registrations expire with their node's lease. This is a
+  // conflict: a pod that moves to another node is deregistered first.
   const routed = current.get(key.service)?.hosts[key.number];
   const [holder, taker] = takesPrecedence(claim, other, routed) ? [claim, other] : [other, claim];
   claims.set(key.number, holder);
@@ -114,7 +115,7 @@ function addRegistration(
   return undefined;
 }
 
-/** The registration that is already routed wins, and otherwise the older one. */
+/** True if registration `a` wins over `b`. The one that already receives traffic wins; otherwise the older one does. */
 function takesPrecedence(a: Claim, b: Claim, routed: string | undefined): boolean {
   if (a.address !== b.address && [a.address, b.address].includes(routed ?? '')) return a.address === routed;
   return a.created === b.created ? a.key < b.key : a.created < b.created;

@@ -9,13 +9,13 @@ import type { EtcdEntry } from './values.ts';
 
 /** The quota of a service below `/coordination/<service>/`, in bytes of keys and values. */
 export const COORDINATION_BYTES = 64 * 2 ** 20;
-/** A service can write again at this size. The gap keeps it from flapping around the quota. */
+/** A service that exceeded its quota can write again once its data shrinks to this size. The gap prevents flapping. */
 export const WRITABLE_AGAIN_BYTES = COORDINATION_BYTES / 2;
 
 /** `/overfull/<service>` marks a service that is over its quota. It can still read. */
 export const overfullSchema = z.object({ since: z.iso.datetime() });
 
-/** When each service exceeded its quota. */
+/** Parses the over-quota markers into the time at which each service exceeded its quota, keyed by service name. */
 export const readOverfull = (entries: readonly Pick<EtcdEntry, 'key' | 'value'>[]): Record<string, string> =>
   Object.fromEntries(
     entries.map(({ key, value }) => [

@@ -1,7 +1,7 @@
 import { overfullText } from './quota.ts';
 import { LEASE_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
 
-/** The maximum duration of a reload. */
+/** The maximum time that an HAProxy reload is expected to take. */
 export const RELOAD_MS = 10_000;
 
 export interface LaggingRouters {
@@ -11,9 +11,9 @@ export interface LaggingRouters {
 }
 
 /**
- * Which routers have not loaded a revision yet, and why.
+ * Returns the routers that have not yet loaded the given revision of the routing table, each with the reason.
  *
- * @param reports by the instance id of each border; null if its router does not report
+ * @param reports each router's status report, keyed by its border's instance id; null if the router does not report
  */
 export function laggingRouters(
   reports: Readonly<Record<string, RouterReport | null>>,

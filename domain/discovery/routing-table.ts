@@ -4,7 +4,7 @@ import type { Member, ServiceView, ServiceViews } from './values.ts';
 
 /**
  * How long a node's instances stay routed after its lease expires. Leases are refreshed every third of their TTL, so
- * this is long enough to see whether the other nodes lost theirs too.
+ * this is long enough to see whether the leases of the other nodes have expired too.
  */
 export const SILENT_NODE_GRACE_MS = 30_000;
 

@@ -32,7 +32,7 @@ export const memberSchema = z.object({
 });
 export type Member = z.infer<typeof memberSchema>;
 
-/** `/borders/<instance id>`: a border whose router rolls wait for. */
+/** The value of `/borders/<instance id>`, which registers a border. Rolling updates wait for its router. */
 export const borderSchema = z.object({ name: z.string(), privateIp: z.ipv4().optional() });
 
 /** The default of `drain_seconds`. */
@@ -48,7 +48,7 @@ export const definitionSchema = z.object({
   workerPort: port.optional(),
   /** Host names in addition to `<service>.<any domain>`. */
   publicNames: z.array(hostName).default([]),
-  /** Routers admit only signed-in users. */
+  /** If set, routers admit only signed-in users to the service. */
   signIn: z.literal(true).optional(),
   /** The container port that is routed. */
   port,
@@ -56,7 +56,7 @@ export const definitionSchema = z.object({
   containers: z.record(z.string(), port).optional(),
   /** How long connections to a deregistered instance may take to close. */
   drainSeconds: z.number().int().min(0).default(DRAIN_SECONDS),
-  /** The service has a user in the discovery etcd. */
+  /** If set, the service gets its own user in the discovery etcd, for locks and leader elections. */
   coordination: z.literal(true).optional(),
   /** The `monitoring_endpoints` that the zone's Prometheus scrapes. */
   metrics: z
@@ -76,10 +76,10 @@ export type Definition = z.output<typeof definitionSchema>;
 export const instanceRegistrationSchema = z.object({ address, pod: z.string(), uid: z.string() });
 export type InstanceRegistration = z.infer<typeof instanceRegistrationSchema>;
 
-/** `/nodes/<node>/agent` */
+/** The value of `/nodes/<node>/agent`, which exists while the node's agent holds its lease. */
 export const agentSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
 
-/** `/routers/<instance id>`, under a lease. */
+/** A router's status report: the value of `/routers/<instance id>`, which expires with the router's lease. */
 export const routerReportSchema = z.object({
   /** Highest revision of `/services/` that the router has rendered, checked and loaded. */
   revision: z.number().int(),
@@ -93,23 +93,23 @@ export const routerReportSchema = z.object({
 });
 export type RouterReport = z.infer<typeof routerReportSchema>;
 
-/** A key that the projector skipped, and why. */
+/** An etcd key that was skipped when the routing table was built, with the reason. */
 export const problemSchema = z.object({ key: z.string(), reason: z.string() });
 export type Problem = z.infer<typeof problemSchema>;
 
-/** `/https/names/<host>` */
+/** The status of a host name's public certificate: the value of `/https/names/<host>`. */
 export const publicCertificateSchema = z.object({
   /** SHA-256 of the certificate in the zone store. */
   fingerprint: z.string().optional(),
   notAfter: z.iso.datetime().optional(),
-  /** When two thirds of its lifetime have passed. */
+  /** When to renew the certificate: after two thirds of its lifetime. */
   renewAt: z.iso.datetime().optional(),
-  /** Why the last order failed. */
+  /** Why the last certificate order failed. */
   error: z.string().optional(),
   /** The number of consecutive failed orders. */
   failures: z.number().int().default(0),
   retryAt: z.iso.datetime().optional(),
-  /** The name pointed at another address at the last attempt. Once it points at this zone, `retryAt` is ignored. */
+  /** Set if the DNS name pointed elsewhere at the last order. Once it points at this zone, `retryAt` is ignored. */
   elsewhere: z.literal(true).optional(),
 });
 export type PublicCertificate = z.output<typeof publicCertificateSchema>;
@@ -120,9 +120,9 @@ export interface ServiceView {
   readonly scheme: 'http' | 'https' | 'tcp';
   readonly hostPort?: number;
   readonly names: readonly string[];
-  /** Only signed-in users are admitted. */
+  /** If set, routers admit only signed-in users to the service. */
   readonly signIn?: true;
-  /** `ip:port` by instance number. */
+  /** The `ip:port` of each instance, keyed by instance number. */
   readonly hosts: Readonly<Record<number, string>>;
 }
 export type ServiceViews = ReadonlyMap<string, ServiceView>;
@@ -131,7 +131,7 @@ export type NamedServiceView = readonly [name: string, view: ServiceView];
 /** The routing table, and which revision of it each router has loaded. */
 export interface DiscoveryState {
   readonly services: Readonly<Record<string, ServiceView>>;
-  /** Reports by the instance id of each border; null if its router does not report. */
+  /** Each router's status report, keyed by its border's instance id; null if the router does not report. */
   readonly routers: Readonly<Record<string, RouterReport | null>>;
   /** The routers on worker nodes, in a zone that has one on every node. */
   readonly nodeRouters?: {
@@ -140,9 +140,9 @@ export interface DiscoveryState {
     /** Up to ten routers that have not fully loaded the last change, by node name. */
     readonly late: Readonly<Record<string, RouterReport>>;
   };
-  /** Services that lost all registrations. Routers keep their last known instances. */
+  /** Services that have no instance left in service discovery. Routers keep their last known instances. */
   readonly frozen: readonly string[];
-  /** Keys that were skipped, and why. */
+  /** The etcd keys that were skipped when the routing table was built, each with the reason. */
   readonly problems: readonly Problem[];
   /** When each service exceeded its storage quota in the discovery etcd; absent if none has. */
   readonly overfull?: Readonly<Record<string, string>>;

@@ -1,22 +1,22 @@
 /**
- * When backups were taken, even if a clock was wrong. Three clocks date each one: Temporal's (the claim), the store's
- * (the modification time of its objects) and the border's (the snapshot and proofs). The store's is wrong too after a
- * bucket has been copied, so none is trusted alone.
+ * Determines when backups were taken, even if a clock was wrong. Three clocks date each backup: Temporal's (in
+ * `backup.json`, the "claim"), S3's (the modification time of its objects) and the border's (in the snapshot and proof
+ * records). S3's dates are wrong too after a bucket has been copied, so no clock is trusted alone.
  */
 import type { ProofRecord, SnapshotRecord } from './backup.ts';
 
-/** Clocks that differ by less agree: S3 reports whole seconds, and a request takes time. */
+/** Two timestamps that differ by less than this count as equal: S3 reports whole seconds, and requests take time. */
 export const CLOCK_TOLERANCE_MS = 5_000;
 
 export interface BackupDates {
   readonly claim?: { readonly startedAt: string; readonly zoneCreatedAt: string } | undefined;
   readonly snapshot?: Pick<SnapshotRecord, 'startedAt' | 'revision'> | undefined;
-  /** When the store received its first object, in milliseconds since the epoch. */
+  /** When S3 received the backup's first object, in milliseconds since the epoch. */
   readonly storedAt: number;
 }
 
 /**
- * When a backup began: the claim's date, unless the other evidence contradicts it.
+ * Returns when a backup began: the date in its `backup.json`, unless the clocks of S3 and the border contradict it.
  *
  * @param all the backups of the same zone
  */
@@ -29,8 +29,8 @@ export function backupStartTime(backup: BackupDates, all: readonly BackupDates[]
 }
 
 /**
- * A backup cannot begin after it was stored. An earlier date in its claim is overruled if the border agrees with the
- * store.
+ * Estimates a backup's start time from three clocks. The result is never later than S3's date. An earlier date in
+ * `backup.json` is used only if the border's date is also earlier than S3's.
  */
 function votedStart({ claim, snapshot, storedAt }: BackupDates): number {
   if (claim === undefined || snapshot === undefined) return storedAt;
@@ -39,8 +39,8 @@ function votedStart({ claim, snapshot, storedAt }: BackupDates): number {
 }
 
 /**
- * True if it holds a later etcd revision than a backup with a later, confirmed date. Revisions grow even across a
- * restore.
+ * True if a backup's date must be too early: it holds a later etcd revision than another backup with a later, confirmed
+ * date. Revisions grow even across a restore.
  */
 function isBackdated(backup: BackupDates, all: readonly BackupDates[]): boolean {
   const start = votedStart(backup);
@@ -63,7 +63,8 @@ export interface StoredProof {
 }
 
 /**
- * The proofs of a backup, the latest first: by the store's clock, unless the backup was copied into the store later.
+ * Sorts the restore tests (proofs) of a backup, latest first. It uses S3's dates, unless the backup was copied into
+ * the bucket later.
  *
  * @param startedAt the backup's corrected start time
  */

@@ -15,7 +15,11 @@ import { isDocument, storedFormat, type RawDocument } from '../store/formats.ts'
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/backups/`;
 
-/** @param backup the id of the operation that created it */
+/**
+ * Returns the key prefix of one backup in the zone store.
+ *
+ * @param backup the backup's name, which is the id of the operation that created it
+ */
 export const backupFolder = (zone: string, backup: string, storePrefix = ''): string =>
   `${backupsPrefix(zone, storePrefix)}${backup}/`;
 
@@ -111,11 +115,11 @@ export type ProofCheck = z.output<typeof proofCheck>;
 export const proofRecordSchema = z.object({
   format: z.literal(1),
   backup: z.string().min(1),
-  /** The operation that proved it. */
+  /** The id of the operation that verified the backup by restoring it. */
   operation: z.string().min(1),
   verdict: z.enum(['proven', 'partly proven', 'not proven']),
   checks: z.array(proofCheck),
-  /** The object that was fetched. */
+  /** The S3 object that was downloaded for the restore. */
   object: z.object({ key: z.string(), versionId: z.string(), sha256: z.string(), bytes: z.number() }),
   /** The etcd version used for the restore. */
   etcd: z.string(),
@@ -125,7 +129,7 @@ export const proofRecordSchema = z.object({
 storedFormat(proofRecordSchema, { migrations: [{ from: 1, migrate: withPartialVerdict }] });
 export type ProofRecord = z.output<typeof proofRecordSchema>;
 
-/** Release 0.1.0 had no verdict "partly proven": it said "proven" even if it could not compare everything. */
+/** Migrates a proof record of release 0.1.0, which said "proven" even if some checks could not be compared. */
 function withPartialVerdict(proof: RawDocument): RawDocument {
   const { verdict, checks } = proof;
   const isPartial =

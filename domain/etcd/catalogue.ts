@@ -16,7 +16,7 @@ import { latestProofFirst, backupStartTime, type BackupDates, type StoredProof }
 
 /** The zone store methods that the backup catalogue needs. */
 export interface BackupStore {
-  /** Keys below a prefix. */
+  /** Lists the objects whose keys start with the prefix. */
   list(prefix: string): Promise<readonly { readonly key: string; readonly modifiedAt: Date }[]>;
   /** Reads a small object; `undefined` if it does not exist. */
   read(key: string): Promise<{ readonly text: string; readonly etag: string } | undefined>;
@@ -45,11 +45,11 @@ export interface Backup {
   readonly backup: string;
   readonly folder: string;
   readonly state: BackupState;
-  /** When it began: the date in its claim, corrected if that clock was wrong. */
+  /** When the backup began: the date in its `backup.json`, corrected if the clock that wrote it was wrong. */
   readonly startedAt: string;
   readonly claim?: BackupClaim;
   readonly snapshot?: SnapshotRecord;
-  /** The latest first. */
+  /** The results of the backup's restore tests, latest first. */
   readonly proofs: readonly ProofRecord[];
   /** One error for each document that cannot be read. */
   readonly unreadable?: readonly string[];
@@ -74,7 +74,7 @@ export async function readBackups(store: BackupStore, zone: string, now: number)
 
 type Ordered = Pick<Backup, 'backup' | 'startedAt'> & { readonly snapshot?: { readonly revision: string } };
 
-/** Sorts backups. The store's clock has whole seconds, so two corrected dates can be equal. */
+/** Comparator that sorts backups latest first. Dates can be equal, so ties are broken by etcd revision, then by name. */
 export const latestBackupFirst = (a: Ordered, b: Ordered): number =>
   Date.parse(b.startedAt) - Date.parse(a.startedAt) ||
   Number(b.snapshot?.revision ?? 0) - Number(a.snapshot?.revision ?? 0) ||
@@ -135,7 +135,7 @@ async function readDocument<S extends z.ZodType>(
   schema: S,
 ): Promise<z.output<S> | undefined> {
   const object = await store.read(key);
-  // Deleted since it was listed.
+  // The object was deleted after it was listed.
   if (object === undefined) return undefined;
   return readStored(schema, object.text, `"${key}"`);
 }
@@ -146,8 +146,8 @@ function stateOf(
   ageMs: number,
 ): BackupState {
   if (snapshot === undefined) return ageMs < ABANDONED_AFTER_MS ? 'under way' : 'abandoned';
-  // A process that can write to one folder must not be able to pass off another object, or an unclaimed one, as a
-  // backup.
+  // The backup's documents must all refer to this folder. Otherwise a process that can write to one folder could pass
+  // off any other object as a backup.
   if (
     claim === undefined ||
     backupFolder(claim.zone, claim.backup) !== folder ||
@@ -159,7 +159,10 @@ function stateOf(
   return latest.verdict === 'not proven' ? 'damaged' : latest.verdict;
 }
 
-/** A successful proof must match the key, version and checksum. A failed one may have read different bytes. */
+/**
+ * True if a proof record is about this snapshot. Key and version must match. The checksum must match only for a
+ * successful proof, because a failed one might have read damaged bytes.
+ */
 const coversSnapshot = (
   { verdict, object }: ProofRecord,
   { key, versionId, sha256 }: SnapshotRecord,

@@ -7,7 +7,7 @@ const PORTS: Readonly<Record<EtcdCluster, { readonly client: number; readonly pe
   discovery: { client: 2389, peer: 2390 },
 };
 
-/** @param address the director's IP address */
+/** Returns the etcd peer URL of the director with the given IP address. */
 export const peerUrl = (cluster: EtcdCluster, address: string): string =>
   `https://${address}:${PORTS[cluster].peer}`;
 export const clientUrl = (cluster: EtcdCluster, address: string): string =>

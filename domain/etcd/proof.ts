@@ -14,7 +14,7 @@ export interface RestoredState {
 export interface ProofEvidence {
   /** The downloaded object; absent if S3 does not have that version. */
   readonly object?: { readonly sha256: string; readonly bytes: number };
-  /** Why etcdutl did not restore it or etcd did not start on it. */
+  /** The error if etcdutl could not restore the snapshot, or etcd could not start from the restored data. */
   readonly refused?: string;
   readonly restored?: RestoredState;
 }
@@ -70,7 +70,7 @@ function revisionCheck(revision: string, atLeast: string, atMost: string): Proof
   };
 }
 
-/** Hashes are comparable only at the same compaction revision. */
+/** Compares the restored etcd's key hash with the source's. They are comparable only at the same compaction revision. */
 function hashCheck({ hash: wanted, revision }: SnapshotRecord, hash: RestoredState['hash']): ProofCheck {
   if ('because' in hash) return uncompared('HashKV', hash.because);
   const compactedTo = (of: StateHash) => `at revision ${revision}, compacted to ${of.compactRevision}`;

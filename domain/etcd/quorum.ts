@@ -5,11 +5,11 @@ export interface EtcdMember {
   /** Empty until the member has started for the first time. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** A learner receives everything and does not vote. */
+  /** True for a learner: a member that replicates all data but does not vote. */
   readonly isLearner: boolean;
-  /** True once it has started for the first time. */
+  /** True once the member has started for the first time. */
   readonly started: boolean;
-  /** True if it responds, has a leader and reports no error. */
+  /** True if the member responds, has a leader and reports no error. */
   readonly healthy: boolean;
 }
 
@@ -188,7 +188,7 @@ const unhealthySuffix = (voters: readonly EtcdMember[]): string => {
     : ` (${bad.map((member) => memberLabel(member)).join(', ')} ${bad.length > 1 ? 'are' : 'is'} not)`;
 };
 
-/** A member that has never started has no name, so it is identified by its id and address. */
+/** Names an etcd member in a message. A member that has never started has no name, so its id and address are used. */
 const memberLabel = ({ id, name, peerUrls }: EtcdMember): string =>
   name === '' ? `the member ${id} at ${peerUrls.join(', ')}` : `member "${name}"`;
 

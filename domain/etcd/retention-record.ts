@@ -18,7 +18,7 @@ export type Pin = z.output<typeof pinSchema>;
 export const retentionRecordSchema = z.object({
   format: z.literal(1),
   rules: retentionSchema.prefault({}),
-  /** By the name of the backup. */
+  /** The pins that protect backups from removal, keyed by backup name. */
   pins: z.record(z.string(), pinSchema).default({}),
   /** Backups whose removal has begun. */
   removing: z.array(z.string()).default([]),
@@ -61,7 +61,11 @@ export const withRules = (record: RetentionRecord, rules: Partial<Retention>): R
   rules: { ...record.rules, ...rules },
 });
 
-/** @throws {ZonewrightError} `Conflict` when it is being removed */
+/**
+ * Returns the retention record with the backup pinned.
+ *
+ * @throws {ZonewrightError} `Conflict` if the backup is being removed
+ */
 export function withPin(record: RetentionRecord, backup: string, pin: Pin): RetentionRecord {
   if (record.removing.includes(backup))
     throw new ZonewrightError('Conflict', `Cannot pin backup "${backup}": it is being removed`);

@@ -10,8 +10,8 @@ export const retentionSchema = z.strictObject({
   /** The number of most recent backups to keep, regardless of age. */
   last: count.default(3),
   /**
-   * Keeps the latest backup of each of this many hours. Likewise `daily` and `weekly`. Periods without one do not
-   * count.
+   * The number of hours for which the latest backup of each hour is kept. `daily` and `weekly` work the same way.
+   * Periods without a backup do not count.
    */
   hourly: count.default(24),
   daily: count.default(7),
@@ -22,7 +22,7 @@ export type Retention = z.output<typeof retentionSchema>;
 /** The rules and pins of a zone. */
 interface RetentionPolicy {
   readonly rules: Retention;
-  /** By the name of the backup. */
+  /** The pins that protect backups from removal, keyed by backup name. */
   readonly pins: Readonly<Record<string, { readonly actor: string }>>;
 }
 
@@ -34,7 +34,7 @@ export interface KeptBackup {
 
 export interface RetentionPlan {
   readonly keep: readonly KeptBackup[];
-  /** The oldest first. */
+  /** The names of the backups to remove, oldest first. */
   readonly remove: readonly string[];
 }
 
@@ -79,7 +79,7 @@ export function planRetention(
     else if (isLater && one.state !== 'under way' && one.state !== 'abandoned')
       keep(one, 'newer than any proven');
   }
-  // A rule of a newer release might keep any of them.
+  // An unknown retention rule comes from a newer release and might keep any backup, so keep them all.
   for (const rule of Object.keys(rules).filter((name) => !(name in retentionSchema.shape)))
     for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
   keepByRules(proven, rules, keep);
@@ -128,7 +128,7 @@ export const rulesText = ({ last, hourly, daily, weekly }: Retention): string =>
 const BUCKETS = {
   hourly: (at: string) => at.slice(0, 13),
   daily: (at: string) => at.slice(0, 10),
-  /** Named after its Monday. */
+  /** Identifies a week by the date of its Monday. */
   weekly: (at: string) => {
     const day = Math.floor(Date.parse(at) / DAY);
     // The epoch began on a Thursday.
