@@ -9,9 +9,9 @@ export interface Wait {
   readonly what: string;
   readonly since: string;
   readonly until?: string;
-  /** What happens at `until`. */
+  /** What the operation does when the deadline `until` passes. */
   readonly then?: string;
-  /** DNS records that the user must add before then. */
+  /** DNS records that the user must add before the deadline. */
   readonly toAdd?: readonly DnsRecord[];
 }
 

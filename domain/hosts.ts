@@ -22,7 +22,7 @@ export const hostsSchema = z
       'Lets machines outside EC2 join as worker nodes with "zonewright node join-script". Default: off.',
   });
 
-/** A host id is used in place of an instance id. It has 16 hex digits, which no EC2 instance id has. */
+/** The format of an external host's id, used in place of an instance id. No EC2 instance id has 16 hex digits. */
 export const HOST_ID = { prefix: 'i-ffff', digits: 12 };
 export const isHost = (id = ''): boolean =>
   new RegExp(`^${HOST_ID.prefix}[0-9a-f]{${HOST_ID.digits}}$`).test(id);
@@ -38,13 +38,13 @@ export const hostSchema = z.strictObject({
     /^(tgw|vgw|eni)-[0-9a-f]+$/,
     'the id of a transit gateway, a virtual private gateway or a network interface',
   ),
-  /** Only the join script contains the token itself. */
+  /** The SHA-256 of the one-time join token. Only the join script contains the token itself. */
   tokenSha256: z.string().length(64),
   expiresAt: z.iso.datetime(),
 });
 export type Host = z.output<typeof hostSchema>;
 
-/** A host's invitation in the zone store. `prefix` is the part of the store that borders let the host access. */
+/** The stored record that allows an external host to join. `prefix` is the part of the zone store that it can access. */
 export const invitationSchema = hostSchema.omit({ via: true }).extend({ prefix: z.string() });
 
 /** Zone store keys of a host. `claim` holds the hash of the secret that the host registered with its token. */

@@ -23,7 +23,7 @@ const common = z.strictObject({
   role: z.enum(ROLES),
   slot: z.number().int().min(0),
   region: z.string().min(1),
-  /** The zone store. `storePrefix` is empty or ends with a slash. */
+  /** The S3 bucket of the zone store. `storePrefix` is the key prefix in it: empty, or ending with a slash. */
   bucket: z.string().min(3),
   storePrefix: z
     .string()
@@ -37,7 +37,7 @@ const common = z.strictObject({
     serviceCidr: z.cidrv4(),
     /** This node's pod CIDR. Only for worker nodes. */
     nodePodCidr: z.cidrv4().optional(),
-    /** The addresses of all director slots in order, including empty slots. */
+    /** The reserved IP addresses of all directors in order, including directors that do not exist yet. */
     directors: z.array(z.ipv4()).min(1),
     /** The addresses of the borders, which are the zone's DNS servers. Earlier versions wrote none. */
     borders: z.array(z.ipv4()).default([]),
@@ -49,7 +49,7 @@ const common = z.strictObject({
       /** `new` for the first members, `existing` for one that joins. */
       initialState: z.enum(['new', 'existing']).default('new'),
       token: z.string().min(1),
-      /** Both etcd clusters keep their data on a separate volume, which is attached after the instance starts. */
+      /** If true, both etcd clusters store their data on a separate volume, attached after the instance starts. */
       ownVolume: z.boolean().optional(),
       /** For a restore: the checksum of the snapshot that the first member will find in its zone store prefix. */
       restore: z
@@ -65,7 +65,7 @@ const common = z.strictObject({
       initialCluster: z.string().min(1),
       initialState: z.enum(['new', 'existing']).default('new'),
       token: z.string().min(1),
-      /** Client URLs of all director slots, including empty slots. */
+      /** The client URLs at all reserved director addresses, including directors that do not exist yet. */
       endpoints: z.array(z.url()).min(1),
     }),
     dnsIp: z.ipv4(),
@@ -86,7 +86,7 @@ export const machineConfigSchema = machineConfigSchemaOf(AGENTS);
 export type MachineConfig = z.output<typeof machineConfigSchema>;
 export type MachineConfigInput = z.input<typeof machineConfigSchema>;
 
-/** @param text the content of `MACHINE_CONFIG_PATH`, which a newer release may have written */
+/** Parses the contents of `machine.json`, which a newer release might have written. */
 export const parseMachineConfig = (text: string): MachineConfig =>
   readStored(machineConfigSchema, text, MACHINE_CONFIG_PATH);
 
@@ -188,7 +188,7 @@ export type JoinPhase = (typeof JOIN_PHASES)[number];
 /** What a machine runs, as its join agent reports it. */
 export const softwareSchema = z.object({
   release: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]*$/),
-  /** The agents that it starts. */
+  /** The names of the agents that the machine starts. */
   agents: z.array(z.string()),
   /** On a border: the activities that its Temporal worker serves. */
   activities: z.array(z.string()).optional(),
@@ -204,7 +204,7 @@ export const phaseReportSchema = z.object({
   detail: z.string().optional(),
   /** When each phase of this boot began. */
   history: z.array(z.object({ phase: z.enum(JOIN_PHASES), at: z.iso.datetime() })),
-  /** Machines of 0.1.0 and 0.2.0 do not report it. */
+  /** The release and agents that the machine runs. Machines of 0.1.0 and 0.2.0 do not report this field. */
   software: softwareSchema.optional(),
 });
 export type PhaseReport = z.infer<typeof phaseReportSchema>;

@@ -73,7 +73,7 @@ export const dependenciesOf = (step: PlannedStep): string[] => [
   ...new Set([...(step.after ?? []), ...outputsUsed(step.plan).map(({ $from }) => $from)]),
 ];
 
-/** The refs of finished steps, by step id. */
+/** The outputs of finished steps (each resource's id and attributes), keyed by step id. */
 export type Refs = ReadonlyMap<string, Readonly<Record<string, unknown>> & { readonly id: string }>;
 
 /**

@@ -51,7 +51,7 @@ export interface PlanSources {
   /** The zone's current state, as needed to plan services. */
   readonly ground: (zone: string) => Promise<ZoneState>;
   readonly services: (digest: string) => Promise<ServicesSpec>;
-  /** Record sets of a hosted zone. */
+  /** Lists the record sets of a Route 53 hosted zone. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
 }
 
@@ -61,7 +61,7 @@ export interface PlannerDependencies {
   readonly sources: PlanSources;
 }
 
-/** Only the zone can tell what is running, so the caller looks that up first and passes it with the input. */
+/** The input for planning a rolling update. The caller first queries the zone for what is `running`. */
 type RollInput = Pick<
   InputOf<'RollingServiceUpdate'>,
   'zone' | 'service' | 'spec' | 'options' | 'restart' | 'approvedPlan'

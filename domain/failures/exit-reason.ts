@@ -16,7 +16,7 @@ export function exitText(code: number): string {
   return meaning === undefined ? String(code) : `${code} (${meaning})`;
 }
 
-/** The reason for an exit is usually in the last few lines of output. */
+/** How many of a program's last output lines to show. They usually contain the reason for its exit. */
 const LINES = 3;
 
 /** The last lines of a program's output, joined into one; empty if there was no output. */
@@ -37,7 +37,7 @@ export interface ExitedProgram {
   readonly said: string | readonly string[];
 }
 
-/** `"install.sh" ended with 100: E: Unable to locate package x`. */
+/** Formats a program's exit as a message: `"install.sh" ended with 100: E: Unable to locate package x`. */
 export function programExitText({ command, code, said }: ExitedProgram): string {
   const words = lastOutputLines(said);
   return `"${command}" ended with ${exitText(code)}${words === '' ? ' and no output' : `: ${words}`}`;

@@ -28,7 +28,7 @@ const WRAPPERS: ReadonlySet<string> = new Set([
   'CancelledFailure',
 ]);
 
-/** By Temporal's timeout type. */
+/** The message for each of Temporal's timeout types. */
 const TIMEOUTS: Readonly<Record<string, string>> = {
   START_TO_CLOSE: 'the attempt timed out',
   SCHEDULE_TO_CLOSE: 'it did not succeed in time',
@@ -60,7 +60,10 @@ function unredactedReason(error: unknown): string {
 /** The failure type that Temporal's SDK returns for an activity that the worker has not registered. */
 export const UNREGISTERED_ACTIVITY = 'NotFoundError';
 
-/** The SDK's message lists all activities of the worker. Only a border has `etcd.snapshot`, in every release. */
+/**
+ * Rewords Temporal's error for an unregistered activity if it came from a border; otherwise returns `undefined`. That
+ * error lists all activities of the worker, and in every release only a border has `etcd.snapshot`.
+ */
 function missingOnBorder(message: string): string | undefined {
   const [, activity] = /^Activity function (\S+) is not registered on this Worker/.exec(message) ?? [];
   if (activity === undefined || !message.includes('"etcd.snapshot"')) return undefined;
@@ -73,10 +76,10 @@ const lastReason = ({ timeoutType, failure }: Thrown): string | undefined =>
     ? failure.cause.message
     : undefined;
 
-/** This long token is useful only to `aws sts decode-authorization-message`. */
+/** Matches the long token in AWS authorization errors, which only `aws sts decode-authorization-message` can read. */
 const ENCODED = /\s*Encoded authorization failure message: \S+/;
 
-/** The error code, message and remedy. Responses to HEAD requests have no message. */
+/** Formats an AWS error as its code, message and suggested remedy. Returns `undefined` for any other error. */
 function awsReason(error: Thrown): string | undefined {
   const awsText = awsMessage(error);
   return awsText && withRemedy(awsText, error.name);
@@ -147,7 +150,7 @@ interface NetworkError extends Error {
   readonly hostname?: string;
 }
 
-/** By Node's and undici's error code. `at` names the address, if it is known. */
+/** The message for each connection error code of Node and undici. `at` names the address, if it is known. */
 const SENTENCES: Readonly<Record<string, (at: string) => string>> = {
   ECONNREFUSED: (at) => `connection refused${at}`,
   ECONNRESET: (at) => `the connection${at} was reset`,
@@ -167,7 +170,7 @@ const SENTENCES: Readonly<Record<string, (at: string) => string>> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: () => 'the certificate of the server is from an untrusted CA',
 };
 
-/** Returns `undefined` if the error is not a connection error. */
+/** Describes a network connection error. Returns `undefined` for any other error. */
 function connectionReason(error: Error): string | undefined {
   const { name, code, address, port, hostname } = error as NetworkError;
   if (name === 'TimeoutError') return 'no answer in time';

@@ -54,7 +54,7 @@ export const IMAGE_PULL_FAILURES: readonly string[] = [
   'RegistryUnavailable',
 ];
 
-/** Returns one sentence, followed by the end of the container's log if there is one. */
+/** Explains in one sentence why a pod is not ready, followed by the end of the container's log if there is one. */
 export function whyPodIsNotReady(pod: PodStatusView, events: readonly PodEvent[] = []): string {
   if (pod.reason) return `${pod.reason}: ${pod.message ?? 'no reason given'}`;
   const unplaced = pod.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
@@ -83,14 +83,17 @@ function whyNotReady(container: ContainerStatusView, events: readonly PodEvent[]
   return `container "${name}" runs and is not ready${warning === undefined ? '' : `: ${warning}`}`;
 }
 
-/** The kubelet takes half a minute to report an unreachable registry. Until then there is only this event. */
+/**
+ * Describes an image pull in progress, from the pod's events. The kubelet takes half a minute to report an unreachable
+ * registry, and until then the `Pulling` event is the only information.
+ */
 function beingPulled(events: readonly PodEvent[]): string | undefined {
   const { reason, message = '' } =
     events.findLast((event) => /^Pull(ing|ed)$/.test(event.reason ?? '')) ?? {};
   return reason === 'Pulling' ? `${message.replace(/^Pulling /, '')} is being pulled` : undefined;
 }
 
-/** During the kubelet's back-off, only the event still has the registry's error message. */
+/** Describes a failed image pull. During the kubelet's back-off, only the pod's events have the registry's error. */
 function noImage({ image, state }: ContainerStatusView, events: readonly PodEvent[]): string {
   const event = events.findLast(({ message = '' }) => /^Failed to pull image/.test(message));
   const { reason = '', message } = state?.waiting ?? {};

@@ -1,12 +1,12 @@
 /** Advice for the AWS errors that a user can fix. Any other error needs a change to the code. */
 
-/** The SDK adds this suffix to the error codes of some services. */
+/** The suffix that the AWS SDK adds to the error codes of some services. */
 const SUFFIX = /Exception$/;
 
 /** The error code as AWS writes it: `DeleteConflict`, even if the SDK says `DeleteConflictException`. */
 export const awsErrorCode = (name: string): string => name.replace(SUFFIX, '');
 
-/** The first match applies. A code with several meanings is distinguished by its message. */
+/** Advice by AWS error code; the first match applies. If a code has several meanings, the message must match too. */
 const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp])[] = [
   [
     /^InvalidParameterCombination$/,
@@ -22,7 +22,7 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
     /^(Vcpu|Instance)LimitExceeded$/,
     'Request more vCPUs in Service Quotas (Amazon EC2, running on-demand instances), or use smaller instance types',
   ],
-  // The four excluded limits apply to a single request, or are transient.
+  // Request, concurrency, tag and filter limits are excluded: they apply to a single request, or are transient.
   [
     /^(?!Request|Concurrent|Tag|Filter).*(LimitExceeded|LimitsExceeded)$|^TooManyHostedZones$|^DelegationSetNotAvailable$/,
     'Request an increase in Service Quotas, or remove what is no longer needed',
@@ -50,7 +50,7 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
   ],
 ];
 
-/** Returns one sentence without a full stop, or `undefined` if the user can do nothing. */
+/** Returns advice for an AWS error, as one sentence without a full stop; `undefined` if the user cannot fix it. */
 export const remedyOf = (code: string, message = ''): string | undefined =>
   REMEDIES.find(([codes, , words]) => codes.test(awsErrorCode(code)) && (words?.test(message) ?? true))?.[1];
 

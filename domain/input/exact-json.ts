@@ -5,14 +5,14 @@
 
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
 
-/** A number where that is exact, a `bigint` up to 64 bits, and the nearest floating-point number beyond. */
+/** Converts an integer to a number if that is exact or if it exceeds 64 bits; otherwise keeps the `bigint`. */
 export function integerOf(value: bigint): number | bigint {
   const nearest = Number(value);
   return Number.isSafeInteger(nearest) || BigInt.asIntN(64, value) !== value ? nearest : value;
 }
 
 export function parseExactJson(text: string): unknown {
-  // A reviver makes parsing several times slower.
+  // Skip the reviver if the text has no long integer, because a reviver makes parsing several times slower.
   if (!/\d{16}/.test(text)) return JSON.parse(text);
   return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => {
     const source = context?.source ?? '';
@@ -23,7 +23,7 @@ export function parseExactJson(text: string): unknown {
 /** Characters that JSON may contain as they are, but that a YAML parser refuses or reads as line breaks. */
 const UNSAFE_IN_YAML = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
 
-/** With sorted keys. Helm and server-side apply read JSON with a YAML parser, and this text means the same to both. */
+/** Serializes to JSON with sorted keys, escaped so that the YAML parsers of Helm and server-side apply read it too. */
 export function exactJson(value: unknown): string {
   const text = JSON.stringify(value, (_key, item: unknown) => {
     if (typeof item === 'bigint') return rawJSON(String(item));

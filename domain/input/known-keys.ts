@@ -12,7 +12,7 @@ export function knownKeys(schema: Schema, path: readonly PropertyKey[]): string[
   ];
 }
 
-/** The schemas of a field, of a record's value or, for a number, of a list's entry. */
+/** Returns the schemas that apply to a child value: an object's field, a record's value or an array's element. */
 export const schemasAt = (schemas: readonly Schema[], key: PropertyKey): Schema[] =>
   schemas.flatMap(unwrapSchema).flatMap(({ _zod: { def } }) => {
     if (typeof key === 'number') return def.type === 'array' ? [def.element] : [];

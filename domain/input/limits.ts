@@ -6,19 +6,19 @@ import type { InputIssue } from '../errors.ts';
 
 export const LIMITS = {
   fileBytes: 4 * 2 ** 20,
-  /** Keys, values, punctuation, comments and line ends. The parser's memory grows with these, not with bytes. */
+  /** The maximum number of YAML tokens: keys, values, punctuation, comments and line ends. They drive memory use. */
   tokens: 500_000,
-  /** Empty ones included: each costs the parser as much as many tokens. */
+  /** The maximum number of YAML documents in a file. Empty ones count too, because each is costly to parse. */
   documents: 10_000,
   nesting: 64,
-  /** Entries in one list or map. */
+  /** The maximum number of entries in one list or map. */
   entries: 50_000,
   textLength: 1_000_000,
-  /** Keys and values of a file once every alias is replaced by what it names. */
+  /** The maximum number of keys and values in a file after all YAML aliases are expanded. */
   expandedValues: 2_000_000,
   expandedCharacters: 50_000_000,
   reasonLength: 10_000,
-  /** An actor, an environment, a zone or a bucket in the input of an operation. */
+  /** The maximum length of an actor, environment, zone or bucket name in the input of an operation. */
   nameLength: 1_000,
 } as const;
 
@@ -58,7 +58,7 @@ function limitIssue(
   textLimit: keyof typeof LIMITS,
   depth: number,
 ): InputIssue | undefined {
-  // The value itself stays out of the issue, which a history may keep.
+  // Report the size instead of the oversized value, because the error might be stored in a workflow history.
   const exceeded = (limit: keyof typeof LIMITS, size: string): InputIssue => ({
     path,
     value: size,
@@ -86,5 +86,5 @@ function limitIssue(
   return undefined;
 }
 
-/** zod drops this key silently. */
+/** The "expected" text of the error for a `__proto__` key, which zod would otherwise drop silently. */
 export const RESERVED_KEY = 'another key: "__proto__" is reserved';

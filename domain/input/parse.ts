@@ -67,7 +67,7 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
   ];
 }
 
-/** @param source the null as it was written in the file */
+/** Returns a hint that explains why a value was read as null. `source` is the value's text in the file. */
 function nullCause(source: string | undefined): string {
   if (source === undefined) return '';
   return source === ''
@@ -158,8 +158,8 @@ const pathText = (path: readonly PropertyKey[]): string =>
   ) || '(whole)';
 
 /**
- * The value under a key that a user chose. `record[key]` would find a function of `Object` under "constructor" or
- * "toString".
+ * Looks up a user-supplied key, ignoring inherited properties. `record[key]` would return a built-in function for
+ * "constructor" or "toString".
  */
 export const ownProperty = <T>(record: Readonly<Record<string, T>>, key: string): T | undefined =>
   Object.hasOwn(record, key) ? record[key] : undefined;

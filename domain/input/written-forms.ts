@@ -1,20 +1,20 @@
 /**
- * The ordinary ways to write a value in a file, decided by what the schema expects at its place; docs/files.md lists
- * them. The schemas themselves stay strict, because they also read workflow inputs and stored documents.
+ * Accepts alternative spellings of values in user files, such as a quoted number, depending on the type that the schema
+ * expects; docs/files.md lists them. The schemas stay strict, because they also read workflow inputs and stored data.
  */
 import { z } from 'zod';
 import { unwrapSchema } from './known-keys.ts';
 
 type Schema = z.core.$ZodType;
 
-/** Schemas of a zone's number, for which a file may give the zone's name. */
+/** Marks the schemas that expect a zone number. For those, a file can also give the zone's name, such as `zone03`. */
 export const zoneNumbers = z.registry<{ readonly isZoneNumber: true }>();
 
-/** No leading zeros: "010" could mean eight or ten. */
+/** Matches a decimal number written as text. Leading zeros are rejected, because "010" could mean eight or ten. */
 export const QUOTED_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?$/;
 export const ZONE_NAME = /^zone(\d\d)$/;
 
-/** Optional sections whose subject exists without them, so that `false` would promise what does not happen. */
+/** Optional sections that must not be set to `false`, because what they configure cannot be turned off. */
 const NEVER_OFF = new Set(['health', 'strategy', 'rootVolume', 'etcdVolume', 'source']);
 
 const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();
@@ -24,7 +24,7 @@ export function keepSourceText(holder: object, key: PropertyKey, source: string)
   sourceTexts.set(holder, (sourceTexts.get(holder) ?? new Map<PropertyKey, string>()).set(key, source));
 }
 
-/** Undefined where the value is not from a file, or prints as it was written. */
+/** Returns a value's original text in its file; `undefined` if it is not from a file or prints the same way. */
 export const sourceTextOf = (holder: unknown, key: PropertyKey): string | undefined =>
   sourceTexts.get(holder as object)?.get(key);
 
@@ -41,7 +41,7 @@ function whenLeftOut(schemas: readonly Schema[]): { readonly data: unknown } | u
 }
 
 /**
- * The value of a scalar at a place where one of `schemas` is expected.
+ * Converts a YAML scalar to the type that `schemas` expect, such as a quoted number to a number.
  *
  * @param value the value that YAML parsed
  * @param source its text in the file, without quotes
@@ -50,7 +50,7 @@ export function scalarFor(schemas: readonly Schema[], value: unknown, source: st
   if (typeof value === 'string') return fromText(schemas, value);
   if (value === null || !expects(schemas, 'string')) return value;
   if (!expects(schemas, 'number', 'boolean', 'literal')) return source;
-  // Both are possible. A schema that turns the number into text wants the text.
+  // The schema accepts strings and other types. If it would convert the value to a string, pass the original text.
   const parsed = parsedBy(schemas, value);
   if (parsed !== undefined && typeof parsed.data !== 'string') return value;
   return parsedBy(schemas, source) === undefined ? value : source;
@@ -81,7 +81,7 @@ export function fieldFor(schemas: readonly Schema[], key: string, value: unknown
   return isOff && parsedBy(schemas, value) === undefined ? undefined : value;
 }
 
-/** What a key without a value stands for: `undefined` for leaving it out, `null` where that is not clear. */
+/** Interprets a YAML key without a value: `undefined` if it equals an omitted key, `[]` for a list, else `null`. */
 export function emptySection(schemas: readonly Schema[]): unknown {
   if (!expects(schemas, 'object', 'record', 'array') || parsedBy(schemas, null) !== undefined) return null;
   const absent = whenLeftOut(schemas);
@@ -90,7 +90,7 @@ export function emptySection(schemas: readonly Schema[]): unknown {
   return Array.isArray(absent.data) && absent.data.length > 0 ? null : undefined;
 }
 
-/** True for an option that is off unless it is given. */
+/** True for an optional feature that is disabled by default, so that `false` means the same as omitting it. */
 export function canBeOff(schemas: readonly Schema[], key: string): boolean {
   if (NEVER_OFF.has(key) || !expects(schemas, 'object', 'record', 'literal')) return false;
   const absent = whenLeftOut(schemas);

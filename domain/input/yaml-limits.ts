@@ -16,7 +16,7 @@ export interface Size {
   depth: number;
 }
 
-/** Lexemes that are part of another token, or of which there is at most one beside each token. */
+/** Lexeme types that do not count toward the token limit: each token has at most one of them, or contains them. */
 const UNCOUNTED = new Set<string | null>(['scalar', 'space', 'doc-mode']);
 
 /** Lexemes that stand for no character of the text. */
@@ -43,7 +43,7 @@ export function lexemesWithinLimits(text: string, refuse: Refuse): string[] {
   return lexemes;
 }
 
-/** Where a node begins, and the totals before it. */
+/** The offset at which a YAML node begins, and the counts of values and characters before it. */
 interface Start {
   readonly at: number;
   readonly values: number;
@@ -55,13 +55,13 @@ interface Start {
 /** A list or map that has not ended yet. */
 interface Collection {
   readonly start: Start;
-  readonly isList: boolean;
+  /** The column of the collection's entries; `undefined` for a flow collection (in brackets), which ignores indentation. */
   /** The column of its entries; `undefined` in brackets, where indentation means nothing. */
   readonly indent: number | undefined;
   entries: number;
-  /** The depth of its deepest entry. */
+  /** The nesting depth of the collection's deepest entry. */
   depth: number;
-  /** The current key is `<<`. */
+  /** True if the current key is the YAML merge key `<<`. */
   isMerging: boolean;
 }
 
@@ -77,12 +77,12 @@ class Outline {
   #previous: string | null = null;
   #lastScalar = '';
   #blockHeader: string | undefined;
-  /** An anchor that waits for its node. */
+  /** The size record of a YAML anchor that has been read, but whose node has not begun yet. */
   #anchor: Size | undefined;
-  /** The node on this line that becomes a key if a `:` follows. Its anchor is the one that its map would have. */
+  /** The start of the node on this line that becomes a map key if a `:` follows. Its anchor would belong to that map. */
   #key: Start | undefined;
   #isLineEmpty = true;
-  /** A `-` or `:` has had no value yet. */
+  /** True if a `-` or `:` has been read, but its value has not. */
   #isValueMissing = false;
 
   constructor(refuse: Refuse) {
@@ -111,7 +111,7 @@ class Outline {
   }
 
   #beginDocument(type: CST.TokenType, at: number): void {
-    // The lexer emits both for a first "---".
+    // The lexer emits both `doc-mode` and `doc-start` for the first "---", so count that document once.
     if (type === 'doc-start' && this.#previous === 'doc-mode') return;
     this.end();
     this.#anchors.clear();
@@ -150,7 +150,7 @@ class Outline {
     }
   }
 
-  /** A list may have the same indentation as the map that holds it. */
+  /** Closes the collections that a line's indentation ends. A list can have the same indentation as its parent map. */
   #dedent(at: number, isListEntry: boolean): void {
     const column = at - this.#lineStart;
     for (let last = this.#open.at(-1); last?.indent !== undefined; last = this.#open.at(-1)) {
@@ -177,7 +177,7 @@ class Outline {
     this.#isValueMissing = true;
   }
 
-  /** An empty value counts as one. */
+  /** Finishes an entry of a list or map. An empty value counts as one value. */
   #endEntry(at: number): void {
     this.#anchor = undefined;
     if (this.#isValueMissing) this.#count(1, 0, at);
@@ -266,6 +266,6 @@ class Outline {
   }
 }
 
-/** Without quotes, escapes and indentation. The parser reports any errors later. */
+/** Returns a scalar's length without quotes, escapes and indentation. The parser reports syntax errors later. */
 const lengthOf = (scalar: CST.FlowScalar | CST.BlockScalar): number =>
   CST.resolveAsScalar(scalar, false, () => undefined).value.length;

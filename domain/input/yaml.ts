@@ -115,7 +115,7 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
   return [...tokens, ...parser.end()];
 }
 
-/** Nothing but comments, as after a last `---`. */
+/** True for a YAML document that contains only comments, such as the one after a trailing `---`. */
 const isEmpty = ({ contents }: Document.Parsed): boolean =>
   contents === null || (isScalar(contents) && contents.value === null && contents.source === '');
 
@@ -134,7 +134,7 @@ const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
   }));
 
 /**
- * A no-break space after a key or in indentation is the likely cause of an error that the parser reports lines later.
+ * Finds a no-break space after a key or in indentation. It is the likely cause of errors that are reported lines later.
  */
 function noBreakSpaceIn(text: string): Problem[] {
   const at = text.search(/^ *(- )?([\w.-]+:|-)?\u00A0/m);
@@ -166,7 +166,7 @@ class Tree {
     this.#hasSchema = hasSchema;
   }
 
-  /** Takes the contents of one document. */
+  /** Resolves the aliases of one YAML document and checks its size against the limits. */
   add(contents: unknown): void {
     this.#anchors.clear();
     this.#visit(contents);
@@ -246,7 +246,7 @@ class Tree {
       const below = this.#visitAll([pair.key, pair.value]);
       depth = Math.max(depth, isMerge(pair) ? below - (isSeq(pair.value) ? 2 : 1) : below);
       const key = this.#keyOf(pair);
-      // Programs differ in which of two merges wins.
+      // A repeated merge key is rejected too, because YAML parsers disagree on which merge wins.
       if (own.has(key))
         this.#report(
           pair.key,
@@ -260,7 +260,7 @@ class Tree {
     return depth;
   }
 
-  /** A key is always text, as it was written: `1.10` is not "1.1". */
+  /** Returns a map key as the text that was written, so that `1.10` does not become "1.1". */
   #keyOf({ key }: Pair): string {
     const node = this.#resolved(key);
     const text = isScalar(node) && (node.source !== '' || node.value !== null) ? node.source : undefined;
@@ -293,7 +293,7 @@ class Tree {
   }
 }
 
-/** One for each line, because further problems in a line usually follow from the first. */
+/** Converts problems to input issues, at most one per line: further problems in a line usually follow from the first. */
 function issuesOf(problems: readonly Problem[], text: string): InputIssue[] {
   const issues: InputIssue[] = [];
   let line = 0;

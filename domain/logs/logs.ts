@@ -11,9 +11,9 @@ export interface LogLine {
 export interface LogFilter {
   /** Keep streaming new lines until cancelled. */
   readonly follow?: true;
-  /** Only lines from the last this many milliseconds. */
+  /** Show only lines that are at most this many milliseconds old. */
   readonly since?: number;
-  /** Only this many of the most recent lines. */
+  /** Show only this many of the most recent lines. */
   readonly tail?: number;
   /** A regular expression that lines match. */
   readonly grep?: string;

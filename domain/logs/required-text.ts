@@ -24,7 +24,8 @@ type Token = Readonly<
 >;
 
 /**
- * @returns an empty list if the pattern cannot be analyzed, for example because it has flags; any line may then match
+ * Returns the literal strings that a line must contain to match a regular expression. The list is empty if the pattern
+ * cannot be analyzed, for example because it has flags.
  */
 export function neededText(pattern: string): NeededText {
   const found = [...pattern.matchAll(TOKEN)];
@@ -32,7 +33,7 @@ export function neededText(pattern: string): NeededText {
   return eitherOf(found.map(({ groups = {} }) => groups).toReversed());
 }
 
-/** Reads alternatives up to the end of their group. @param left tokens, the next one last */
+/** Parses the `|` alternatives of a regex group. `left` is the stack of remaining tokens, with the next one on top. */
 function eitherOf(left: Token[]): NeededText {
   const alternatives = [allOf(left)];
   while (left.pop()?.or !== undefined) alternatives.push(allOf(left));

@@ -6,7 +6,11 @@ export interface Cidr {
 
 const TEXT = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})(?:\/(\d{1,2}))?$/;
 
-/** @throws {RangeError} unless the text is `a.b.c.d/n` with no host bits set */
+/**
+ * Parses an IPv4 CIDR block.
+ *
+ * @throws {RangeError} unless the text is `a.b.c.d/n` with no host bits set
+ */
 export function parseCidr(text: string): Cidr {
   const parts = TEXT.exec(text)?.slice(1);
   if (parts?.[4] === undefined) throw new RangeError(`Cannot read "${text}" as an IPv4 range`);

@@ -1,11 +1,11 @@
 /** DNS messages and delegation checks. The network code is in `connections/dns-lookup.ts`. */
 
-// RFC 1035, 3596
+// The numeric codes of DNS record types, from RFC 1035 and RFC 3596.
 export const RECORD_TYPES = { A: 1, NS: 2, CNAME: 5, SOA: 6, TXT: 16, AAAA: 28 } as const;
 export type RecordType = keyof typeof RECORD_TYPES;
 
 export interface DnsAnswerRecord {
-  /** In lower case, without the last dot. */
+  /** The record's name, in lower case and without the trailing dot. */
   readonly name: string;
   readonly type: number;
   readonly ttl: number;
@@ -17,7 +17,7 @@ export interface DnsMessage {
   readonly id: number;
   readonly isTruncated: boolean;
   readonly isAuthoritative: boolean;
-  /** 0 no error, 3 no such name. */
+  /** The DNS response code (RCODE): 0 is NOERROR, 3 is NXDOMAIN. */
   readonly code: number;
   readonly answers: readonly DnsAnswerRecord[];
   readonly authority: readonly DnsAnswerRecord[];

@@ -5,7 +5,8 @@ import { InvalidInput } from '../errors.ts';
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * A proxy would reach its own loopback and its own instance's credentials, and cannot resolve a zone's internal names.
+ * Destinations that always bypass the HTTP proxy. Through a proxy, loopback and instance metadata addresses would refer
+ * to the proxy's own machine, and a zone's internal DNS names would not resolve.
  */
 const NEVER_PROXIED = [
   'localhost',
@@ -20,7 +21,7 @@ const NEVER_PROXIED = [
   'cluster.local',
 ];
 
-/** Lower case wins over upper case, and an empty variable counts as unset. */
+/** Reads a proxy environment variable. The lower-case name takes precedence, and an empty value counts as unset. */
 function variable(
   env: Environment,
   name: string,
@@ -49,7 +50,7 @@ export function proxyFor(target: string | URL, env: Environment): string | undef
   if ([...NEVER_PROXIED, ...exceptions].some((entry) => matches(entry, host, port))) return undefined;
   const text = proxy.value.includes('://') ? proxy.value : `http://${proxy.value}`;
   if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text).href;
-  // The value may hold a password.
+  // Mask the credentials in the error, because the proxy URL might contain a password.
   const value = proxy.value.replace(/^(\w+:\/\/)?.*@/s, '$1***@');
   const expected = 'the URL of an HTTP proxy, such as http://proxy.example.com:3128';
   throw new InvalidInput('environment', [{ path: proxy.name, value, expected }]);
@@ -57,7 +58,7 @@ export function proxyFor(target: string | URL, env: Environment): string | undef
 
 const bareHost = (host: string): string => host.toLowerCase().replaceAll(/^\[|\]$|\.$/g, '');
 
-/** @param entry of `no_proxy`: `*`, a CIDR block, or a domain or IP address with an optional port */
+/** True if a host and port match a `no_proxy` entry: `*`, a CIDR block, or a domain or IP with an optional port. */
 function matches(entry: string, host: string, port: number): boolean {
   if (entry === '*') return true;
   const address = ipaddr.isValid(host) ? ipaddr.process(host) : undefined;

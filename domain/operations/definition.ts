@@ -38,7 +38,7 @@ export type OperationInput = z.infer<typeof operationInput>;
 /** True if the actor is a schedule, such as `schedule:nightly`. */
 export const isSchedule = (actor: string): boolean => actor.startsWith('schedule:');
 
-/** The actor name of a zone's watch, which starts the operations that a user has authorized in advance. */
+/** Returns the actor name of the ZoneWatch workflow, which starts operations that a user has authorized in advance. */
 export const watchActor = (zone: string): string => `watch:${zone}`;
 export const isWatch = (actor: string): boolean => actor.startsWith(watchActor(''));
 
@@ -57,7 +57,7 @@ export type InputSchema = z.ZodType<OperationInput & OperationTarget>;
 /** The definition of an operation. The operation runtime enforces it, and the reference page is generated from it. */
 export interface OperationDefinition<S extends InputSchema = InputSchema> {
   readonly summary: string;
-  /** What it locks while it runs. `services` locks the services that its input names, or the zone if it names none. */
+  /** What the operation locks. `services` locks the services named in its input, or the zone if none are named. */
   readonly conflicts: 'zone' | 'services' | 'nothing';
   /** Whether a second request with the same workflow id shares the running operation or is refused. */
   readonly again: 'shares' | 'refused';

@@ -9,7 +9,7 @@ type Fields = Readonly<Record<string, unknown>>;
 const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Part of the input of `EtcdBackupRestore`. */
+/** The deprecated fields in the input of the `EtcdBackupRestore` workflow. */
 export const deprecatedBackupFields = {
   retention: retentionSchema.optional().meta({
     deprecated: true,
@@ -18,7 +18,7 @@ export const deprecatedBackupFields = {
 };
 
 /**
- * The services of an `ApplyServices` input that contains them instead of their hash, as the zone store keeps them.
+ * Returns the text and hash of services that an old-style `ApplyServices` input contains inline instead of by hash.
  *
  * @throws {InvalidInput} if they are not valid
  */
@@ -37,7 +37,7 @@ export function inlineServices(
  */
 export function currentInput(workflowType: string, input: unknown): unknown {
   if (!isFields(input)) return input;
-  // An operation no longer borrows another one's lock by naming it; it waits for the zone like any other.
+  // Drop `under`, which named another operation whose zone lock to share. Every operation now takes its own lock.
   const { under: _under, ...fields } = input;
   if (workflowType === 'BakeAmi') return { ...fields, content: currentBakeContent(fields['content']) };
   const inline = workflowType === 'ApplyServices' ? inlineServices(input) : undefined;
@@ -52,10 +52,10 @@ export function inputNotes(workflowType: string, input: unknown): string[] {
 }
 
 interface DeprecatedField {
-  /** Default: every operation. */
+  /** The workflow type whose input had the field. Default: every workflow type. */
   readonly type?: string;
   readonly path: string;
-  /** Default: any value. */
+  /** Returns true if the field's value has the deprecated form. Default: any value is deprecated. */
   readonly isOld?: (value: unknown) => boolean;
   readonly advice: string;
 }
@@ -81,7 +81,7 @@ const DEPRECATED_FIELDS: readonly DeprecatedField[] = [
 const isPresent = (value: unknown): boolean => value !== undefined;
 const fieldOf = (value: unknown, name: string): unknown => (isFields(value) ? value[name] : undefined);
 
-/** The bake reads the root device from the source image, and the boot test from the recipe's archive. */
+/** Drops the deprecated `rootDevice` and `recipe.test`. The build reads them from the source image and the archive. */
 function currentBakeContent(content: unknown): unknown {
   if (!isFields(content) || !isFields(content['recipe'])) return content;
   const { rootDevice: _rootDevice, ...rest } = content;

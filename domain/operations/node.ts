@@ -61,7 +61,7 @@ export const nodeOperations = {
     approval: true,
     onFailure: 'roll-back',
     input: removalInput.extend({
-      /** The name of the replacement machine. Default: a free slot. */
+      /** The name of the replacement machine. Default: an unused machine name of the same role. */
       joining: z.string().min(1).optional(),
       pool,
       /** Replace the machine only if it is still stopped. */

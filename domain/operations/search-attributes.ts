@@ -1,4 +1,4 @@
-/** Names of the search attributes; they hold names only, never a secret. */
+/** The names of the Temporal search attributes. Their values must never contain secrets. */
 export const SEARCH_ATTRIBUTES = {
   zone: 'ZonewrightZone',
   state: 'ZonewrightState',

@@ -4,7 +4,7 @@ import { rollOptionsSchema } from '../services/plan/roll.ts';
 import { serviceSchema } from '../services/spec/service.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 
-/** A question about a failed roll cannot wait the usual day, because two generations are running meanwhile. */
+/** How long a failed rolling update waits for the user's answer. It is short, as old and new instances both run. */
 const QUESTION_MS = 15 * 60_000;
 
 const onServices = zoneOperationInput.extend({
@@ -22,8 +22,8 @@ export const servicesOperations = {
     onFailure: 'roll-back',
     input: onServices.extend({
       /**
-       * The hash under which `sendServices` stored the services. They grow with the zone, so they are not in the
-       * payload.
+       * The hash under which the service specifications are stored in the zone store. They can be too large for the
+       * workflow's input.
        */
       services: z.string().regex(/^[0-9a-f]{64}$/, 'the SHA-256 of services in the zone store'),
       /** Stops services that the file does not name. */
@@ -49,8 +49,8 @@ export const servicesOperations = {
       /** Replace the instances even if they already have the right version. */
       restart: z.boolean().default(false),
       /**
-       * The roll is queued behind another one whose result is unknown, so the approval covers the specification, not a
-       * plan.
+       * True if this update is queued behind another one. Its plan cannot be known yet, so the approval covers the
+       * specification instead.
        */
       queued: z.boolean().optional(),
     }),

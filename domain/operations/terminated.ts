@@ -16,11 +16,11 @@ export interface InterruptedOperation {
   readonly endedAt?: string;
 }
 
-/** False if the leftovers may still be needed: a user chose to keep them, or the operation may be running elsewhere. */
+/** True if an operation's leftovers can be removed: no user chose to keep them, and it is known to have ended. */
 export const mayBeRemoved = ({ outcome }: InterruptedOperation): boolean =>
   outcome !== 'kept' && outcome !== 'unknown';
 
-/** Resource kinds that others may use by now. `image gc` and backup retention decide when to remove them. */
+/** Resource kinds that other operations might use by now. `image gc` and backup retention decide when to remove them. */
 const SHARED: readonly Kind[] = [
   'delegation-set',
   'etcd-backup',
