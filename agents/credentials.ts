@@ -12,7 +12,7 @@ import { NodePods } from './host/pods.ts';
 import { readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { openOwnStore } from './host/relayed-store.ts';
 
-/** A slow interval is enough, because certificates are renewed months before they expire. */
+/** Resync interval. It can be long, because certificates are renewed months before they expire. */
 const INTERVAL_MS = 60_000;
 const AFTER_FAILURE_MS = 5_000;
 
@@ -30,7 +30,7 @@ await runUntilStopped(async (signal) => {
   const store = await openOwnStore(config);
   const files = new MachineFiles('/');
   if (hasAgentSettings(config, EVERY_NODE)) {
-    // The node's router verifies TLS services with this CA. It may be unreadable if no public service uses TLS.
+    // Install the CA with which the node's router verifies TLS services. It can be absent if no public service uses TLS.
     const text = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });
   }

@@ -31,7 +31,7 @@ process.stdout.write(
   }),
 );
 
-/** https://docs.aws.amazon.com/AmazonECR/latest/APIReference/API_GetAuthorizationToken.html */
+/** Gets an ECR token: https://docs.aws.amazon.com/AmazonECR/latest/APIReference/API_GetAuthorizationToken.html */
 async function tokenFor({ region, suffix }: EcrRegistry): Promise<string> {
   const url = new URL(process.env['AWS_ENDPOINT_URL'] ?? `https://api.ecr.${region}.${suffix}`);
   const { credentials } = new STSClient({ region }).config;

@@ -3,14 +3,14 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { MachineFile } from '../host/files.ts';
 
 /**
- * Config of the machine's local HAProxy, which balances TCP connections to the API servers over all director slots,
- * occupied or not. A director is in rotation while its `/readyz` passes over TLS. A dead one is detected after one check
- * interval and two connect timeouts (at most 4.5 s), and its connections are closed so that clients reconnect. A slow
- * one has five seconds to respond. If none is ready, for example because the only director is overloaded, traffic goes
- * to any director that accepts connections; clients verify its certificate themselves.
+ * Renders the config of the machine's local HAProxy, which balances TCP connections over the API servers at all
+ * addresses reserved for directors, in use or not. A director is in rotation while its `/readyz` passes over TLS. A dead
+ * one is detected after one check interval and two connect timeouts (at most 4.5 s), and its connections are closed so
+ * that clients reconnect. A slow one has five seconds to respond. If none is ready, for example because the only
+ * director is overloaded, traffic goes to any director that accepts connections; clients verify its certificate.
  */
 export function apiProxyConfig({ cluster, domain }: MachineConfig): MachineFile {
-  // The SNI name of each check appears only in the certificate of that slot.
+  // Each health check sends an SNI name that only the certificate of the director at that address contains.
   const ready = cluster.directors.map(
     (address, slot) => `${serverLine(address, slot)} check-sni director-${slot}.zone.local`,
   );

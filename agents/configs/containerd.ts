@@ -9,7 +9,7 @@ type Sections = Map<string, Map<string, string>>;
  * containerd's config in format version 2, which later releases also read.
  *
  * @param cgroupDriver the kubelet's cgroup driver, which containerd must match
- * @param profile overrides, applied key by key: plain `key = value` lines under section headers
+ * @param profile the source image's overrides, applied key by key: plain `key = value` lines under section headers
  */
 export function containerdConfig(cgroupDriver: unknown, profile: string | undefined): MachineFile {
   const sections: Sections = new Map([

@@ -32,10 +32,10 @@ export interface CorefileOptions {
   readonly deny: readonly string[];
 }
 
-/** After REFUSED a client tries its next name server. Machines have one to fall back on; pods do not. */
+/** Corefile lines that answer REFUSED. A machine then falls back to its next name server; a pod has no other one. */
 const REFUSE = ['template ANY ANY {', '  rcode REFUSED', '}'];
 
-/** Serves `zone.local` and forwards the other domains that the zone file allows. The most specific domain wins. */
+/** Renders a Corefile that serves `zone.local` and forwards the allowed domains. The most specific domain wins. */
 export function corefile({ address, port, resolver, access, allow, deny }: CorefileOptions): string {
   const forward = [`forward . ${resolver}`, 'cache 30'];
   const names = [

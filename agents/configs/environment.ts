@@ -35,7 +35,7 @@ export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: M
     ZW_DISCOVERY_TOKEN: cluster.discovery.token,
   });
 
-/** The Node's provider id. It ties the Node to this instance, not to an earlier one with the same name. */
+/** Returns the Node's `providerID`, which ties it to this instance and not to an earlier one with the same name. */
 export const providerId = ({ availabilityZone, instanceId }: NodeFacts): string =>
   `${isHost(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
 

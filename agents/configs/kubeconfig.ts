@@ -4,7 +4,7 @@ import type { MachineFile } from '../host/files.ts';
 
 const CA_FILE = '/etc/kubernetes/pki/ca.crt';
 
-/** Refers to the certificate files instead of embedding them, so a renewal does not change the kubeconfig. */
+/** Renders a kubeconfig that refers to certificate files instead of embedding them, so renewal does not change it. */
 export function kubeconfig(
   path: string,
   server: string,

@@ -3,15 +3,16 @@ import type { MachineFile } from '../host/files.ts';
 
 /** The resolver address in every VPC: https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html */
 export const VPC_RESOLVER = '169.254.169.253';
-/** Further name servers are ignored: https://man7.org/linux/man-pages/man5/resolv.conf.5.html */
+/** Maximum `nameserver` lines that a resolver uses: https://man7.org/linux/man-pages/man5/resolv.conf.5.html */
 const MAX_NAME_SERVERS = 3;
 
 /** The resolv.conf that the kubelet gives pods. It has no search domain, which would add a query per external name. */
 export const POD_RESOLV_CONF = '/etc/zonewright/resolv.conf';
 
 /**
- * Lists the borders first, because they serve `zone.local`. The VPC resolver is the fallback after a one-second timeout,
- * so booting never depends on a border. Written as a regular file, because pods cannot reach systemd-resolved's stub.
+ * Renders resolv.conf for the machine and for pods. The borders come first, because they serve `zone.local`. The VPC
+ * resolver is the fallback after a one-second timeout, so booting never depends on a border. The result is a regular
+ * file, because pods cannot reach systemd-resolved's stub.
  */
 export function resolverFiles({ cluster }: Pick<MachineConfig, 'cluster'>): readonly MachineFile[] {
   const servers = [...cluster.borders.slice(0, MAX_NAME_SERVERS - 1), VPC_RESOLVER];

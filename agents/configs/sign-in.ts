@@ -30,7 +30,7 @@ export function signInConfig(
   const lines: Readonly<Record<string, string | boolean | readonly string[]>> = {
     http_address: `unix://${place.proxy},mode=0660`,
     upstreams: [`unix://${place.router}`],
-    // Its WebSocket proxy does not support Unix sockets. Its regular proxy handles WebSockets too.
+    // oauth2-proxy's WebSocket proxy does not support Unix sockets, and its regular proxy handles WebSockets too.
     proxy_websockets: false,
     // Matches the router's response timeout and its connection handling toward services.
     upstream_timeout: '1h',
@@ -51,7 +51,7 @@ export function signInConfig(
     cookie_expire: '12h',
     session_cookie_minimal: true,
     pass_basic_auth: false,
-    // The defaults would shadow paths of the service.
+    // The default paths, /ping and /ready, would hide the same paths of the proxied service.
     ping_path: '/oauth2/ping',
     ready_path: '/oauth2/ready',
     // The router already logs requests.

@@ -6,8 +6,8 @@ import type { MachineFile } from '../host/files.ts';
 const PRINCIPALS = '/etc/zonewright/ssh-principals';
 
 /**
- * Accepts only certificates signed by the zone's SSH CA: no plain keys, no passwords. The certificate's principal sets
- * the user's access level, and sshd logs the certificate's identity.
+ * Renders an sshd config that accepts only certificates signed by the zone's SSH CA: no plain keys, no passwords. The
+ * certificate's principal sets the user's access level, and sshd logs the certificate's identity.
  */
 export function sshdConfig({ path }: Pick<CertificateProfile, 'path'>): readonly MachineFile[] {
   const text = `# Written by the join.

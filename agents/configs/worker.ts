@@ -10,7 +10,7 @@ import { POD_RESOLV_CONF } from './resolvers.ts';
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
 
-/** https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/ */
+/** Renders the kubelet's config: https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/ */
 export function kubeletConfig(
   config: MachineConfig,
   facts: NodeFacts,
@@ -37,7 +37,7 @@ export function kubeletConfig(
     rotateCertificates: false,
     seccompDefault: true,
     serverTLSBootstrap: false,
-    // The kubelet would stop pods at once, while routers still send them traffic. zonewright-pods.service does it later.
+    // The kubelet would stop pods while routers still send them traffic. zonewright-pods.service stops them later.
     shutdownGracePeriod: '0s',
     tlsCertFile: '/etc/kubernetes/pki/kubelet-server.crt',
     tlsPrivateKeyFile: '/etc/kubernetes/pki/kubelet-server.key',
@@ -48,8 +48,9 @@ export function kubeletConfig(
 }
 
 /**
- * A node pulls with the same credentials for all of its pods. With verification, an image that is baked in could no longer run
- * once a pod has pulled it under another name. Kubelets before 1.35 do not verify, and refuse to start with this setting.
+ * Returns the kubelet setting that turns off the verification of image pull credentials; all pods of a node pull with
+ * the same credentials anyway. With verification, a container image that is baked into the AMI could no longer run once
+ * a pod has pulled it under another name. Kubelets before 1.35 do not verify, and refuse to start with this setting.
  */
 function imagePullVerification({ cluster }: MachineConfig): Tree {
   const version = cluster.versions['kubernetes'];
@@ -57,7 +58,7 @@ function imagePullVerification({ cluster }: MachineConfig): Tree {
   return verifies ? { imagePullCredentialsVerificationPolicy: 'NeverVerify' } : {};
 }
 
-/** https://kubernetes.io/docs/reference/config-api/kube-proxy-config.v1alpha1/ */
+/** Renders kube-proxy's config: https://kubernetes.io/docs/reference/config-api/kube-proxy-config.v1alpha1/ */
 export function kubeProxyConfig(
   config: MachineConfig,
   facts: NodeFacts,
@@ -104,7 +105,7 @@ export function cniConfig({ cluster }: MachineConfig): MachineFile {
 
 type Tree = Readonly<Record<string, unknown>>;
 
-/** Deep-merges the source image's profile over the document. */
+/** Deep-merges the YAML overrides that the source image provides into a generated config. */
 function merge(document: Tree, profile: string | undefined): Tree {
   return profile === undefined ? document : mergeTrees(document, (parse(profile) ?? {}) as Tree);
 }

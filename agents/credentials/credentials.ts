@@ -51,7 +51,7 @@ export class ServiceCredentials {
     this.#unused = new UnusedFolderCleaner(options.files, CREDENTIALS);
   }
 
-  /** Reconciles the files with what this node's pods need. Returns when to run again, if earlier than usual. */
+  /** Syncs the certificate files with what this node's pods need. Returns when to poll again if a request is pending. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, domain, host, pods } = this.#options;
     const wanted = collectPodRequests(
@@ -73,7 +73,7 @@ export class ServiceCredentials {
     );
   }
 
-  /** Installs the certificates that have been signed, and requests and returns the others. */
+  /** Installs the certificates that have been signed. Sends signing requests for the unsigned ones and returns them. */
   async #obtain(missing: readonly MissingCertificate[], now: number): Promise<readonly MissingCertificate[]> {
     const { files, store, domain } = this.#options;
     const document = await readCertificates(store);

@@ -1,10 +1,10 @@
 import { MINUTE } from '../../domain/durations.ts';
 
-/** The first retry delay, which doubles up to a maximum. The response is polled ten times within each delay. */
+/** Initial delay before an unanswered request is resent; it doubles each time. The agent polls ten times per delay. */
 const MIN_RETRY_MS = 10_000;
 const MAX_RETRY_MS = 10 * MINUTE;
 
-/** Tracks this machine's unanswered requests by id, and repeats them with exponential backoff. */
+/** Tracks this machine's unanswered requests for certificates or secrets, and schedules resends with backoff. */
 export class PendingRequests {
   /** When each request was last sent, and how long to wait before repeating it. */
   readonly #requests = new Map<string, { readonly at: number; readonly retryMs: number }>();

@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import type { Pod } from '../host/pods.ts';
 
-/** Collects what pods request in an annotation, by folder. Merges `users`, which can differ between service versions. */
+/** Collects the credentials or secrets that pods request in an annotation, keyed by folder, with their `users` merged. */
 export function collectPodRequests<S extends z.ZodType<{ readonly users: number[] }>>(
   pods: readonly Pod[],
   annotation: string,

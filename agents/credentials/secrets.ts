@@ -35,7 +35,7 @@ export class ServiceSecrets {
     this.#unused = new UnusedFolderCleaner(options.files, SECRETS);
   }
 
-  /** Reconciles the files with what this node's pods need. Returns when to run again, if earlier than usual. */
+  /** Syncs the secret files with what this node's pods need. Returns when to poll again if a request is pending. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, pods } = this.#options;
     const wanted = collectPodRequests(

@@ -1,7 +1,7 @@
 import { DAY } from '../../domain/durations.ts';
 import type { MachineFiles } from '../host/files.ts';
 
-/** A roll can be reverted after a day's soak. The old instances then need their files, which are not issued again. */
+/** How long to keep unused credential files. A rollout can be undone a day later, and the old instances need them. */
 const UNUSED_MS = 2 * DAY;
 
 /** Deletes the folders `<root>/<service>/<digest>` that no pod on this node has used for two days. */
@@ -15,7 +15,7 @@ export class UnusedFolderCleaner {
     this.#root = root;
   }
 
-  /** @param used the folders that this node's pods need */
+  /** Deletes the folders that have been unused for too long. @param used the folders that this node's pods need */
   remove(used: ReadonlySet<string>, now: number): void {
     for (const service of this.#files.list(this.#root))
       for (const digest of this.#files.list(`${this.#root}/${service}`)) {

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 
 /** Connection settings for the discovery etcd. The client certificate identifies the etcd user. */
 export interface DiscoveryAccess {
-  /** `https://<address>:2389` for every director slot, occupied or not. */
+  /** `https://<address>:2389` for every address that is reserved for a director, whether or not it is in use. */
   readonly endpoints: readonly string[];
   readonly caFile: string;
   readonly certFile: string;
@@ -14,8 +14,8 @@ const PROBE_MS = 3_000;
 const CALL_MS = 5_000;
 
 /**
- * Connects to the first member that completes a quorum read; the caller closes the client. Rereads the certificate
- * files, so renewal needs no restart.
+ * Connects to the first discovery etcd member that completes a quorum read. The caller must close the client. Each call
+ * rereads the certificate files, so renewal needs no restart.
  *
  * @param key any key that the user may read
  * @throws {Error} if the read fails on every member

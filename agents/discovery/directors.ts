@@ -9,7 +9,7 @@ const TIMEOUT_MS = 2_000;
 /** Finds the zone's directors: lists the discovery etcd's members and reads each instance id from its certificate. */
 export class DirectorCache {
   readonly #access: DiscoveryAccess;
-  /** By member id, which changes when a new machine takes over a slot. */
+  /** The known directors, keyed by etcd member id. The id changes when a director is replaced. */
   #known: ReadonlyMap<string, NamedMachine> = new Map();
   #isRefreshing = false;
 
@@ -17,7 +17,7 @@ export class DirectorCache {
     this.#access = access;
   }
 
-  /** Returns the last known list and refreshes it in the background, because a director may be unresponsive. */
+  /** Returns the last known directors at once and refreshes them in the background, since one might not respond. */
   list(client: Etcd3): readonly NamedMachine[] {
     if (!this.#isRefreshing) {
       this.#isRefreshing = true;

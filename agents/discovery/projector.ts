@@ -33,7 +33,7 @@ export interface ProjectorOptions {
   readonly signal: AbortSignal;
 }
 
-/** Until aborted, projects the nodes' authorized registrations into `/services/` and updates internal DNS records. */
+/** Until aborted, turns the nodes' valid registrations into routing records under `/services/`, and into DNS records. */
 export async function runProjector({ access, signal }: ProjectorOptions): Promise<void> {
   const state = { silence: new AbsentNodes(), directors: new DirectorCache(access) };
   const open = () => openDiscovery(access, PROBLEMS_KEY);
@@ -58,7 +58,7 @@ class AbsentNodes {
   }
 }
 
-/** Writes all changes, with one transaction per service. Returns when to run again. */
+/** Updates the routing and DNS records in etcd once, with one transaction per service. Returns when to run again. */
 async function projectOnce(
   client: Etcd3,
   { silence, directors }: { readonly silence: AbsentNodes; readonly directors: DirectorCache },
@@ -117,7 +117,7 @@ async function writeService(
   await (all.length === 0 ? commitInBatches(client, trailer) : commitInBatches(client, all, trailer));
 }
 
-/** Publishes skipped registrations and frozen services, for operators and health checks. */
+/** Writes to etcd which registrations were skipped, and which services keep old routes after losing all instances. */
 async function writeFindings(
   client: Etcd3,
   stored: readonly EtcdEntry[],

@@ -36,14 +36,14 @@ export interface ReconcileLoopOptions {
  * @param round may return when the next run is due, in milliseconds since the epoch
  */
 export async function runReconcileLoop(
-  { trigger: bell, signal, everyMs }: ReconcileLoopOptions,
+  { trigger, signal, everyMs }: ReconcileLoopOptions,
   round: () => Promise<number | undefined>,
 ): Promise<never> {
-  signal.addEventListener('abort', bell.fire, { once: true });
+  signal.addEventListener('abort', trigger.fire, { once: true });
   for (;;) {
     signal.throwIfAborted();
     const due = await round();
     const delayMs = due === undefined ? everyMs : Math.max(0, due - Date.now());
-    await bell.wait(Math.min(everyMs, delayMs));
+    await trigger.wait(Math.min(everyMs, delayMs));
   }
 }

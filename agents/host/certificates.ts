@@ -41,7 +41,7 @@ export async function uploadSigningRequests(
   }
 }
 
-/** Ids of the profiles that the document has no valid certificate for. It may be the response to an older request. */
+/** Returns the profile ids that still lack a valid certificate in the CA's response, which might be an old one. */
 export function unsignedProfileIds(
   document: MachineCertificates | undefined,
   missing: readonly MissingCertificate[],

@@ -3,12 +3,12 @@ import { promisify } from 'node:util';
 import forge from 'node-forge';
 import type { MachineFiles } from './files.ts';
 
-/** Exported by node-forge, absent from its types. */
+/** Types a function that node-forge exports but does not declare. */
 const toBeSigned = forge.pki as unknown as {
   getCertificationRequestInfo(request: forge.pki.CertificateSigningRequest): forge.asn1.Asn1;
 };
 
-/** RSA, since that is what node-forge signs. */
+/** Size of generated keys. They are RSA keys, because node-forge supports no other type in signing requests. */
 const KEY_BITS = 2048;
 
 /** Generates a private key as PEM. */

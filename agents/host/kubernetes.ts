@@ -14,12 +14,12 @@ const kubeconfigSchema = z.object({
 });
 
 const REQUEST_TIMEOUT_MS = 10_000;
-/** The API server sends a bookmark at least every minute. */
+/** A watch counts as dead after this long without data. The API server sends a bookmark at least every minute. */
 const WATCH_IDLE_TIMEOUT_MS = 90_000;
 
-/** Patches of many pods queue for a pooled connection instead of each doing a TLS handshake. */
+/** Size of the connection pool. Patches of many pods queue for a connection instead of each doing a TLS handshake. */
 const MAX_CONNECTIONS = 4;
-/** The API server closes connections that are idle for longer. */
+/** Pooled connections are closed after this idle time, before the API server would close them. */
 const IDLE_MS = 10_000;
 
 type Credentials = Readonly<Record<'ca' | 'cert' | 'key', string>>;
@@ -59,7 +59,7 @@ export class KubernetesApi {
     return JSON.parse(await textOf(await this.#send('GET', path, { signal, timeout: REQUEST_TIMEOUT_MS })));
   }
 
-  /** A strategic merge patch: lists of conditions are merged by their types. */
+  /** Sends a strategic merge patch, which merges lists of conditions by their type. */
   async patch(path: string, body: unknown, signal: AbortSignal): Promise<void> {
     const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
     await textOf(await this.#send('PATCH', path, options));
@@ -91,7 +91,7 @@ export class KubernetesApi {
     return this.#pool.agent;
   }
 
-  /** Rereads the files for each request, so renewal needs no restart. */
+  /** Reads the API server's URL and the client credentials. Runs for each request, so renewal needs no restart. */
   #identity(): { readonly server: string; readonly credentials: Credentials } {
     const { clusters, users } = kubeconfigSchema.parse(parse(readFileSync(this.#kubeconfig, 'utf8')));
     const { server, 'certificate-authority': authority } = clusters[0]!.cluster;

@@ -12,13 +12,13 @@ export interface NodeFacts {
   readonly vpcCidrs: readonly string[];
 }
 
-/** Generous, because a booting machine can be slow to process the response. */
+/** Timeout for a metadata request. It is long, because a booting machine can be slow to process the response. */
 const TIMEOUT_MS = 30_000;
 
-/** `AWS_EC2_METADATA_SERVICE_ENDPOINT` is the variable that the AWS SDK uses too. */
+/** Returns the URL of the instance metadata service. The AWS SDK honours the same environment variable. */
 const base = (): string => process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] ?? 'http://169.254.169.254';
 
-/** @throws {Error} if a request to the metadata service fails */
+/** Reads this machine's instance id, address and location. @throws {Error} if a metadata request fails */
 export async function readNodeFacts({
   host,
   region,
@@ -33,7 +33,7 @@ export async function readNodeFacts({
   };
 }
 
-/** Undefined if the instance has no user data. @throws {Error} if a request to the metadata service fails */
+/** Reads the instance's user data; undefined if it has none. @throws {Error} if a metadata request fails */
 export async function readUserData(): Promise<string | undefined> {
   const token = await newToken();
   return requestMetadata('GET', '/latest/user-data', token).catch((error: unknown) => {

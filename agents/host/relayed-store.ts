@@ -9,7 +9,7 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { openMachineStore, type MachineStore } from './store.ts';
 
 const TIMEOUT_MS = 15_000;
-/** A non-EC2 host uses this placeholder prefix. The border's relay maps it to the host's real prefix. */
+/** Zone store keys of a non-EC2 host, under a placeholder prefix that the border's relay maps to the real one. */
 export const OWN_KEYS = machineKeys('own');
 
 /** Opens this machine's prefix of the zone store: directly on EC2, and through a border's relay on other hosts. */

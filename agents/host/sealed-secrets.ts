@@ -23,7 +23,7 @@ export class SealedSecrets {
     this.#store = store;
   }
 
-  /** @param id a service name, or the id of another set of secrets that the machine may request */
+  /** Uploads a request for a set of secrets. @param id a service name, or the id of another set such as sign-in */
   async ask(id: string): Promise<void> {
     const request = secretsRequestId(id);
     await this.#store.put(this.#store.keys.request(request), signingRequest(await this.#key(), request));
@@ -38,7 +38,7 @@ export class SealedSecrets {
       const sealed = readStored(sealedForMachineSchema, response, 'the sealed secrets of a service');
       return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequestId(id), key)));
     } catch (error) {
-      // Treat them as missing, so that they are requested again.
+      // Treat unreadable secrets as missing, so that the agent requests them again.
       console.error(`cannot read the secrets of ${id}: ${(error as Error).message}`);
       return [];
     }

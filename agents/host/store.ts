@@ -20,7 +20,7 @@ import { SEALING_KEY } from '../../domain/store/keys.ts';
 import { refuseNewerObject } from '../../domain/store/formats.ts';
 
 export interface DownloadedObject {
-  /** Hexadecimal. */
+  /** SHA-256 of the object's contents, in hexadecimal. */
   readonly sha256: string;
   readonly metadata: Readonly<Record<string, string>>;
 }
@@ -28,11 +28,11 @@ export interface DownloadedObject {
 /** The machine's own prefix of the zone store, which its IAM role gives it access to. */
 export interface MachineStore {
   readonly keys: ReturnType<typeof machineKeys>;
-  /** With `ifNew`, the write fails if the object exists. */
+  /** Writes an object. With `ifNew`, the write fails if the object exists. */
   put(key: string, text: string, condition?: { readonly ifNew: true }): Promise<void>;
   /** Writes with SSE-KMS under the key for zone secrets, so readers also need permission to use that key. */
   putSealed(key: string, text: string): Promise<void>;
-  /** Undefined if the object does not exist. */
+  /** Reads an object as text. Returns undefined if it does not exist. */
   get(key: string): Promise<string | undefined>;
   /** Streams an object to a file. Undefined if the object does not exist. */
   fetch(key: string, path: string): Promise<DownloadedObject | undefined>;
@@ -40,7 +40,7 @@ export interface MachineStore {
 
 type StoreLocation = Pick<MachineConfig, 'region' | 'bucket' | 'storePrefix'>;
 
-/** The prefix is named after `aws:userid`, which is not in instance metadata, so this gets it from STS. */
+/** Opens this machine's prefix of the zone store. The prefix is named after `aws:userid`, which only STS reports. */
 export async function openMachineStore({
   region,
   bucket,
@@ -85,7 +85,7 @@ export async function openMachineStore({
   };
 }
 
-/** Retries, because the SDK's one-second timeout for instance credentials can be too short on a booting machine. */
+/** Calls STS with retries: the SDK's one-second timeout for instance credentials can be too short during boot. */
 async function getCallerIdentity(sts: STSClient): Promise<GetCallerIdentityCommandOutput> {
   for (let retriesLeft = 20; ; retriesLeft -= 1) {
     try {
@@ -109,7 +109,7 @@ async function writeHashed(source: Readable, path: string): Promise<string> {
   return hash.digest('hex');
 }
 
-/** Without permission to list the bucket, S3 responds with 403 for a missing key. */
+/** Whether an S3 error means that the key is missing. Without permission to list the bucket, S3 reports that as 403. */
 const isAbsent = (error: unknown): boolean =>
   error instanceof NoSuchKey ||
   (error instanceof S3ServiceException && [403, 404].includes(error.$metadata.httpStatusCode ?? 0));

@@ -2,13 +2,13 @@ import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-/** The systemd operations that the join uses. */
+/** The systemd operations that the join agent uses to set up a machine. */
 export interface Systemd {
   enable(units: readonly string[]): Promise<void>;
   /** Queues the start of the units and returns at once. */
   start(units: readonly string[]): Promise<void>;
   restart(units: readonly string[]): Promise<void>;
-  /** Runs the join again after this long, and then daily until it succeeds. Replaces the previous schedule. */
+  /** Schedules the join agent to run again after `afterMs`, then daily until it succeeds. Replaces any earlier timer. */
   joinAgain(afterMs: number): Promise<void>;
   /** The state of each unit, in the given order: `active`, `activating`, `failed`, … */
   states(units: readonly string[]): Promise<readonly string[]>;
@@ -16,13 +16,13 @@ export interface Systemd {
 
 const run = promisify(execFile);
 const RENEWAL_UNIT = 'zonewright-join-again';
-/** When the first certificate is due for renewal, in seconds since the epoch. */
+/** Path of the file that holds the next certificate renewal time, in seconds since the epoch. */
 export const RENEW_AT = '/run/zonewright-renew-at';
-/** A file, because systemd rewrites `$` and `%` in the command line of a transient unit when it reloads the unit. */
+/** Path of the renewal check script. It is not inline, because systemd rewrites `$` and `%` in transient units. */
 const CHECK_SCRIPT = '/run/zonewright-renew-check.sh';
-/** Also restarts the join if the file is missing or damaged. */
+/** Shell command that restarts the join agent if renewal is due, or if the renewal time file is missing or damaged. */
 const JOIN_IF_DUE = `[ "$(date +%s)" -lt "$(cat ${RENEW_AT})" ] || exec systemctl restart --no-block zonewright-join.service`;
-/** systemd ignores a calendar time that has passed when the timer starts. */
+/** Minimum delay of the renewal timer. systemd ignores a calendar time that has passed when the timer starts. */
 const MIN_DELAY_MS = 10_000;
 
 export const systemd: Systemd = {

@@ -9,7 +9,7 @@ export async function resolvesToBorder(border: string, host: string): Promise<bo
   return hostAddresses.some((address) => borderAddresses.includes(address));
 }
 
-/** Finds a host that pointed elsewhere when its order failed and points here now, because this zone was promoted. */
+/** Finds a host name whose certificate order failed while DNS pointed at another zone, and that now points here. */
 export async function findPromotedHost(
   hosts: readonly string[],
   states: PublicCertificates,

@@ -18,14 +18,14 @@ export class InstalledCertificates {
     return this.#files.read(this.#path(host));
   }
 
-  /** Writes the list last, so it names only complete files. */
+  /** Installs a host's certificate, then rewrites HAProxy's crt-list, so that the list names only complete files. */
   write(host: string, text: string): void {
     const file = { mode: 0o640, owner: READER };
     this.#files.write({ ...file, path: this.#path(host), text });
     const names = this.#files.list(`${this.#folder}/certificates`).filter((name) => name.endsWith('.pem'));
     const lines = names.toSorted().map((name) => {
       const served = basename(name, '.pem');
-      // File, then the SNI names that it is served for. Some browsers keep a URL's trailing dot in SNI.
+      // A crt-list line has the file, then its SNI names. Some browsers keep a URL's trailing dot in SNI.
       return `${this.#files.at(`${this.#folder}/certificates/${name}`)} ${served} ${served}.\n`;
     });
     this.#files.write({ ...file, path: `${this.#folder}/certificates.list`, text: lines.join('') });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-/** Timeout for an order. Allows for a slow CA. */
+/** Timeout for one ACME certificate order. It is long enough for a slow CA. */
 const ORDER_MS = 180_000;
 
 /** Generates an ACME account key in the format that lego reads. */

@@ -2,7 +2,7 @@ import type { Etcd3 } from 'etcd3';
 import type { X509Certificate } from 'node:crypto';
 import { HTTPS_RENEWED } from '../../domain/discovery/keys.ts';
 
-/** Blocks new orders for 1/40 of the certificate's lifetime (about 2 of 90 days), regardless of the borders' clocks. */
+/** Blocks new orders for a host for 1/40 of its certificate's lifetime, with an etcd lease that ignores clock skew. */
 export async function markRecentlyIssued(
   client: Etcd3,
   host: string,
@@ -13,6 +13,6 @@ export async function markRecentlyIssued(
   await lease.put(`${HTTPS_RENEWED}${host}`).value('').exec();
 }
 
-/** @param entries the discovery etcd's entries under `/https/` */
+/** Whether a host's certificate is too new to be ordered again. @param entries the etcd entries under `/https/` */
 export const isRecentlyIssued = (host: string, entries: readonly { readonly key: string }[]): boolean =>
   entries.some(({ key }) => key === `${HTTPS_RENEWED}${host}`);

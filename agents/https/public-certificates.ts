@@ -47,7 +47,7 @@ export interface PublicCertificatesOptions extends PublicDomains {
   readonly order: (host: string, accountKey: string, signal: AbortSignal) => Promise<string>;
   /** Whether a host name resolves to this zone's borders. */
   readonly pointsHere: (host: string) => Promise<boolean>;
-  /** Default: `Date.now`. */
+  /** Returns the current time in epoch milliseconds (default: `Date.now`). */
   readonly now?: () => number;
 }
 
@@ -109,7 +109,7 @@ export class PublicCertificates {
     if (pem !== undefined && parseCertificateBundle(pem)) installed.write(host, pem);
   }
 
-  /** Acquires or keeps the ordering lock. A dead border holds it until its lease expires. */
+  /** Acquires or keeps the lock for ordering certificates. A dead border holds the lock until its lease expires. */
   async #holdsLock(entries: readonly EtcdEntry[]): Promise<boolean> {
     const { instanceId } = this.#options;
     const holder = entries.find(({ key }) => key === HTTPS_ORDER_LOCK)?.value;
@@ -135,7 +135,7 @@ export class PublicCertificates {
     return created;
   }
 
-  /** True once all routers answer the account's challenges. The CA may contact any of them, or several at once. */
+  /** Whether all routers can answer this ACME account's HTTP-01 challenges. The CA might contact any of them. */
   async #areRoutersReady(
     thumbprint: string,
     entries: readonly EtcdEntry[],
@@ -159,7 +159,7 @@ export class PublicCertificates {
       await this.#session.client.delete().key(`${HTTPS_NAMES}${host}`).exec();
   }
 
-  /** Reuses a fresh stored or installed certificate, so that a crash or a new etcd does not cause a second order. */
+  /** Obtains a host's certificate. Reuses a fresh stored or installed one, so that a crash causes no second order. */
   async #obtain(host: string, accountKey: string, before: PublicCertificate | undefined): Promise<void> {
     const { store, installed, order, pointsHere: leadsHere } = this.#options;
     const now = this.#now();

@@ -10,7 +10,7 @@ export interface SignInSecretsOptions {
   readonly sealed: Pick<SealedSecrets, 'ask' | 'read'>;
   /** Reads the ACME account key, a secret that only the zone's borders share. Undefined until it exists. */
   readonly accountKey: () => Promise<string | undefined>;
-  /** Default: the user and paths of a border. */
+  /** The owner and paths of the secret files (default: those used on a border). */
   readonly place?: Pick<SignInFiles, 'user' | 'clientSecret' | 'cookieSecret'>;
 }
 
@@ -44,7 +44,7 @@ export class SignInSecrets {
     this.#options = options;
   }
 
-  /** Returns when to run again if a secret is still missing. */
+  /** Writes the secrets that are available. If one is still missing, returns when to run again. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, sealed, accountKey, place = SIGN_IN_FILES } = this.#options;
     const [secret] = await sealed.read(SIGN_IN);
@@ -63,6 +63,6 @@ export class SignInSecrets {
   }
 }
 
-/** Derived identically on every border, so a session cookie is valid on all of them. */
+/** Derives the cookie secret from the shared ACME account key, so that a session cookie is valid on every border. */
 const cookieSecretOf = (accountKey: string): string =>
   Buffer.from(hkdfSync('sha256', accountKey, '', 'cookies of who is signed in', 32)).toString('base64url');

@@ -28,7 +28,7 @@ export async function ensureServiceAccountKey(
   await store.put(store.keys.serviceAccountPublicKey, publicKey);
 }
 
-/** When the first of these certificates is due for renewal, in milliseconds since the epoch. */
+/** Returns when the first of the given certificates is due for renewal, in milliseconds since the epoch. */
 export function nextRenewal(files: MachineFiles, profiles: readonly CertificateProfile[]): number {
   const renewable = profiles.filter(({ neededUntil }) => neededUntil === undefined);
   return Math.min(...renewable.map(({ path }) => renewalTimeOf(files.read(`${path}.crt`) ?? '')));

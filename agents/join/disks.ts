@@ -3,7 +3,7 @@ import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { JoinMachine } from './machine.ts';
 
 const ETCD_UNIT = 'zonewright-etcd-volume.service';
-/** The unit mounts the volume if this file exists, also on later boots. */
+/** Marker file that makes the etcd volume's systemd unit mount the volume, also on later boots. */
 const ETCD_MARK = '/etc/zonewright/etcd-volume';
 
 /** Mounts the machine's data volumes and waits for them. Later steps depend on their contents. */

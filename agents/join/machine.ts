@@ -1,4 +1,4 @@
-/** The join's interface to the machine that it runs on. Tests substitute their own. */
+/** The join agent's interface to the machine that it runs on. Tests substitute their own. */
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';

@@ -1,7 +1,7 @@
 import type { JoinPhase, PhaseReport, Software } from '../../domain/machine-config.ts';
 import type { MachineStore } from '../host/store.ts';
 
-/** Reports join progress to the journal and, once it is open, to the zone store. Errors here never fail the join. */
+/** Reports the join's progress to the journal, and to the zone store once connected. Upload errors are only logged. */
 export class JoinReport {
   readonly #bootId: string;
   readonly #lines: string[] = [];
@@ -28,7 +28,7 @@ export class JoinReport {
     await this.#send();
   }
 
-  /** Reports what the phase is waiting for, or why it failed. Skips repeats. */
+  /** Reports what the current join phase is waiting for, or why it failed. Repeated text is skipped. */
   async detail(text: string): Promise<void> {
     if (text === this.#detail) return;
     this.#detail = text;

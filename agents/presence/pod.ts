@@ -8,7 +8,7 @@ import {
 } from '../../domain/discovery/values.ts';
 import type { Pod } from '../host/pods.ts';
 
-/** True while a pod may receive requests. */
+/** Whether a pod should receive requests: its containers are ready, and it is not being deleted or deregistered. */
 export const isServing = (pod: Pod): boolean =>
   conditionOf(pod, 'ContainersReady') === 'True' &&
   pod.metadata.deletionTimestamp === undefined &&
@@ -44,7 +44,7 @@ export function podRegistrationOf(pod: Pod): PodRegistration | string {
   return { service, number: Number(number), address: `${pod.status.podIP}:${port.containerPort}` };
 }
 
-/** The patch that syncs the readiness gate with whether the pod is serving; undefined if it is in sync. */
+/** Returns the patch that makes a pod's readiness gate show whether it is serving; undefined if it already does. */
 export function gatePatch(pod: Pod, now: Date): object | undefined {
   const wanted = isServing(pod) ? 'True' : 'False';
   const actual = conditionOf(pod, SERVING_GATE);

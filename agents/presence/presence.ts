@@ -26,9 +26,9 @@ export interface RegistrationAgentOptions extends Omit<SessionOptions, 'name'> {
 const INTERVAL_MS = 10_000;
 
 /**
- * Registers this node's serving pods under an etcd lease, syncs their readiness gates, and runs the systemd units of
- * placeholder pods. Restarting the agent deregisters nothing: the keys live until the lease expires, and the new
- * process takes them over.
+ * Registers this node's serving pods under an etcd lease, syncs their readiness gates, and runs the services that are
+ * systemd units. Restarting the agent deregisters nothing: the keys live until the lease expires, and the new process
+ * takes them over.
  */
 export async function runRegistrationAgent(options: RegistrationAgentOptions): Promise<void> {
   const { signal, api, node, files } = options;
@@ -124,7 +124,7 @@ class RegistrationKeys {
     return wanted;
   }
 
-  /** Until the API server has responded, keep the registrations that were written during this boot. */
+  /** Returns the registrations written during this boot, which stay in place until the API server has responded. */
   #inherited(existing: ReadonlyMap<string, string>): Map<string, string> {
     const mark = existing.get(agentKey(this.#options.node));
     if (mark === undefined || bootOf(mark) !== this.#options.bootId) return new Map();

@@ -11,7 +11,7 @@ import { podRegistrationOf, type PodRegistration } from './pod.ts';
 
 const run = promisify(execFile);
 
-/** Cleared on reboot, like the pods' network namespaces. Units then start in the new namespaces. */
+/** Folder for systemd drop-ins. It is cleared on reboot, like the pod network namespaces that they refer to. */
 const SYSTEMD = '/run/systemd/system';
 const DROP_IN_FOLDER = /^(.+@\d+\.service)\.d$/;
 const RETRY_MS = 2_000;
@@ -20,7 +20,7 @@ interface Instance extends PodRegistration {
   readonly pod: Pod;
 }
 
-/** Runs one systemd unit for each placeholder pod on this node, in the pod's network namespace, and stops the rest. */
+/** Runs services that are systemd units. Each runs in the network namespace of a placeholder pod, and stops with it. */
 export class ServiceUnits {
   readonly #files: MachineFiles;
   readonly #node: string;
@@ -128,7 +128,7 @@ export class ServiceUnits {
   }
 }
 
-/** The instance that a placeholder pod stands for. Empty while the pod has no address or is being deleted. */
+/** Returns the systemd unit and instance that a placeholder pod represents; empty if it has no IP or is terminating. */
 function instanceOf(pod: Pod): [unit: string, instance: Instance][] {
   const { labels, deletionTimestamp } = pod.metadata;
   if (labels[UNIT_LABEL] === undefined || deletionTimestamp !== undefined) return [];
@@ -136,7 +136,7 @@ function instanceOf(pod: Pod): [unit: string, instance: Instance][] {
   return typeof about === 'string' ? [] : [[unitName(about.service, about.number), { ...about, pod }]];
 }
 
-/** Bind mounts must be plain paths without systemd syntax, inside the credentials or secrets folder. */
+/** Matches a path without systemd syntax, which is safe to use as a bind mount in a unit file. */
 const PLAIN = /^[\w./-]+$/;
 const isAllowedSource = (path: string): boolean =>
   PLAIN.test(path) &&

@@ -1,7 +1,7 @@
 /**
  * The zone store relay for non-EC2 hosts. `PUT /<host>/claim` exchanges the one-time join token for the hash of a secret
  * that the host generated. With that secret, the host reads and writes `/<host>/<key>` with the same access that an EC2
- * instance has to its prefix. All requests must come from the address in the host's invitation.
+ * instance has to its prefix. All requests must come from the address that was given to `node join-script`.
  */
 import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
@@ -51,7 +51,7 @@ export async function handleRelayRequest(
   return found === undefined ? [404, ''] : [200, found];
 }
 
-/** The same host may repeat its claim, in case the response was lost or its script is run again. */
+/** Exchanges a host's join token for its secret's hash. The same host can repeat this, e.g. after a lost response. */
 async function claim(
   store: Store,
   key: string,

@@ -35,7 +35,7 @@ export class RouterConfiguration {
     if (this.read() === undefined) this.#write(config);
   }
 
-  /** False if only servers were added or removed, which HAProxy's runtime API can apply. */
+  /** Whether HAProxy must reload to apply a config. Adding or removing servers needs only its runtime API. */
   needsReload(config: string): boolean {
     return digestInConfig(this.read() ?? '') !== digestInConfig(config);
   }
@@ -67,7 +67,7 @@ export class RouterConfiguration {
     return gone > MAX_REMOVED_SERVERS && Date.now() - this.changedAt > QUIET_MS;
   }
 
-  /** @throws {Error} if HAProxy does not respond */
+  /** Waits until HAProxy has a running worker process, and returns its state. @throws {Error} if it does not respond */
   #running(): Promise<HaproxyState> {
     return this.#haproxy.loadedWithin(LOAD_MS, ({ current }) => current !== undefined);
   }
@@ -119,7 +119,7 @@ function writeDurably(path: string, text: string): void {
   }
 }
 
-/** Privileged ports, which this process cannot test, count as free. */
+/** Whether a TCP port is free. Privileged ports, which this process cannot test, count as free. */
 function isFree(bind: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

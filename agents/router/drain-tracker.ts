@@ -2,22 +2,22 @@ import type { HaproxyState } from './haproxy-process.ts';
 
 /** The routing state of one HAProxy process. */
 interface ProcessState {
-  /** The last revision that the process routed by. */
+  /** The etcd revision of the last routing table that this HAProxy process used. */
   until: number;
   /** The servers in maintenance, each with the last revision at which it still received traffic. */
   readonly out: Map<string, number>;
 }
 
-/** Tracks the revisions that HAProxy still serves, through old processes and open connections to removed servers. */
+/** Tracks which revisions of the routing table HAProxy still uses, in old processes or connections to old servers. */
 export class DrainTracker {
   readonly #known = new Map<string, ProcessState>();
-  /** The highest revision that is loaded. */
+  /** The etcd revision of the newest routing table that HAProxy has loaded. */
   revision = 0;
-  /** The oldest revision still in use. No connection uses routing from before it. */
+  /** The etcd revision of the oldest routing table that an open connection still uses. */
   drained = 0;
   isDraining = false;
 
-  /** @param revision the revision that the current process routes by */
+  /** Records HAProxy's current state. @param revision the revision of the current process's routing table */
   update({ current, former }: HaproxyState, revision: number): void {
     if (current === undefined) return;
     const routes = this.#stateOf(current.pid);
@@ -40,7 +40,7 @@ export class DrainTracker {
       if (!processes.some((one) => one.pid === pid)) this.#known.delete(pid);
   }
 
-  /** A process that an earlier run of the agent loaded has an unknown revision, and counts as 0. */
+  /** Returns an HAProxy process's routing state. Its revision counts as 0 if it predates this run of the agent. */
   #stateOf(pid: string): ProcessState {
     const known = this.#known.get(pid) ?? { until: 0, out: new Map<string, number>() };
     this.#known.set(pid, known);

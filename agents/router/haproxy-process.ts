@@ -63,7 +63,7 @@ export class HaproxyProcess {
     await this.#send('reload');
   }
 
-  /** @throws {Error} if the master does not respond, for example during a reload */
+  /** Reads the state of HAProxy's processes. @throws {Error} if the master does not respond, e.g. during a reload */
   async loaded(): Promise<HaproxyState> {
     const { workers, former } = readProcesses(await this.#send('show proc'));
     const [current] = workers;
@@ -86,7 +86,7 @@ export class HaproxyProcess {
     if (line !== '') await this.#send(`@!${pid}${line}`);
   }
 
-  /** Polls until `isDone` or for `ms`, and returns the last state. @throws {Error} if the master is still unresponsive */
+  /** Polls HAProxy until `isDone` or for `ms`, and returns its last state. @throws {Error} if it is still unresponsive */
   async loadedWithin(ms: number, isDone: (loaded: HaproxyState) => boolean): Promise<HaproxyState> {
     const until = Date.now() + ms;
     for (;;) {

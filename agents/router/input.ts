@@ -15,11 +15,15 @@ export interface RouterInput {
    * routers would keep reacting to each other's reports.
    */
   readonly revision: number;
-  /** False for a new etcd that the projector has not written to. Its empty service list is then meaningless. */
+  /** Whether routing records were ever written to this etcd. If not, an empty service list must be ignored. */
   readonly isProjected: boolean;
 }
 
-/** @param prefixes `/services/`, and the certificate prefix if the zone has HTTPS */
+/**
+ * Reads the routing records and certificate entries that a router needs, at a single etcd revision.
+ *
+ * @param prefixes `/services/`, and the certificate prefix if the zone has HTTPS
+ */
 export async function readRouterInput(client: Etcd3, prefixes: readonly string[]): Promise<RouterInput> {
   const { revision, byPrefix: below } = await readPrefixes(client, prefixes);
   const { kvs } = await client.get(CHANGED_KEY).revision(revision).exec();

@@ -24,7 +24,7 @@ export class RouterMetrics {
     this.#current.setToCurrentTime();
   }
 
-  /** @param https the certificate entries in the discovery etcd */
+  /** Updates the gauges. @param https the certificate entries in the discovery etcd */
   update(https: readonly EtcdEntry[], isCurrent: boolean): void {
     if (isCurrent) this.#current.setToCurrentTime();
     this.#late.reset();
@@ -33,7 +33,7 @@ export class RouterMetrics {
         this.#late.set({ certificate }, renewalLateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000);
   }
 
-  /** @param address `127.0.0.1:9466` */
+  /** Serves the metrics over HTTP until aborted. @param address host and port, e.g. `127.0.0.1:9466` */
   serve(address: string, signal: AbortSignal): void {
     const [host, port] = address.split(':');
     const server = createServer((_, response) => {

@@ -11,12 +11,12 @@ import { discoveryAccess } from '../host/settings.ts';
 import { HaproxyProcess } from './haproxy-process.ts';
 import { runRouter } from './router.ts';
 
-/** The settings that differ from a border's router. A zone may have hundreds of these, each routing to all instances. */
+/** Returns the settings of a worker node's router. They differ from a border's, as a zone can have hundreds of nodes. */
 export const nodeRouterSettings = (node: string, privateIp: string) => ({
   key: nodeRouterKey(node),
-  /** How long a roll waits for the router of a dead node. */
+  /** TTL of the router's etcd lease, and so how long a rollout waits for the router of a dead node. */
   leaseSeconds: 20,
-  /** A watch delivers changes. This resync only catches missed ones. */
+  /** Resync interval. It is long, because an etcd watch delivers changes and the resync only catches missed ones. */
   everyMs: 60_000,
   settings: { bind: privateIp, isOneOfMany: true },
 });

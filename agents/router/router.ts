@@ -27,11 +27,11 @@ export interface RouterOptions extends Omit<SessionOptions, 'name'> {
   readonly file: string;
   readonly haproxy: HaproxyProcess;
   readonly settings: Omit<RouterSettings, 'https' | 'servicesAuthority'>;
-  /** Path of the CA certificate that verifies TLS services. The file may not exist. */
+  /** Path of the CA certificate that verifies TLS services. The file might not exist. */
   readonly servicesAuthority: string;
-  /** Absent if the zone has no HTTPS. */
+  /** The router's HTTPS settings; absent if the zone has no HTTPS. */
   readonly https?: HttpsOptions | undefined;
-  /** Absent if the zone is not monitored. */
+  /** The router's Prometheus metrics; absent if the zone is not monitored. */
   readonly metrics?: RouterMetrics | undefined;
   /** Resync interval. */
   readonly everyMs?: number;

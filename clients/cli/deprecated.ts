@@ -27,7 +27,7 @@ function addOpSkip(op: CliCommand): void {
 
 const isOutcome = (value: unknown): boolean => OUTCOMES.some((outcome) => outcome === value);
 
-/** `op list --state done`. Help keeps listing the open states only. */
+/** Accepts the deprecated `op list --state <outcome>` as `--outcome`. Help lists only the states of open operations. */
 function acceptOutcomeAsState(list: CliCommand): void {
   const state = list.options.find(({ long }) => long === '--state');
   const parseOpenState = state?.parseArg;
@@ -44,7 +44,7 @@ function acceptOutcomeAsState(list: CliCommand): void {
   });
 }
 
-/** `service list --zone zone03` */
+/** Accepts the deprecated `service list --zone <zone>` as `service list <zone>`. */
 function acceptZoneFlag(list: CliCommand): void {
   list.addOption(new Option('--zone <zone>').hideHelp()).hook('preAction', () => {
     const zone = list.getOptionValue('zone') as string | undefined;

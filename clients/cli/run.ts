@@ -34,7 +34,7 @@ export async function runCommand(
   }
 }
 
-/** Emits only the JSON document: commander has already printed the message. */
+/** Reports a usage error in the `--json` output only, because commander has already printed the message. */
 function reportUsageError({ code, message }: CommanderError, output: Output): ExitCode {
   const text = code === 'commander.help' ? 'Missing subcommand' : message.replace(/^error: /, '');
   const error = { type: 'UsageError', message: text, exitCode: EXIT.usage, causes: [] };

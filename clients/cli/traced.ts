@@ -5,7 +5,7 @@ import { markSpanFailed, inSpan, startTracing } from '../../connections/tracing.
 
 /** Export timeout in milliseconds, so that an unreachable collector delays the exit only briefly. */
 const EXPORT_TIMEOUT_MS = '2000';
-/** Long-running commands get no root span, because the requests that they serve are unrelated. */
+/** Subcommands that run a server. They get no root span, because the requests that they serve are unrelated. */
 const SERVING = ['serve', 'dashboard'];
 
 export async function runTraced(

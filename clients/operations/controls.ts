@@ -27,7 +27,7 @@ export interface ControlRequest {
   readonly choice?: string;
 }
 
-/** A worker that has picked up the update may have to replay a long history first. */
+/** Timeout for an update that a Temporal worker has picked up. The worker might have to replay a long history first. */
 const REPLAY_TIMEOUT_MS = 12_000;
 /** `PENDING_WORKFLOW_TASK_STATE_STARTED` in Temporal's API: a worker is processing the workflow task. */
 const STARTED = 2;
@@ -48,7 +48,7 @@ export async function controlOperation(
   const tooLong = inputLimitIssue(request);
   if (tooLong !== undefined) throw new InvalidInput(`the request to ${control} "${name}"`, [tooLong]);
   const operation = await describeWorkflow(client, name);
-  // Address the whole chain of runs, because the operation may continue as new at any moment.
+  // Address the workflow's whole chain of runs, because Continue-As-New can start a new run at any moment.
   const firstExecutionRunId = firstRunOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
   const args: [object] = [{ actor: currentActor(), ...withRedactedReason(request) }];
@@ -76,7 +76,7 @@ export async function controlOperation(
 const isUpdateTimeout = (error: unknown): boolean =>
   error instanceof WorkflowUpdateRPCTimeoutOrCancelledError;
 
-/** The Temporal server keeps the update in memory until a worker picks it up. */
+/** Builds the error for an update that no worker has picked up. The Temporal server keeps it queued in memory. */
 const queuedError = (
   control: Control,
   name: string,

@@ -61,7 +61,7 @@ async function earlierRun(client: Client, workflowId: string, name: string): Pro
 /** In 0.1.0, the id of an `etcd prove` operation contained a dot: `prove-zone03-backup-zone03.69300b96`. */
 const PROOF_WITH_DOT = /^prove-.+\.[0-9a-f]{8}$/;
 
-/** Accepts a 0.1.0-style id. Tries the current spelling, with a dash, and then the id as 0.1.0 started it. */
+/** Describes an `etcd prove` operation by its 0.1.0 id. Tries the id with dashes for dots first, then as given. */
 async function describeByDeprecatedId(
   client: Client,
   id: string,

@@ -11,12 +11,12 @@ import { isErrorRetry } from './retries.ts';
 
 /** If a query takes longer than this, assume that no worker is available. */
 const QUERY_TIMEOUT_MS = 3_000;
-/** To answer a query on a closed workflow, a worker must replay the whole history. */
+/** Timeout for a query on a closed workflow, which a worker can answer only after replaying the whole history. */
 const REPLAY_TIMEOUT_MS = 12_000;
 
 export interface ExplainResult {
   readonly explanation: Explanation;
-  /** The source: `operation` is a live query, `memo` the last status if no worker responded, `record` the zone store. */
+  /** Source of the status: a live query (`operation`), the workflow's memo (`memo`) or the zone store (`record`). */
   readonly from: 'operation' | 'memo' | 'record';
   /** The workflow's task queue. */
   readonly queue?: string;
@@ -58,7 +58,7 @@ export async function explainOperation(client: Client, name: string, run?: strin
   return { explanation: asEnded(explanation, failure), from, queue, result, unpolled };
 }
 
-/** How an operation ended, from its memo and its last event. Needs no worker. Undefined if it ended before it wrote a memo. */
+/** Returns how an operation ended, from its memo and last event, without a worker. Undefined if it wrote no memo. */
 export async function explainEnded(
   client: Client,
   id: string,
@@ -68,7 +68,7 @@ export async function explainEnded(
   return reported && asEnded(reported, (await waitForOperationEnd(client, id, runId)).failure);
 }
 
-/** The explanation in an operation's memo. */
+/** Returns the status that an operation last wrote to its Temporal memo. */
 export const explanationFromMemo = ({
   memo,
 }: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
@@ -96,7 +96,7 @@ export interface OperationSnapshot {
   readonly polledAt: number;
 }
 
-/** A worker's long poll lasts a minute, so checking for pollers more often is pointless. */
+/** How often to check that task queues have a worker. A worker's long poll lasts a minute, so this is often enough. */
 const POLLER_CHECK_INTERVAL_MS = 30_000;
 
 /**
@@ -130,7 +130,7 @@ export async function pollOperation(
 export const queryProgress = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
   queryWorkflow<Progress>(client, 'progress', id, runId);
 
-/** Queries the steps of a finished operation; undefined if no worker of its version is left. */
+/** Queries the steps of a finished operation. Returns undefined if no worker runs the operation's version any more. */
 export async function queryFinalProgress(
   client: Client,
   id: string,
@@ -188,7 +188,7 @@ type Description = Pick<WorkflowExecutionDescription, 'raw'>;
 type Pending = NonNullable<Description['raw']['pendingActivities']>[number];
 type Time = Pending['scheduledTime'];
 
-/** Adds the heartbeats and retries of pending activities. Only the server has them; the workflow sees just the result. */
+/** Adds the heartbeats and retries of pending activities to a status. The workflow itself cannot see them. */
 function withActivities(reported: Explanation, { raw }: Description): Explanation {
   const pending = raw.pendingActivities ?? [];
   const progress = pending.flatMap(heartbeatProgress);
@@ -203,7 +203,7 @@ function withActivities(reported: Explanation, { raw }: Description): Explanatio
   };
 }
 
-/** Long-running activities report `{progress}` in their heartbeat details. */
+/** Returns the progress text that a long-running activity reported in its heartbeat details, if any. */
 function heartbeatProgress({ heartbeatDetails }: Pending): string[] {
   const [details] = heartbeatDetails?.payloads ?? [];
   const reported = details && defaultPayloadConverter.fromPayload<{ progress?: unknown } | null>(details);
@@ -215,7 +215,7 @@ function retryOf(pending: Pending): Retry[] {
   if (!lastFailure) return [];
   const until = msOf(expirationTime);
   const next = msOf(pending.nextAttemptScheduleTime);
-  // The server reports when the latest attempt was scheduled, so derive the first from the expiry and the timeout.
+  // Compute when the first attempt was scheduled, because Temporal reports that time only for the latest attempt.
   const since = until - msOf(activityOptions?.scheduleToCloseTimeout);
   return [
     {

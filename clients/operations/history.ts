@@ -6,7 +6,7 @@ import { UnknownOperation } from './describe.ts';
 import { listOperations, type OperationFilter, type OperationSummary } from './operations.ts';
 import { findRecord, readOperationRecords, summaryOfRecord, type OperationRecord } from './records.ts';
 
-/** Lists the matching operations that have a record but are not in `known`. @throws {Error} if the store cannot be read */
+/** Lists matching operations from their records in the zone store, except those that are already in `known`. */
 export async function listArchivedOperations(
   { context }: Session,
   filter: OperationFilter,
@@ -42,7 +42,7 @@ const matches = (
 /** An exported operation. `record` is absent if the operation is still open or was terminated. */
 export type ExportedOperation = OperationSummary & { readonly record?: OperationRecord };
 
-/** Calls `take` for every matching operation: first those with a record, newest first, then the rest. */
+/** Calls `take` for every matching operation: first those recorded in the zone store, newest first, then the others. */
 export async function exportOperations(
   { client, context }: Session,
   filter: OperationFilter,
@@ -72,7 +72,7 @@ export async function tryReadRecord(
   }
 }
 
-/** Returns the lookup's result, or the record if Temporal has no such operation. @throws {ClientError} if neither exists */
+/** Awaits `lookup`. If Temporal does not know the operation, returns its zone store record, or throws if it has none. */
 export async function withRecordFallback<T>(
   session: Session,
   name: string,

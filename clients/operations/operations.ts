@@ -11,7 +11,7 @@ import { describeWorkflow, LAST_RUN_QUERY_TERM } from './describe.ts';
 export interface OperationSummary {
   readonly id: string;
   readonly runId: string;
-  /** Stable id across continue-as-new: the workflow id and the end of the first run id. Tags and records use it. */
+  /** The operation's id in tags and records: the workflow id plus the last 8 characters of its first run id. */
   readonly operation: string;
   readonly type: string;
   readonly zone?: string;
@@ -62,7 +62,7 @@ export async function listOperations(client: Client, filter: OperationFilter): P
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
 }
 
-/** The first workflow task sets the search attribute. Matching the type as well finds operations that have not run yet. */
+/** Visibility query term for all operations. It also matches by type, as new workflows lack the search attribute. */
 const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowType IN ('${Object.keys(operations).join("', '")}'))`;
 const OPEN = "ExecutionStatus = 'Running'";
 
@@ -124,7 +124,7 @@ const CLOSED: Readonly<Record<string, OperationOutcome>> = {
   TIMED_OUT: 'timed out',
 };
 
-/** @param reported the operation's last reported state. Temporal records an aborted operation as failed. */
+/** Maps a closed workflow's status to an outcome. Only `reported`, its last state, tells an abort from a failure. */
 const closedState = (status: string, reported: string | undefined): string =>
   status === 'FAILED' && reported === 'aborted' ? reported : (CLOSED[status] ?? status);
 

@@ -17,7 +17,11 @@ export interface QueueStatus extends NeededQueue {
   readonly polled: boolean;
 }
 
-/** @param zones the existing zones; each has its own task queue, which its border polls */
+/**
+ * Reports, for each task queue that the environment needs, whether a Temporal worker is polling it.
+ *
+ * @param zones the existing zones; each has its own task queue, which its border polls
+ */
 export async function checkTaskQueues(client: Client, zones: readonly string[]): Promise<QueueStatus[]> {
   const { workflows, ...others } = QUEUES;
   const { versions } = await workerVersions(client);

@@ -85,7 +85,7 @@ export async function findRecord(
   return undefined;
 }
 
-/** Records distinguish `rolled back` from `kept`; `op list` shows both as `failed`. */
+/** Returns a record's outcome as `op list` shows it. A failure is `failed`, whether or not it was rolled back. */
 const stateOf = ({ outcome }: OperationRecord): string =>
   outcome === 'rolled back' || outcome === 'kept' ? 'failed' : (outcome ?? 'unknown');
 

@@ -18,7 +18,7 @@ export function displayWidth(text: string): number {
 /** Reduces a value to one line of known width. Tabs become spaces, because their width depends on the position. */
 export const cellText = (text: string): string => printable(text).replaceAll('\t', ' ');
 
-/** The longest prefix that fits. Never splits a character. */
+/** Returns the longest prefix of the text that fits in `columns` terminal columns. Never splits a character. */
 function prefixWithin(text: string, columns: number): string {
   if (ASCII.test(text)) return text.slice(0, Math.max(0, columns));
   segmenter ??= new Intl.Segmenter();

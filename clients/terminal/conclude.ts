@@ -5,7 +5,7 @@ import type { OperationFailure } from '../operations/outcome.ts';
 import type { Output } from './output.ts';
 
 export interface FollowOptions {
-  /** Return immediately instead of following. */
+  /** Return as soon as the operation has started, instead of following its progress. */
   readonly detach?: boolean | undefined;
   /** Stop following after this many milliseconds. */
   readonly wait?: number | undefined;

@@ -105,7 +105,7 @@ interface StartDocument {
   readonly results?: object;
 }
 
-/** Present if the zone already existed. */
+/** Deprecated top-level fields of the `start` command's JSON, present if the demo zone already existed. */
 interface OldStartFields {
   readonly domain?: string;
   readonly state?: string;

@@ -94,17 +94,17 @@ export interface Documents {
   };
   /** `zone show`: the zone's manifest and current status. */
   'zone/1': Omit<ZoneManifest, 'format'> & ZoneOverview;
-  /** `zone health`: the health of each layer. A layer depends on those before it. */
+  /** `zone health`: the health of each layer of the zone, from etcd to the routers. Each depends on those before it. */
   'health/1': {
     readonly zone: string;
     readonly healthy: boolean;
     readonly layers: readonly LayerHealth[];
-    /** The release and capabilities of each machine; absent if AWS does not answer. */
+    /** The zonewright release and capabilities of each machine; absent if AWS does not respond. */
     readonly releases?: readonly MachineRelease[];
     /** When the zone's certificates expire. An expired one makes `healthy` false. */
     readonly certificates: ZoneCertificates;
   };
-  /** `zone watch`: the replacement settings, which are absent after `--end`. */
+  /** `zone watch`: the settings for automatic machine replacement, which are absent after `--end`. */
   'watch/1': WatchState;
   /** `zone tunnel`: printed when the tunnel is open. The tunnel closes when the command exits. */
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
@@ -112,7 +112,7 @@ export interface Documents {
   'ran/1': { readonly exitCode: number; readonly stdout: string; readonly stderr: string };
   /** `node list` */
   'machines/1': MachinesOverview & { readonly zone: string };
-  /** `zone logs`, `service logs`, `node logs`: oldest line first. */
+  /** `zone logs`, `service logs`, `node logs`: the log lines, oldest first. */
   'logs/1': { readonly zone: string; readonly lines: readonly LogLine[] };
   /** `service list` */
   'services/1': { readonly services: readonly ServiceSummary[] };
@@ -127,13 +127,13 @@ export interface Documents {
     /** Live status of the instances; null if the zone's Temporal worker is not responding. */
     readonly instances: readonly InstanceState[] | null;
   };
-  /** `service history`: oldest revision first. */
+  /** `service history`: the service's revisions, oldest first. */
   'revisions/1': { readonly zone: string; readonly service: string; readonly revisions: readonly Revision[] };
-  /** `secret list`: never includes the values. */
+  /** `secret list`: the stored secrets, without their values. */
   'secrets/1': {
     readonly secrets: readonly {
       readonly name: string;
-      /** Oldest first. */
+      /** The secret's versions, oldest first. */
       readonly versions: readonly SecretVersion[];
       /** The services in active zones that use the secret, e.g. `web of zone03`. */
       readonly usedBy: readonly string[];
@@ -190,7 +190,7 @@ export interface Documents {
   /** `sandbox up`, `sandbox status` */
   'sandbox/1': {
     readonly home: string;
-    /** `partly` when some of its processes have died. */
+    /** The sandbox's state: `partly` if some of its processes have died. */
     readonly state: 'down' | 'up' | 'partly';
     readonly sandbox?: object;
     readonly processes: readonly object[];

@@ -8,11 +8,11 @@ import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { formatTable } from './output.ts';
 import { unpolledLine, waitLines } from './screen.ts';
 
-/** The user or schedule that started the operation, and the reason. */
+/** Formats the line that names the user or schedule that started an operation, and the reason given. */
 export const startedLine = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
   `started by ${formatActor(explanation)}${reasonSuffix(explanation.reason)}`;
 
-/** One line for each answered question. */
+/** Formats one line for each question of an operation that has been answered. */
 export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
   decisions.map(
     ({ question, choice, at, reason, ...by }) =>
@@ -23,7 +23,7 @@ export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): st
 export const resultText = (result: unknown): string =>
   result === undefined || result === null ? '' : stringify(result).trimEnd();
 
-/** Omits the time while a step is being undone, because `startedAt` refers to the step and not to its undo. */
+/** Formats a step that is running or being undone. An undo gets no time, since `startedAt` is the step's own start. */
 const stepLine = ({ state, summary, startedAt }: StepView): string =>
   state === 'undoing'
     ? `being undone: ${printable(summary)}`
@@ -48,7 +48,7 @@ export function explainText(explained: ExplainResult): string {
     `${operation} (${type}${zone === undefined ? '' : `, zone ${zone}`}): ${status}`,
     startedLine(explanation),
     ...steps.map(stepLine),
-    // The headline already contains the question.
+    // Skip the line that repeats the headline, such as an open question.
     ...waitLines(explanation).filter((line) => line !== headline),
     ...recordsToAdd(explanation),
     ...(youCan.length > 0 ? [`you can: ${youCan.join(', ')}`] : []),

@@ -37,7 +37,7 @@ export function describeError(error: unknown): FailureReport {
     exitCode: exitCodeOf(known),
   };
   const expectation = known instanceof ClientError ? known.expectation : undefined;
-  // An InvalidInput carries its issues in its message, each with path, value and expectation.
+  // Omit the causes of an InvalidInput error: its message already lists every validation issue.
   if (known instanceof InvalidInput) return { ...base, causes: [] };
   return expectation === undefined ? base : { ...base, expectation };
 }

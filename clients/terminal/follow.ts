@@ -35,7 +35,7 @@ export async function followOperation<R>(
   const cancelTimer = options.wait === undefined ? undefined : setLongTimeout(interrupt, options.wait);
   const screen = ownScreen ?? openScreen(options.plain);
   const watching = watch(client, { id: operation, runId: options.runId }, screen, stop.signal);
-  // Wait for the poller to stop. A call in flight when the connection closes would be retried on a closed channel.
+  // Stops polling and waits for the last call. A call still in flight would be retried on a closed gRPC channel.
   const stopWatching = async (): Promise<void> => {
     stop.abort();
     await watching.catch(() => undefined);
@@ -95,7 +95,7 @@ async function drawEnd(client: Client, { id, runId }: Followed, screen: Screen):
   screen.show({ progress, explanation: undefined, unpolled: [] });
 }
 
-/** Resolves early, without an error, if the signal aborts. */
+/** Sleeps for `ms`. Resolves early, without an error, if the signal aborts. */
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
   sleep(ms, undefined, { signal }).catch(() => undefined);
 

@@ -33,7 +33,7 @@ export function createOutput(options: { readonly json?: boolean }): Output {
   };
 }
 
-/** Another program's output (`ran/1`) is passed through unescaped, as it is without `--json`. */
+/** Serializes a `--json` document. Control characters are escaped, except in another program's output (`ran/1`). */
 const jsonOf = (document: Document): string =>
   document.format === 'ran/1' ? JSON.stringify(document, null, 2) : printableJson(document, 2);
 
@@ -62,7 +62,7 @@ const GAP = 2;
 /** Text columns are not truncated below this width, because they would become unreadable. */
 const MIN_TEXT_WIDTH = 20;
 
-/** Chinese, Japanese and Thai are written without spaces. */
+/** Whether a cell is prose, which can be truncated: it has a space, or is in a script written without spaces. */
 const isProse = (cell: string): boolean =>
   /[ \p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}]/u.test(cell);
 

@@ -12,13 +12,13 @@ export interface Screen {
 
 export interface FollowedOperation {
   readonly id: string;
-  /** Its workflow type, e.g. `CreateZone`. */
+  /** The operation's workflow type, e.g. `CreateZone`. */
   readonly type: string;
 }
 
 export interface Presenter {
   /** Shows a plan before it is approved. */
   plan(text: string): void;
-  /** Called when following begins. Returns the screen for the operation's steps, or undefined for the usual one. */
+  /** Returns the display for an operation that the CLI starts to follow, or undefined to use the default one. */
   follow(operation: FollowedOperation): Screen | undefined;
 }

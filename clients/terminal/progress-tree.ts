@@ -16,7 +16,7 @@ export interface TreeOptions {
   readonly colors: Colors;
   /** Current time in epoch milliseconds, for the elapsed time of running steps. If absent, they show no time. */
   readonly now?: number;
-  /** Maximum number of lines. Finished groups collapse first, then all others that are not running. */
+  /** Maximum number of lines. To fit, finished step groups are collapsed first, then all that are not running. */
   readonly maxLines: number;
   /** Maximum line width. A step's summary may be truncated; the id of its resource is shown whole or not at all. */
   readonly width?: number | undefined;

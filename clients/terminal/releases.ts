@@ -3,7 +3,7 @@ import { migrateCommand, refusedOperations } from '../../domain/zone/state/borde
 import type { MachineRelease } from '../../domain/zone/state/releases.ts';
 import { formatTable } from './output.ts';
 
-/** Machines with the same role and software share a row. Warnings about outdated borders follow the table. */
+/** Formats a table of the zonewright release on each group of similar machines, then warns of outdated borders. */
 export function releaseLines(zone: string, releases: readonly MachineRelease[]): string[] {
   const groups = Map.groupBy(releases, ({ role, release, imageId, agents, activities }) =>
     JSON.stringify([role, release, imageId, agents, activities]),

@@ -29,13 +29,17 @@ export const stderrColors = (): Colors =>
 /** Lines that describe one reason why an operation is not advancing. */
 interface Notice {
   readonly lines: readonly string[];
-  /** Stays the same as long as the reason does. */
+  /** Identifies the notice across polls, so that it is printed once. It changes only if the reason changes. */
   readonly key: string;
   /** Whether the notice can disappear and return as an activity is retried. */
   readonly recurs: boolean;
 }
 
-/** @param live include attempt numbers and the time left, which suit a display that is redrawn or printed once */
+/**
+ * Returns the reasons why an operation is not advancing: its waits, retries, pause and open question.
+ *
+ * @param live include attempt numbers and the time left, which suit a display that is redrawn or printed once
+ */
 function noticesOf(explanation: Explanation, live: boolean): Notice[] {
   const { operation, waits, progress = [], retries = [], question, paused } = explanation;
   const formatDeadline = live ? formatDeadlineTime : atUtc;
@@ -165,7 +169,7 @@ export class PlainScreen implements Screen {
       ...(explanation ? noticesOf(explanation, false) : []),
       ...unpolled.map((queue) => ({ lines: [unpolledLine(queue)], key: `queue ${queue}`, recurs: false })),
     ];
-    // Retries can alternate between reasons, so past reasons are remembered until a step changes.
+    // A retried activity can alternate between errors, so remember the printed ones until a step changes state.
     const printed = new Map([...this.#printed].filter(([, { recurs }]) => recurs && changed.length === 0));
     for (const notice of notices) {
       if (!this.#printed.has(notice.key) && !printed.has(notice.key))

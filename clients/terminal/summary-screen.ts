@@ -60,7 +60,7 @@ export class SummaryScreen implements Screen {
 /** `network` for `network/vpc`, and `machines/worker-0` for `machines/worker-0/instance`. */
 const groupName = (step: string): string => /^(machines\/)?[^/]+/.exec(step)?.[0] ?? step;
 
-/** If all steps fall into one group, lists them individually instead. */
+/** Groups steps by the prefix of their id. If they all share one prefix, each step becomes its own group. */
 function groupsOf(steps: readonly StepView[]): Map<string, StepView[]> {
   const groups = Map.groupBy(steps, ({ step }) => groupName(step));
   return groups.size === 1 ? Map.groupBy(steps, ({ step }) => step) : groups;

@@ -66,7 +66,7 @@ function factLines(
 const listed = (items: readonly (string | number)[]): string => items.join(', ') || 'none';
 const ago = (iso: string): string => `${formatDuration(Date.now() - Date.parse(iso))} ago`;
 
-/** One line for each source that could not be read, with the reason. */
+/** Formats one line for each part of the zone's status that could not be read, with the reason. */
 export const unavailableLines = (unseen: readonly UnavailableSource[]): string[] =>
   unseen.map(({ what, because }) => fact(what, `unknown: ${because}`));
 
@@ -85,7 +85,7 @@ export const machinesTable = (machines: readonly MachineView[]): string =>
     ]),
   );
 
-/** Empty for machines that are not Kubernetes nodes. */
+/** Formats a machine's Kubernetes node status. Returns an empty string if the machine is not a Kubernetes node. */
 function nodeText({ kubernetes }: MachineView): string {
   if (kubernetes === null) return '';
   const { unready, cordoned } = kubernetes;

@@ -122,8 +122,8 @@ test('--sandbox writes no context, and a zone like the demo’s under another na
 });
 
 for (const [args, message] of [
-  [[], /--region and --domain must be given without a terminal/],
-  [['--region', 'eu-central-1'], /: --domain must be given/],
+  [[], /specify --region and --domain, because zonewright cannot prompt without a terminal/],
+  [['--region', 'eu-central-1'], /: specify --domain, because/],
   [
     ['--region', 'EU', '--domain', 'Example.COM.'],
     /--region: "EU" — expected an AWS region.*\n.*--domain: .* lower case/,

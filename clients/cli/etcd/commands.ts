@@ -151,7 +151,7 @@ const backupColumns = ({ backup, state, startedAt, snapshot, proofs }: Backup): 
   proofs[0]?.endedAt.slice(0, 19) ?? '',
 ];
 
-/** The checks that were skipped for a partly proven backup. */
+/** Returns a line for each check that was skipped when a "partly proven" backup was verified. */
 const skippedChecks = ({ backup, state, proofs }: Backup): string[] =>
   state === 'partly proven'
     ? (proofs[0]?.checks ?? [])

@@ -85,7 +85,7 @@ async function serviceLogs(
   const { requireService, readZoneState } = await import('../../services/zone-state.ts');
   const { streamInstanceLogs } = await import('../../access/instance-logs.ts');
   const { instance, gone } = options;
-  // Skip the check below: the service itself may have been removed.
+  // `--gone` reads the log store without checking that the service exists, because it might have been removed.
   if (gone) return showStoredLogs(output, await findZone(name), { service, instance }, options);
   const { zone, recorded } = await readZoneState(loadContext(), name);
   const { spec } = requireService(recorded, service, zone);
@@ -130,7 +130,7 @@ async function nodeLogs(
   );
 }
 
-/** Reads from the zone's log store. @throws {ClientError} if monitoring is off */
+/** Prints logs from the zone's log store. @throws {ClientError} if the zone has monitoring turned off */
 async function showStoredLogs(
   output: Output,
   manifest: ZoneManifest,
@@ -161,7 +161,7 @@ export interface LogTunnel {
   readonly entry: ZoneCredentials;
   /** Aborted when the user interrupts the command or the tunnel closes. */
   readonly signal: AbortSignal;
-  /** Reports why lines are missing, and makes the command exit with 1. */
+  /** Prints the reason why some log lines are missing, and makes the command exit with code 1. */
   readonly problem: (text: string) => void;
 }
 
@@ -206,7 +206,7 @@ async function readThroughTunnel(
   });
 }
 
-/** Prints lines as they arrive with `--follow`; otherwise collects them and sorts them by time. */
+/** Prints log lines: as they arrive with `--follow`, and otherwise sorted by time once all have been read. */
 export async function showLines(
   output: Output,
   zone: string,
@@ -223,6 +223,6 @@ export async function showLines(
   output.result({ format: 'logs/1', zone, lines: shown }, shown.map(textOf).join('\n'));
 }
 
-/** A journal entry can span several lines, and lines may end with CR LF. */
+/** Formats a log entry for the terminal. A journal entry can span several lines, which might end with CR LF. */
 const textOf = ({ at, from, text }: LogLine): string =>
   `${at.slice(0, 19)} ${printable(from)}  ${printableMessage(text.replace(/\r$/, ''))}`;

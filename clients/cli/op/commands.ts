@@ -51,7 +51,7 @@ function addExplainCommand(op: CliCommand): void {
     );
 }
 
-/** Falls back to the operation's record in the zone store once Temporal has deleted its history. */
+/** Explains an operation's status. Reads its record in the zone store if Temporal has deleted its history. */
 async function explain(session: Session, id: string): Promise<ExplainResult> {
   const { explainOperation } = await import('../../operations/explain.ts');
   const { withRecordFallback } = await import('../../operations/history.ts');

@@ -11,7 +11,7 @@ import { confirm } from '../../terminal/confirm.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { reasonOption } from '../shared/operation-options.ts';
 
-/** Choices that have their own command. */
+/** Answers to an operation's question that have their own command, such as `op approve`. */
 const SHORTHANDS = ['approve', 'reject', 'retry'] as const;
 
 interface DecideOptions {
@@ -61,7 +61,7 @@ async function decide(output: Output, id: string, choice: string, options: Decid
   });
 }
 
-/** @throws {ClientError} if no open question offers this choice */
+/** Returns the id of the operation's open question. @throws {ClientError} if no open question offers `choice` */
 function openQuestion({ operation, state, question, decisions }: Explanation, choice: string): string {
   if (question?.choices.includes(choice)) return question.id;
   if (question !== undefined) {

@@ -52,7 +52,7 @@ async function show(session: Session, output: Output, name: string, options: Sho
     const { followOperation } = await import('../../terminal/follow.ts');
     const { resultText } = await import('../../terminal/explanation.ts');
     const { id, endedAt } = operation;
-    // Do not pin the run id of an open operation: it may continue as new.
+    // Do not pin the run id of an open operation: Temporal's Continue-As-New would give it a new one.
     const runId = endedAt === undefined ? undefined : operation.runId;
     const outcome = await followOperation<unknown>(session, client.workflow.getHandle(id, runId), {
       ...options,
@@ -133,7 +133,7 @@ async function showEnded(session: Session, output: Output, operation: OperationS
   return EXIT.done;
 }
 
-/** The workflow id of an open operation. Finished ones may share a workflow id, so they get their run suffix. */
+/** Returns the id to print: the workflow id, plus a run suffix if the operation has ended, since ids are reused. */
 export const operationDisplayId = ({ id, operation, endedAt }: OperationSummary): string =>
   endedAt === undefined ? id : operation;
 

@@ -94,7 +94,7 @@ async function bringUp(output: Output, options: SandboxOptions): Promise<void> {
   );
 }
 
-/** While `body` runs, SIGINT and SIGTERM abort its signal instead of ending the process, so that it can clean up. */
+/** Runs `body` with an AbortSignal. SIGINT and SIGTERM abort the signal instead of exiting, so `body` can clean up. */
 export async function runInterruptible<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const interrupted = new AbortController();
   const stop = (): void => interrupted.abort();

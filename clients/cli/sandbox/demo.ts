@@ -41,7 +41,7 @@ interface Chapter {
 const BAKE_TITLE = '1/6 Bake a machine image, and test it on a second machine';
 const CREATE_TITLE = '2/6 Create a zone: network, certificate authorities, DNS, machines, Kubernetes';
 
-/** The first two chapters are one command: `zone create` bakes the image unless a verified one exists. */
+/** Runs the demo's first two steps with one command: `zone create` also bakes the image if no verified one exists. */
 export function createZone(narrator: Narrator, file: string): Promise<CommandResult> {
   const args = ['zone', 'create', displayPath(file), '--yes', '--reason', 'demo'];
   narrator.print(`\n── ${BAKE_TITLE}\n$ ${commandLine(args)}`);
@@ -59,7 +59,11 @@ export function createZone(narrator: Narrator, file: string): Promise<CommandRes
   });
 }
 
-/** @param home folder to write the second version of the service to */
+/**
+ * Returns the demo's steps that run after the zone is created.
+ *
+ * @param home folder to write the second version of the example service to
+ */
 function chapters({ zone }: DemoZone, home: string): readonly Chapter[] {
   const load = `${REQUESTS_PER_SECOND} requests a second`;
   return [
@@ -99,7 +103,7 @@ function writeSecondVersion(home: string): string {
   return path;
 }
 
-/** Runs the chapters that follow the zone's creation. Stops at the first failed command or failed request. */
+/** Runs the demo's steps that follow the zone's creation. Stops at the first failed command or failed HTTP request. */
 export async function operateZone(narrator: Narrator, zone: DemoZone, home: string): Promise<DemoResult> {
   const results: Record<string, unknown> = {};
   const reports: LoadReport[] = [];
@@ -148,7 +152,7 @@ const counts = (all: Readonly<Record<string, number>>): string =>
     .map(([what, count]) => `${what}: ${count}`)
     .join(', ');
 
-/** Counts responses such as `web v1 web-3` by their first two words. */
+/** Sums the counts of responses such as `web v1 web-3` per service version, which is their first two words. */
 function byVersion(answers: Readonly<Record<string, number>>): Record<string, number> {
   const sum: Record<string, number> = {};
   for (const [answer, count] of Object.entries(answers)) {
@@ -191,7 +195,7 @@ export function closingHints({ zone, domain, border, allowsSsh }: DemoZone, opti
   ].join('\n');
 }
 
-/** @throws {Error} when the manifest of an active zone has no border with an address */
+/** Extracts what the demo needs from a zone manifest. @throws {Error} if no border has an Elastic IP address */
 export function demoZoneOf({ zone, domain, made, spec }: ZoneManifest): DemoZone {
   const association = made.find(({ kind }) => kind === 'elastic-ip-association');
   const allocation = (association?.plan as { allocationId?: string } | undefined)?.allocationId;

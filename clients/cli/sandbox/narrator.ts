@@ -19,7 +19,7 @@ export interface NarratorOptions {
   readonly run: RunCommand;
 }
 
-/** After this long without output, the narrator prints the current status. */
+/** After the demo has printed nothing for this long, it prints its current status. */
 export const MAX_SILENCE_MS = 20_000;
 
 export class Narrator {
@@ -47,13 +47,13 @@ export class Narrator {
     this.#watchSilence();
   }
 
-  /** Prints a line with `--verbose`. Otherwise the latest one is printed only to end a long silence. */
+  /** Prints a line only with `--verbose`. Otherwise keeps it as the status to print after a long silence. */
   detail(line: string): void {
     if (this.verbose) this.#output.progress(line);
     else this.#status = line.trim().split('\n')[0];
   }
 
-  /** Runs a command. If it fails, the progress that was held back is printed, which ends with the error and its causes. */
+  /** Runs a CLI command and buffers its progress lines. Prints them if the command fails, since they hold the error. */
   async run(
     args: readonly string[],
     onOperation: (operation: FollowedOperation, plan: string) => void = () => undefined,

@@ -39,7 +39,11 @@ const EXAMPLE = join(CODE_ROOT, 'examples/zone.yaml');
  */
 const AWS_SPEED = 5;
 
-/** @param build returns a new program, because the demo runs its commands as a user would type them */
+/**
+ * Adds the `start` command, which runs the demo.
+ *
+ * @param build returns a new command tree; the demo needs one for each command line that it runs
+ */
 export function addStartCommand(program: CliCommand, build: () => CliCommand): void {
   const run: RunCommand = (output, args) => runCommand(build(), args, output);
   program
@@ -153,7 +157,7 @@ async function ensureUp(demo: Demo): Promise<void> {
     );
   }
   if (state === 'up') return;
-  // Check first, to avoid useless downloads on a machine that cannot run the sandbox.
+  // Check the prerequisites first, to avoid useless downloads on a machine that cannot run the sandbox.
   checkComputer(await thisComputer(home), home);
   narrator.print(
     `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
@@ -161,13 +165,13 @@ async function ensureUp(demo: Demo): Promise<void> {
   try {
     await runInterruptible((signal) => startSandbox(demo, signal));
   } catch (error) {
-    // The sandbox may have come up before one of the image's tools failed.
+    // Stop the sandbox if it started successfully and the failure came from obtaining a tool for the image.
     if (!wasRunning && (await status()).state === 'up') await takeDown(narrator);
     throw error;
   }
 }
 
-/** Prepares the image's recipe while the sandbox starts. The first failure stops the other tasks. */
+/** Starts the sandbox and prepares the image recipe concurrently. The first task to fail aborts the others. */
 async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void> {
   const { narrator, options } = demo;
   const { up } = await import('../../../sandbox/up.ts');
@@ -192,7 +196,7 @@ async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void>
       },
     }).then(() => narrator.detail("  preparing the image's recipe")),
     prepareRecipe(demo, onToolProgress, signal),
-    // The closing hints need ssh.
+    // The commands that the demo suggests at the end need ssh.
     ...(options.once === true ? [] : [installSsh({ onProgress: onToolProgress, signal })]),
   ];
   try {
@@ -227,7 +231,7 @@ async function prepareRecipe(
   narrator.print(`  ✓ image recipe packed (${formatDuration(performance.now() - began)})`);
 }
 
-/** The manifest of the file's zone, if that zone is active. */
+/** Returns the manifest of the zone that the zone file describes, or undefined if that zone is not active. */
 async function activeZone({ spec }: LoadedZoneSpec): Promise<ZoneManifest | undefined> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');

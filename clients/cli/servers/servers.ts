@@ -4,7 +4,7 @@ import type { CliCommand } from '../shared/command.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { commandAction } from '../../terminal/output.ts';
 
-/** These are not traced as commands: a worker sets up its own tracing, and the proxy has none. */
+/** Commands that run a server. The CLI does not trace them: a worker sets up its own tracing, and the proxy has none. */
 export const SERVER_COMMANDS: readonly string[] = ['worker', 'zone-proxy'];
 
 interface WorkerFlags {
@@ -46,7 +46,7 @@ function argumentsOf({ host, takeOver, metrics, record }: WorkerFlags): string[]
   return [...values.map(([name, value]) => `--${name}=${value}`), ...(takeOver ? ['--take-over'] : [])];
 }
 
-/** Runs a server in this process. It is loaded by path, as a program, because clients do not depend on `workers/`. */
+/** Runs a server in this process. Its module is loaded by path, because `clients/` must not import `workers/`. */
 async function serve(source: string, args: readonly string[]): Promise<void> {
   const { run } = (await import(pathToFileURL(modulePath(source)).href)) as ServerModule;
   await run(args);

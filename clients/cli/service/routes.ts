@@ -1,4 +1,4 @@
-/** `zonewright service routes`: prints the current routes, each router's revision, and skipped registrations. */
+/** `zonewright service routes`: prints a zone's routes, the state of each router, and instances that are not routed. */
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type {
@@ -28,7 +28,7 @@ export const printRoutes = (output: Output, name: string | undefined): Promise<E
     return EXIT.done;
   });
 
-/** Problems come last, where they are easiest to see in a terminal. */
+/** Formats a zone's routes, routers and certificates. Problems come last, where they are easiest to see. */
 export function routesText(domain: string, state: DiscoveryState): string {
   const { services, routers, nodeRouters, frozen, problems, certificates = {} } = state;
   const rows = Object.entries(services).map(([service, view]) => [

@@ -22,7 +22,7 @@ export async function printService(output: Output, name: string, service: string
   );
 }
 
-/** Returns undefined if the zone cannot be reached, so that the stored definition is still shown. */
+/** Queries a service's instances. Returns undefined if the zone is unreachable, so the definition can still be shown. */
 async function instancesOf(output: Output, zone: string, service: string) {
   try {
     return await withTemporal(({ client }) => queryServiceInstances(client, zone, service));

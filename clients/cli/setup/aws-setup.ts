@@ -82,7 +82,7 @@ async function propose(output: Output, clients: SetupClients, options: SetupOpti
   output.result({ ...result, nameServers }, steps);
 }
 
-/** The principals that an earlier `--trust` stored in the stack. */
+/** Returns the IAM principals that an earlier `aws setup --trust` stored in the CloudFormation stack. */
 async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {
   const { waitForStableStack } = await import('../../setup/change-set.ts');
   const { STACK_NAME, TRUSTED_PARAMETER } = await import('../../../domain/iam/account-stack.ts');
@@ -93,7 +93,7 @@ async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]
   );
 }
 
-/** Builds the JSON result. `Add`, `AWS::IAM::Role`, `AwsRole` become `add`, `IAM role`, `zonewright-worker-aws`. */
+/** Builds the `--json` result, with CloudFormation's terms made readable: `AWS::IAM::Role` becomes `IAM role`. */
 const documentOf = ({ accountId, template, present }: AccountSetup, { changes }: ChangeSet) => ({
   format: 'setup/1' as const,
   accountId,
@@ -113,7 +113,7 @@ const documentOf = ({ accountId, template, present }: AccountSetup, { changes }:
   }),
 });
 
-/** The name that a resource's properties give it, such as `RoleName`. */
+/** Returns a CloudFormation resource's name from its properties, such as `RoleName`. */
 const nameOf = (properties: Readonly<Record<string, unknown>> = {}): string | undefined =>
   Object.entries(properties).find(
     (entry): entry is [string, string] => /^(\w*Name|Bucket)$/.test(entry[0]) && typeof entry[1] === 'string',
@@ -126,7 +126,7 @@ const lineOf = ({
 }: StackEvent): string =>
   [`${logicalId}: ${status?.toLowerCase().replaceAll('_', ' ')}`, why].filter(Boolean).join(', ');
 
-/** What is left for the user to do. `aws.roles` is printed only if a principal is trusted to assume those roles. */
+/** Formats the user's next steps. They include the `aws.roles` setting only if a principal can assume those roles. */
 function nextSteps(
   { aws: { region }, environment }: ZonewrightContext,
   accountId: string,

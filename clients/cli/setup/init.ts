@@ -91,7 +91,7 @@ async function forAws(output: Output, directory: string, options: InitOptions): 
   return createAwsProject(directory, { ...options, ...(await askForMissing(output, options)) });
 }
 
-/** @throws {ClientError} when an option is missing and there is no terminal to ask on */
+/** Prompts for the region and domain if they were not given. @throws {ClientError} if there is no terminal */
 async function askForMissing(output: Output, options: InitOptions): Promise<Record<RequiredOption, string>> {
   const { optionIssues } = await import('../../project/settings.ts');
   const answers = { region: options.region ?? '', domain: options.domain ?? '' };
@@ -101,7 +101,7 @@ async function askForMissing(output: Output, options: InitOptions): Promise<Reco
     const flags = missing.map((option) => `--${option}`).join(' and ');
     throw new ClientError(
       EXIT.usage,
-      `Cannot create a project: ${flags} must be given without a terminal or with --json`,
+      `Cannot create a project: specify ${flags}, because zonewright cannot prompt without a terminal or with --json`,
       {
         expectation:
           'e.g. "--region eu-central-1 --domain prod.example.com", or --sandbox for the local sandbox',

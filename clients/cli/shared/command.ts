@@ -7,7 +7,7 @@ export interface Example {
   readonly comment: string | undefined;
 }
 
-/** How many examples a command group borrows from its subcommands. */
+/** Maximum number of subcommand examples in the help of a command group. */
 const GROUP_EXAMPLES = 3;
 
 export class CliCommand extends Command {

@@ -15,7 +15,7 @@ const MAX_COUNT = 9_999;
 
 export const parsePort = integerParser(1, 65_535, 'a port from 1 to 65535');
 export const parseWholeNumber = integerParser(0, MAX_COUNT);
-/** Accepts `25` or `25%`. */
+/** Parses a percentage from 0 to 100, written as `25` or `25%`. */
 export const parsePercent = (text: string): number => wholePercent(text.replace(/%$/, ''));
 const wholePercent = integerParser(0, 100, 'a percentage from 0 to 100');
 export const parseCount = integerParser(1, MAX_COUNT, 'a whole number of at least 1');

@@ -4,13 +4,13 @@ import { commandAction } from '../../terminal/output.ts';
 import { withStartOptions, type StartOptions } from './operation-options.ts';
 import type { Prepare } from './perform.ts';
 
-/** Adds the common operation options to a command, and an action that starts the request from `prepare`. */
+/** Makes a command start the operation that `prepare` builds, and adds the common options such as `--plan`. */
 export const startsOperation = <A extends readonly unknown[]>(
   command: CliCommand,
   prepare: Prepare<A>,
 ): CliCommand => setAction(withStartOptions(command), prepare, (args) => args.at(-1) as StartOptions);
 
-/** Adds an action that only prints the plan of the request from `prepare`. */
+/** Makes a command print the plan of the operation that `prepare` builds, without starting it. */
 export const plansOperation = <A extends readonly unknown[]>(
   command: CliCommand,
   prepare: Prepare<A>,

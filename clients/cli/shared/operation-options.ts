@@ -18,7 +18,7 @@ export interface StartOptions {
   readonly log?: boolean;
 }
 
-/** Help heading of the options that every command that starts an operation accepts. */
+/** Heading in `--help` above the options shared by all commands that start an operation. */
 export const OPERATION_OPTIONS_HEADING = 'Operation options:';
 
 export function withStartOptions(command: CliCommand): CliCommand {

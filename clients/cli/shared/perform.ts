@@ -16,7 +16,7 @@ import { toolResolver } from './tools.ts';
 /** One operation, or several that run in sequence. */
 export type OperationRequests = OperationRequest | readonly OperationRequest[];
 
-/** Builds the request from a command's arguments and options. Must not change anything. */
+/** Builds an operation request from a command's arguments and options. It must have no side effects. */
 export type Prepare<A extends readonly unknown[]> = (
   sources: RequestDependencies,
   ...args: A

@@ -15,7 +15,7 @@ export interface Invocation {
   readonly options: StartOptions;
 }
 
-/** Prints the plans and prompts for approval. With `--ask` there is no prompt, because the operation asks instead. */
+/** Prints the plans and prompts for approval. With `--ask` it does not prompt: the workflow waits for `op approve`. */
 export async function approvePlans(
   { output, options, asker }: Invocation,
   requests: readonly OperationRequest[],

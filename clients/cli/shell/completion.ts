@@ -46,7 +46,7 @@ export function addCompletionCommand(program: CliCommand): void {
     );
 }
 
-/** Calls this installation directly: the launcher may download Node first, which is too slow for a prompt. */
+/** Returns the command that the completion script runs. It bypasses the launcher, which might download Node first. */
 function completionCommandLine(shell: keyof typeof SHELLS): string {
   const cache = process.env['NODE_COMPILE_CACHE'];
   const program = [process.execPath, modulePath('clients/cli/main.ts'), 'completion', shell];
@@ -235,6 +235,8 @@ async function operations(filter: { readonly all?: boolean }) {
 const openOperations = () => operations({});
 
 /**
+ * Returns the possible values of a command-line placeholder, or `files` if the shell should complete file names.
+ *
  * @param name placeholder name, e.g. `zone` or `operation`
  * @param given values typed earlier on the line, by placeholder name
  */

@@ -4,7 +4,7 @@ import { delimiter, dirname, isAbsolute, join, relative, resolve, sep } from 'no
 import { quote } from 'shlex';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 
-/** An installed package runs compiled code from its `dist/`. */
+/** Root folder of this package. An installed package runs from its `dist/`, so the root is one level up. */
 const PACKAGE_ROOT = import.meta.filename.endsWith('.ts') ? CODE_ROOT : dirname(CODE_ROOT);
 
 export interface Shell {
@@ -21,8 +21,8 @@ function isInside(folder: string, path: string): boolean {
 }
 
 /**
- * `zonewright` after a global install, `npx zonewright` in a checkout or in a project that depends on the package, and the
- * launcher's path anywhere else, because there `npx` would look for the name in a registry.
+ * Returns how the user invokes the CLI: `zonewright` after a global install, or `npx zonewright` in a checkout or a
+ * project that depends on the package. Elsewhere it is the launcher's path, because `npx` would search a registry.
  *
  * @param root folder of this package
  */
@@ -41,7 +41,7 @@ export function commandName(shell: Shell = currentShell(), root: string = PACKAG
   }
 }
 
-/** Relative to the working directory if the file is below it, absolute otherwise. */
+/** Formats a path for display: relative if it is inside the working directory, and absolute otherwise. */
 export function displayPath(path: string, cwd: string = process.cwd()): string {
   const absolute = resolve(cwd, path);
   if (!isInside(cwd, absolute)) return absolute;
@@ -55,7 +55,7 @@ export const shellWord = (word: string): string => quote(word);
 export const commandLine = (args: readonly string[], name: string = commandName()): string =>
   [name, ...args.map(shellWord)].join(' ');
 
-/** Indented commands with their explanations as aligned shell comments. */
+/** Formats commands as indented lines, each followed by its explanation as an aligned shell comment. */
 export function commandList(rows: ReadonlyArray<readonly [command: string, comment: string]>): string[] {
   const width = Math.max(...rows.map(([command]) => command.length));
   return rows.map(([command, comment]) => `  ${command.padEnd(width)}  # ${comment}`);

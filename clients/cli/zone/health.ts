@@ -71,7 +71,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   });
 }
 
-/** An outdated border or an expired certificate looks like a dead border, so the error mentions both. */
+/** Builds the error for a zone that does not respond. It names likely causes: an old border or expired certificates. */
 async function unreachableError(
   zone: string,
   domain: string,

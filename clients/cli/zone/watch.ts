@@ -45,7 +45,7 @@ async function watch(output: Output, name: string, { after, most, end }: Options
   await withTemporal(async ({ client, context }) => {
     const { bucket } = context.store;
     if (end === true) {
-      // A zone can still be watched after its manifest is lost.
+      // The ZoneWatch workflow can outlive the zone's manifest, so fall back to the name that the user typed.
       const { zone } = await findZone(name, context).catch(() => ({ zone: name }));
       const ended = await withAws(context, (aws) =>
         stopWatch(client, aws, { bucket, zone }, `ended by ${currentActor()}`),
