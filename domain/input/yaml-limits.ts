@@ -55,8 +55,8 @@ interface Start {
 /** A list or map that has not ended yet. */
 interface Collection {
   readonly start: Start;
-  /** The column of the collection's entries; `undefined` for a flow collection (in brackets), which ignores indentation. */
-  /** The column of its entries; `undefined` in brackets, where indentation means nothing. */
+  readonly isList: boolean;
+  /** The column of the entries; `undefined` for a flow collection (in brackets), which ignores indentation. */
   readonly indent: number | undefined;
   entries: number;
   /** The nesting depth of the collection's deepest entry. */
