@@ -12,7 +12,7 @@ export interface ScheduleSummary {
   readonly paused: boolean;
   readonly note: string;
   readonly next: string | null;
-  /** The operations that it started most recently, the latest first. */
+  /** The operations that the schedule started most recently, latest first. */
   readonly recent: readonly { readonly operation: string; readonly at: string }[];
 }
 
@@ -32,7 +32,7 @@ export interface ScheduleDetails extends ScheduleSummary {
 export const storedScheduleSchema = z.object({
   format: z.literal(1),
   id: z.string().min(1),
-  /** The workflow type of the operation that it starts. */
+  /** The workflow type of the operation that the schedule starts. */
   type: z.string().min(1),
   /** The zone, or the environment's name if the operation has no zone. */
   zone: z.string().min(1),
@@ -57,7 +57,7 @@ interface DescribedSchedule {
   readonly state: { readonly paused: boolean; readonly note?: string | undefined };
 }
 
-/** The zone store's copy of one of our schedules. */
+/** Converts Temporal's description of a schedule to the copy that is kept in the zone store. */
 export function storedSchedule({ scheduleId, memo, spec, action, state }: DescribedSchedule): StoredSchedule {
   const { zone, everyMs } = (memo as { zonewright: Pick<StoredSchedule, 'zone' | 'everyMs'> }).zonewright;
   return {
@@ -106,7 +106,7 @@ export const scheduleOptions = (kept: StoredSchedule) => {
       workflowType: type,
       taskQueue: QUEUES.workflows,
       workflowId: id,
-      // Commands show the input from here, because Temporal never updates a schedule's memo.
+      // CLI commands read the input from these arguments and not from the memo, which Temporal never updates.
       args: [input],
       workflowRunTimeout: scheduleTimeouts(everyMs).runMs,
       staticSummary: summary,

@@ -5,8 +5,8 @@
 export const TRACE_HEADER = '_tracer-data';
 
 /**
- * The id of a run's span: the last 16 hexadecimal digits of the run id. Any process can derive it, and workflows need
- * no random numbers for it, whose sequence a query could shift.
+ * Returns the id of a workflow run's span: the last 16 hex digits of the run id. Any process can derive it. A random id
+ * would be unsafe, because a query could shift the workflow's sequence of random numbers.
  */
 export const spanOfRun = (runId: string): string => runId.replaceAll('-', '').slice(-16);
 

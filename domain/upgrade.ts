@@ -117,7 +117,7 @@ function mustRunServices(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, servi
   planApply({ ground: zoneState, services, running: {}, options: rollOptionsSchema.parse({}), prune: false });
 }
 
-/** The environment's names that must move to the new zone: all or none, because they move together. */
+/** Returns the environment's DNS names to point at the new zone: all if they point at the old zone, otherwise none. */
 function namesToMove(
   manifest: ZoneManifest,
   names: readonly string[],

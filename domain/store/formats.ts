@@ -7,7 +7,7 @@ import { parse } from '../input/parse.ts';
 export type RawDocument = Readonly<Record<string, unknown>>;
 
 export interface Migration {
-  /** It runs on documents with this format number. */
+  /** The format number of the documents that this migration applies to. */
   readonly from: number;
   /** Returns the document in the next layout. If that layout has a new format number, it sets `format`. */
   readonly migrate: (document: RawDocument) => RawDocument;
@@ -16,11 +16,11 @@ export interface Migration {
 export interface StoredFormat {
   /** The newest format number that this release reads. Default: 1. */
   readonly newest?: number;
-  /** Oldest first. */
+  /** The migrations to apply to older documents, oldest first. */
   readonly migrations?: readonly Migration[];
   /**
-   * Parts of the schema that also validate user input. Stored data must have their types, but need not obey their
-   * rules.
+   * The sub-schemas that also validate user input. In stored documents only their types are checked, so that stricter
+   * input rules do not make old documents unreadable.
    */
   readonly userInput?: readonly z.ZodType[];
 }
@@ -60,7 +60,7 @@ export function readStored<S extends z.ZodType>(schema: S, text: string, what: s
   try {
     value = JSON.parse(text);
   } catch {
-    // The parser's message quotes the text, which may be secret.
+    // Omit the JSON parser's message, because it quotes the text, which might be secret.
     throw new InvalidInput(what, [{ path: '(whole)', value: `${text.length} characters`, expected: 'JSON' }]);
   }
   return parseStored(schema, value, what);
@@ -100,7 +100,7 @@ export function newerFormatIssue(document: unknown, newest = 1): InputIssue | un
   return { path: 'format', value: found, expected };
 }
 
-/** For readers that do not use `parseStored`. @throws {InvalidInput} if the format is newer than `newest` */
+/** Throws `InvalidInput` if a document's format is newer than `newest`. `parseStored` already does this check. */
 export function refuseNewerFormat(document: unknown, what: string, newest = 1): void {
   const issue = newerFormatIssue(document, newest);
   if (issue !== undefined) throw new InvalidInput(what, [issue]);
@@ -110,8 +110,8 @@ export function refuseNewerFormat(document: unknown, what: string, newest = 1): 
 export type ObjectMetadata = Readonly<Record<string, string>>;
 
 /**
- * Carries the format number of a document whose content cannot: it is hashed or compared, or older readers refuse the
- * field.
+ * S3 object metadata with the format number, for documents that cannot contain a `format` field: their content is
+ * hashed or compared, or older releases would reject the field.
  */
 export const FORMAT_METADATA: ObjectMetadata = { format: '1' };
 
@@ -142,7 +142,7 @@ function readerOf(schema: z.ZodType, userInput: readonly z.ZodType[], isInUserIn
   const isInput = isInUserInput || userInput.includes(schema);
   const { def } = (schema as unknown as z.core.$ZodTypes)._zod;
   const children = childrenOf(def, (child) => readerOf(child as z.ZodType, userInput, isInput));
-  // An "overwrite" check, such as trim(), changes the value and refuses nothing.
+  // Keep "overwrite" checks such as trim(): they only transform the value and never reject it.
   const checks = (def.checks ?? []).filter((check) => !isInput || check._zod.def.check === 'overwrite');
   return schema.clone(z.core.util.mergeDefs(def, children, { checks }) as z.ZodType['def']);
 }

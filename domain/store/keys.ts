@@ -4,8 +4,8 @@ import { partitionOf } from '../aws/partitions.ts';
 export const SEALING_KEY = 'alias/zonewright';
 
 /**
- * The zone store may be encrypted with any KMS key. This statement lets S3 use the key on the caller's behalf, for
- * objects of this bucket only. It allows no direct call to KMS.
+ * Returns the IAM statement that lets S3 use any KMS key on the caller's behalf, only for objects in the zone store's
+ * bucket. The bucket can be encrypted with any key. The statement allows no direct call to KMS.
  */
 export function storeKeyStatement({ region, bucket }: { readonly region: string; readonly bucket: string }) {
   const partition = partitionOf(region);

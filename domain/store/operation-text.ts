@@ -21,12 +21,12 @@ export const pageOf = (text: string, page: number): Page => ({
 export const pagesOf = (text: string): string[] =>
   Array.from({ length: pageOf(text, 0).pages }, (_, page) => pageOf(text, page).text);
 
-/** The name of the text that a run passes to the next. Runs are numbered from 1. */
+/** Returns the name under which a workflow run stores its state at continue-as-new. Runs are numbered from 1. */
 export const runStateName = (run: number): string => `run-${run}`;
 
 export interface PageName {
   readonly operation: string;
-  /** The name of the text. */
+  /** The name of the stored text that the page belongs to, such as `run-1`. */
   readonly of: string;
   readonly page: number;
 }

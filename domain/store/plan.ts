@@ -4,11 +4,11 @@ import { operationFolder } from './operation-text.ts';
 
 export const planKey = (operation: string): string => `${operationFolder(operation)}plan.json`;
 
-/** The name of the text that holds a plan's input, if that is too long for one payload. */
+/** Returns the name under which a plan's input is stored if it is too long for one Temporal payload. */
 export const planInput = ({ again = false }: { readonly again?: boolean }): string =>
   again ? 'plan-input-again' : 'plan-input';
 
-/** The key of the hash of all inputs of a plan. */
+/** Returns the zone store key that holds the hash of everything that an operation's plan was computed from. */
 export const planSourcesKey = (operation: string): string => `${operationFolder(operation)}plan-grounds.txt`;
 
 /** A path within a plan, such as `['rolls', 17]`. The empty path is the whole plan. */

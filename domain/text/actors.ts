@@ -14,6 +14,6 @@ export const formatActor = ({ actor, actorName }: Person): string =>
 /** Formats a reason as `: the reason`, to follow an actor's name; empty if there is no reason. */
 export const reasonSuffix = (reason: string | undefined): string => (reason ? `: ${printable(reason)}` : '');
 
-/** A reason is stored in the history and the record, so a credential in a URL that it quotes is removed first. */
+/** Removes URL credentials from a request's `reason`, which is stored in the workflow history and operation record. */
 export const withRedactedReason = <T extends { readonly reason?: string | undefined }>(request: T): T =>
   request.reason === undefined ? request : { ...request, reason: redactUrls(request.reason) };

@@ -26,7 +26,7 @@ function editDistance(a: string, b: string): number {
   return row[b.length]!;
 }
 
-/** Names the first character that looks like a space or like nothing, as text copied from a web page has them. */
+/** Describes the first invisible character or unusual space in a text. Text copied from web pages often has them. */
 export function invisibleCharacterIn(text: string): string | undefined {
   const [found] = /[\u00A0\u2000-\u200B\u202F\u205F\u2060\u3000]/.exec(text) ?? [];
   if (found === undefined) return undefined;

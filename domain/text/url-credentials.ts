@@ -16,7 +16,7 @@ const USER_INFO: readonly RegExp[] = [
   /(:\/\/)([^\s/?#:"<>[]{0,256}:[^\s/?#"]{1,4096})(?=@)/g,
   // A password with an unencoded "/", "?" or "#". A port, or a variable that stands for one, is not a password.
   /(:\/\/)([^\s/?#:@"<>[]{0,256}:(?!\d+\b|\$[{(A-Z])[^\s"@]{1,256})(?=@)/g,
-  // Over HTTP a user without a password is a token. The key in a Sentry DSN is public by design.
+  // In an HTTP URL, a user name without a password is treated as a token. Sentry DSN keys are public, so they are exempt.
   /(https?:\/\/)(?![0-9a-f]{32}@[\w.:-]+\/\d+\b)([^\s/?#:@"<>[]{1,4096}:?)(?=@)/gi,
 ];
 const WEBHOOK_PATH =
@@ -44,7 +44,7 @@ function replaceCredentials(text: string, mask: string): string {
 /** The text with `***` in place of each credential in its URLs. */
 export const redactUrls = (text: string): string => replaceCredentials(text, MASK);
 
-/** Also true for a URL that was copied from redacted output, which would not work. */
+/** True if a text has a URL with credentials, or with the `***` mask because it was copied from redacted output. */
 export const hasUrlCredentials = (text: string): boolean =>
   text.includes(`://${MASK}@`) || replaceCredentials(text, '') !== text;
 
@@ -79,8 +79,7 @@ const isPlainObject = (value: unknown): value is Readonly<Record<string, unknown
   Object.prototype.toString.call(value) === '[object Object]';
 
 /**
- * The URL without its user, password and, if a token is in it, its query: what may be stored to say where a file came
- * from.
+ * Returns a URL that is safe to store: without its user and password, and without its query if that contains a token.
  */
 export function withoutCredentials(url: string): string {
   if (!hasUrlCredentials(url)) return url;

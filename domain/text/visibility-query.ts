@@ -1,8 +1,8 @@
 /** Puts users' text into Temporal visibility queries. */
 
 /**
- * Temporal's parser reads a backslash as an escape. Its SQL stores then escape these characters again as MySQL needs
- * it, so on SQLite and PostgreSQL a value that has one never equals itself, however the query writes it.
+ * Characters that a visibility query cannot match. Temporal's SQL stores escape them for MySQL, so on SQLite and
+ * PostgreSQL an equality test fails for any value that contains one, however the query escapes it.
  */
 const UNMATCHABLE = /["\\\p{Cc}]/u;
 

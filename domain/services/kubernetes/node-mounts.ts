@@ -1,6 +1,6 @@
 /**
- * The credentials and secrets that pods mount from their node. Its agent fills one directory per user before they
- * start.
+ * The credentials and secrets that pods mount from their node. Before a pod starts, the node's agent fills one
+ * directory for each uid that its containers run as.
  */
 import { InvalidInput } from '../../errors.ts';
 import {
@@ -28,7 +28,7 @@ interface NodeFolder {
   readonly folder: string;
   /** The mount point in containers. */
   readonly target: string;
-  /** The pod annotation that tells the node's agent what to put there. */
+  /** The pod annotation that tells the node's agent which files to put in the directory. */
   readonly annotation: readonly [name: string, wanted: CredentialsAnnotation | SecretsAnnotation];
   /** Files that are also mounted at a path of their own. */
   readonly files?: readonly { readonly subPath: string; readonly mountPath: string }[];
@@ -96,7 +96,7 @@ export const needsNodeMounts = (
   spec: Pick<ServiceSpec, 'service_credentials' | 'secrets' | 'oauth2_clients'>,
 ): boolean => spec.service_credentials.length + allSecrets(spec).length > 0;
 
-/** For a zone without a services CA. @throws {InvalidInput} if the service has credentials */
+/** Throws `InvalidInput` if a service has `service_credentials`. Call it for a zone that has no CA to sign them. */
 export function assertNoCredentials(
   zone: string,
   service: string,

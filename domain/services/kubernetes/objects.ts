@@ -30,7 +30,7 @@ export interface GenerationObject {
   readonly shape: ServiceShape;
 }
 
-/** How long a container may take to exit after SIGTERM. It has been drained by then. */
+/** How long a container is given to exit after SIGTERM. Its connections have been drained before the signal. */
 const GRACE_SECONDS = 30;
 
 /**
@@ -66,7 +66,7 @@ type NodeMounts = ReturnType<typeof nodeMounts>;
 
 function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNode: NodeMounts) {
   const { containers, serving, health } = shape;
-  // Maps, because a container may be called "constructor".
+  // Use Maps instead of objects, because a container could be named "constructor".
   const args = new Map(Object.entries(shape.args));
   const ports = new Map(Object.entries(shape.ports));
   const literal = (text: string): string => (shape.escaped ? escapeDollars(text) : text);
@@ -141,7 +141,7 @@ const identityVariables = (service: string) => {
 
 type ShapedContainer = ServiceShape['containers'][number];
 
-/** A unit's placeholder container reads none of the unit's files, so it can run as any user. */
+/** Returns the uid that a container runs as. The placeholder container of a systemd service runs as `nobody`. */
 const uidOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY_UID : user);
 
 const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: string) => string) =>
@@ -150,7 +150,8 @@ const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: stri
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
 /**
- * CPU has no limit, because it can be shared under contention. Memory cannot be reclaimed, so its limit is its request.
+ * Returns a container's requests and limits. CPU gets no limit, because it can be shared under contention. Memory
+ * cannot be reclaimed, so its limit equals its request.
  */
 const resourceRequirements = ({ cpu, memory }: NonNullable<ShapedContainer['resources']>) => ({
   requests: {

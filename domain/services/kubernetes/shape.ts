@@ -19,7 +19,7 @@ export interface ServiceDefinition {
   readonly workerPort?: number | undefined;
   /** Host names of the form `<name>.<domain>`; empty if the service is not published. */
   readonly publicNames: readonly string[];
-  /** Only signed-in users are admitted. */
+  /** If set, routers admit only signed-in users to the service. */
   readonly signIn?: true | undefined;
   readonly port: number;
   /** Ports by container name. */
@@ -56,18 +56,22 @@ export interface ServiceShape {
   readonly serving: string;
   readonly port: number;
   readonly health: HealthCheck;
-  /** The container is only a placeholder for a systemd unit on the node. */
+  /** Set if the service runs as a systemd unit on the node, and its container is only a placeholder. */
   readonly unit?: true;
-  /** Its pods have every `$` in arguments and variables doubled, because the kubelet would change some of them. */
+  /** Set if every `$` in the pod's arguments and variables is doubled, so that the kubelet does not expand them. */
   readonly escaped?: true;
   /** At most one instance runs on each node. */
   readonly onePerNode?: true;
-  /** Absent if the service has none. */
+  /** The TLS credentials to mount into the pods. Absent if the service has none. */
   readonly credentials?: readonly Credential[];
   readonly secrets?: readonly Secret[];
 }
 
-/** @throws {InvalidInput} if the service has no port, which file validation also refuses */
+/**
+ * Extracts the parts of a service's specification that determine its pods.
+ *
+ * @throws {InvalidInput} if the service has no port, which file validation also refuses
+ */
 export function serviceShapeOf(spec: ServiceSpec): ServiceShape {
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
   const containers = port === undefined ? spec.containers : [placeholderContainer(port)];
@@ -109,7 +113,10 @@ export function serviceShapeOf(spec: ServiceSpec): ServiceShape {
 const needsEscaping = (container: Container): boolean =>
   expandedSequences(argumentsOf(container), container.environment).length > 0;
 
-/** `/data:ro` and `/data` are one version, and not the one that 0.2.0 mounted at a folder called `/data:ro`. */
+/**
+ * Strips the default `:ro` suffix from mount targets, so that `/data:ro` and `/data` give the same service version.
+ * That version differs from the one of 0.2.0, which wrongly mounted the volume at a directory named `/data:ro`.
+ */
 const withoutDefaultMode = (volumes: Container['volumes']): Container['volumes'] =>
   Object.fromEntries(Object.entries(volumes).map(([source, target]) => [source, target.replace(/:ro$/, '')]));
 
@@ -123,7 +130,7 @@ const healthOf = (given: Health | undefined, port: number, secure: boolean): Hea
   failures: given?.failures ?? 3,
 });
 
-/** Twelve hexadecimal digits: changes exactly when instances must be replaced. */
+/** Returns a service's version: a 12-digit hash that changes exactly when its instances must be replaced. */
 export const serviceVersionOf = (shape: ServiceShape): string => sha256Hex(canonicalJson(shape)).slice(0, 12);
 
 /** The service's `host_port`, which is opened on every worker node. */

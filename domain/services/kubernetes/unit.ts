@@ -5,13 +5,13 @@
  */
 import type { Container, Health, PublicEndpoint } from '../spec/attributes.ts';
 
-/** Stands for a unit's user, whose uid only the node knows. It is unambiguous, because no container runs as root. */
+/** A placeholder uid for a systemd unit's user, whose real uid only the node knows. No container can run as uid 0. */
 export const UNIT_USER = 0;
 
-/** Marks a placeholder pod. The node's agent starts the unit for it. */
+/** The label of a placeholder pod. It tells the node's agent to start the service's systemd unit for that pod. */
 export const UNIT_LABEL = 'zonewright.dev/unit';
 
-/** The unit must be a template, so that a service cannot name one of the machine's own units. */
+/** Returns the path of a service's systemd unit file. It must be a template, so a service cannot name a system unit. */
 export const templatePath = (service: string): string => `/etc/systemd/system/${service}@.service`;
 export const unitName = (service: string, number: number): string => `${service}@${number}.service`;
 
@@ -29,7 +29,7 @@ export const unitPort = ({
 }: PortSources): number | undefined =>
   (all.find(({ scheme }) => scheme !== undefined) ?? all[0])?.port ?? health?.port ?? monitored[0]?.port;
 
-/** The placeholder container. Every zone image includes its image. After SIGTERM it runs until the port is closed. */
+/** Returns the placeholder container of a systemd service. After SIGTERM it runs until the service's port is closed. */
 export function placeholderContainer(port: number): Container {
   const listens = `:${port.toString(16).toUpperCase().padStart(4, '0')} 0*:0000 0A`;
   const last = `while grep -qs '${listens}' /proc/net/tcp /proc/net/tcp6; do sleep 0.2; done; exit 0`;

@@ -12,7 +12,7 @@ export const NAME = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
 const NAME_EXPECTED = 'lower-case letters, digits and dashes, beginning with a letter, at most 40';
 export const serviceName = text(NAME, NAME_EXPECTED);
 
-/** https://github.com/distribution/reference: host, path, tag, digest. */
+/** Matches a container image reference (host, path, tag, digest): https://github.com/distribution/reference */
 const IMAGE =
   /^([a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*(:\d{1,5})?\/)?[a-z0-9]+((\.|_{1,2}|-+)[a-z0-9]+)*(\/[a-z0-9]+((\.|_{1,2}|-+)[a-z0-9]+)*)*(:\w[\w.-]{0,127})?(@[a-z0-9]+:[0-9a-f]{32,128})?$/;
 export const imageName = text(
@@ -39,7 +39,7 @@ const variable = z
   .refine((name) => !name.startsWith(RESERVED_VARIABLE_PREFIX), {
     error: `another name: the prefix ${RESERVED_VARIABLE_PREFIX} is reserved`,
   });
-/** Fractions and booleans are refused, because converting them back to text may not give what the user wrote. */
+/** The value of an environment variable. Fractions and booleans are refused: as text they might not be as written. */
 const variableValue = z.union([z.string(), z.int().transform(String)], {
   error: 'text, in quotes if YAML could read it as another type',
 });

@@ -53,7 +53,7 @@ export type Credential = z.output<typeof credential>;
 
 /** The directory of service credentials on a node. */
 export const CREDENTIALS = '/var/lib/zonewright/credentials';
-/** Their mount point in containers. */
+/** The path at which service credentials are mounted in containers. */
 export const CREDENTIALS_TARGET = '/etc/credentials';
 
 const digestOf = (credentials: readonly Credential[]): string =>
@@ -65,7 +65,7 @@ const digestOf = (credentials: readonly Credential[]): string =>
 export const credentialsFolder = (service: string, credentials: readonly Credential[]): string =>
   `${CREDENTIALS}/${service}/${digestOf(credentials)}`;
 
-/** Each container user gets its own copy, because private keys are readable only by their owner. */
+/** Returns the subdirectory for one uid. Each uid gets its own copy, as only the owner can read a private key. */
 export const userFolder = (folder: string, user: number): string => `${folder}/user-${user}`;
 
 /** The pod annotation that tells the node's agent which certificates to request. */
@@ -101,7 +101,7 @@ export const serviceProfiles = (
       return {
         id: `${service}.${digestOf(credentials)}.${side}.${one.name}`,
         authority: one.coordination ? 'discovery' : SERVICES_AUTHORITY,
-        // The instance id, because the full host name could exceed X.509's limit of 64 characters.
+        // The name uses the instance id, because the full host name could exceed X.509's limit of 64 characters.
         commonName: one.coordination ? serviceUser(service).name : `${service}@${host.instanceId}`,
         dnsNames: isServer ? serverNames(host, service, one) : [],
         ipAddresses: isServer ? [host.privateIp, '127.0.0.1'] : [],
@@ -115,7 +115,7 @@ export const serviceProfiles = (
     }),
   );
 
-/** The key pairs that a credential consists of. */
+/** Returns which certificates to issue for a credential: `client`, `server` or both. */
 export const credentialSides = (one: Credential): readonly ('client' | 'server')[] =>
   one.coordination ? ['client'] : (['client', 'server'] as const).filter((side) => one[`enable_${side}`]);
 
@@ -131,6 +131,6 @@ const serverNames = (host: Host, service: string, { extra_san: more }: Credentia
   ]),
 ];
 
-/** `web (client, server)` */
+/** Formats a credential for display, such as `web (client, server)`. */
 export const credentialText = (one: Credential): string =>
   `${one.name} (${one.coordination ? 'coordination' : credentialSides(one).join(', ')})`;

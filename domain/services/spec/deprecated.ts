@@ -71,12 +71,12 @@ function dockerOptionsNotes(
   return [`"docker_options" of container "${name}" in service "${service}" has no effect: ${advice}`];
 }
 
-/** Reported by a border whose DNS keeps the names of machines for them, even if a service has one of them. */
+/** A feature flag that a border reports if its DNS server never resolves a machine name to a service of that name. */
 export const MACHINE_NAMES_RESERVED = 'machine-names-reserved';
 
 /**
- * A service may be called `worker` or `router` as long as it cannot impersonate those machines, in DNS or by
- * certificate.
+ * Checks that a service with a machine's name, such as `worker` or `router`, cannot impersonate those machines in DNS
+ * or with a certificate.
  *
  * @param known the features that the border reports; `undefined` if it has not been queried yet
  * @throws {InvalidInput} if the service could impersonate them
@@ -98,10 +98,9 @@ export function assertNoMachineImpersonation(
 }
 
 /**
- * `--plan --json` prints `options.soakSeconds` even if it was not given, as 0.1.0 did, beside the hash of the plan
- * without it. A program that starts the workflow with both must get that plan. In every other case the options are
- * hashed as they were given, because the CLI and the workers can be of different releases and must compute the same
- * hash.
+ * Computes a plan, and retries without `options.soakSeconds` if only that matches the approved hash. `--plan --json`
+ * prints the option's default, as 0.1.0 did, next to the hash of the plan without it, and programs pass both back.
+ * Otherwise the options are hashed as given, because a CLI and workers of different releases must compute the same hash.
  *
  * @param specsOf the services that a plan changes
  */

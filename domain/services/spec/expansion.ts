@@ -11,7 +11,7 @@ import { RESERVED_VARIABLE_PREFIX, type Container } from './attributes.ts';
 const CLUSTER_VARIABLE = /^KUBERNETES_(SERVICE_(HOST|PORT|PORT_HTTPS)|PORT(_443_TCP(_PROTO|_PORT|_ADDR)?)?)$/;
 const OWN = ['SERVICE', 'INSTANCE', 'NODE', 'ADDRESS'].map((name) => `${RESERVED_VARIABLE_PREFIX}${name}`);
 
-/** Matches as the kubelet scans: nothing between `$(` and the next `)` is special. */
+/** Matches the `$` sequences that the kubelet rewrites. As in the kubelet, `$(` extends to the next `)`. */
 const SPECIAL = /\$(?:[$\P{ASCII}]|\(([^)]*)(\))?)/gu;
 
 export const escapeDollars = (text: string): string => text.replaceAll('$', () => '$$');
@@ -24,7 +24,7 @@ export function expandedSequences(
   const isSet = (name: string): boolean => Object.hasOwn(environment, name);
   return [
     ...args.flatMap((arg) => sequencesIn(arg, isSet)),
-    // A variable sees only those before it, and pods list them by name.
+    // A variable can refer only to variables listed before it, and the pod lists them sorted by name.
     ...Object.entries(environment).flatMap(([own, value]) =>
       sequencesIn(value, (name) => name < own && isSet(name)),
     ),

@@ -73,7 +73,7 @@ export const registrationKey = (zone: string, service: string, version = ''): st
 export const registrationSchema = z.object({
   clientId: z.string(),
   clientSecret: z.string(),
-  /** The URL and token for deleting it, if the provider supports that: https://www.rfc-editor.org/rfc/rfc7592 */
+  /** The URL for deleting the client at the provider, if it supports that: https://www.rfc-editor.org/rfc/rfc7592 */
   uri: z.url().optional(),
   token: z.string().optional(),
   /** The CA that verifies the provider's HTTPS certificate. */

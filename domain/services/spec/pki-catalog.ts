@@ -31,7 +31,7 @@ export const catalogSchema = z.object({
 export interface ConvertedCertificate {
   /** `<authority>/<document_name>`, or the name of a key pair. */
   readonly document: string;
-  /** What replaces it. */
+  /** A description of what replaces the catalog entry in a zone. */
   readonly becomes: string;
   /** The entry to add to `service_credentials` of the service that used it. */
   readonly credential?: z.input<typeof credential>;

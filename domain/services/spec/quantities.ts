@@ -26,7 +26,7 @@ export const cpuQuantity = z
   // Quoting a number must not change the service's version.
   .overwrite((cpu) => (typeof cpu === 'string' && /^[\d.]+$/.test(cpu) ? Number(cpu) : cpu));
 
-/** Anything less is a typo, such as `512` or `512m` for `512Mi`. */
+/** The smallest accepted memory size. A smaller value is a typo, such as `512` or `512m` for `512Mi`. */
 const MIN_BYTES = 1_000;
 const MAX_BYTES = 2 ** 63;
 const MEMORY = 'memory, e.g. "256Mi", "1.5Gi" or "1G"';

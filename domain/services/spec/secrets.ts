@@ -14,10 +14,10 @@ export const secretName = text(
   'the name of a secret: letters, digits, ".", "_" and "-", e.g. "database-password"',
 );
 
-/** Random, so that it reveals nothing about the value. */
+/** The version id of a secret. It is random, so that it reveals nothing about the secret's value. */
 export const secretVersion = text(/^[0-9a-f]{12}$/, 'a version as "zonewright secret list" prints it');
 
-/** A string, because YAML 1.1 and 1.2 read a number with a leading zero differently. */
+/** A secret file's permissions. They must be quoted, because YAML 1.1 and 1.2 read a leading zero differently. */
 const mode = text(/^0[4-7][0-7]{2}$/, 'octal permissions in quotes that let the owner read, e.g. "0440"');
 
 const details = z.strictObject({
@@ -72,6 +72,6 @@ export type SecretValues = z.output<typeof secretValuesSchema>;
 /** The path of a secret in containers. */
 export const secretMountPath = ({ name, path = `${SECRETS_TARGET}/${name}` }: Secret): string => path;
 
-/** `database-password, version 3f9a1c0b77de, in /run/secrets/database-password` */
+/** Formats a secret for display: `database-password, version 3f9a1c0b77de, in /run/secrets/database-password`. */
 export const secretText = (one: Secret): string =>
   `${one.name}, version ${one.version}, in ${secretMountPath(one)}`;

@@ -21,7 +21,7 @@ function forShlex(line: string): string {
   });
 }
 
-/** @returns `undefined` if a quote is not closed */
+/** Splits a command line into arguments as `sh` does. Returns `undefined` if a quote is not closed. */
 export function splitWords(line: string): string[] | undefined {
   try {
     return split(forShlex(line));

@@ -48,7 +48,7 @@ const gate = z
     above: z.number().optional().meta({ description: 'The lower bound. Set either this or "below".' }),
     prometheus: z
       .url({ protocol: /^https?$/, error: 'the address of a Prometheus server, e.g. "http://10.0.0.9:9090"' })
-      // Records of 0.2.0 may hold a password here. They must still open, and it must not reach a plan or a history.
+      // Redact the URL: records of 0.2.0 might contain a password, which must not reach a plan or a workflow history.
       .overwrite(redactUrls)
       .optional()
       .meta({
@@ -64,7 +64,7 @@ const gate = z
   });
 export type Gate = z.output<typeof gate>;
 
-/** What was expected of a gate's `prometheus`, if it holds credentials or is missing beside `auth`. */
+/** Validates a metric gate's `prometheus` URL. Returns the "expected" text if it has credentials or `auth` lacks it. */
 export function gateAddressProblem({ prometheus, auth }: Partial<Gate> = {}): string | undefined {
   if (prometheus === undefined) return auth && 'the address of the server that "auth" is for';
   return hasUrlCredentials(prometheus) || /^[^/]*\/\/[^/?#]*@/.test(prometheus)
@@ -72,7 +72,7 @@ export function gateAddressProblem({ prometheus, auth }: Partial<Gate> = {}): st
     : undefined;
 }
 
-/** The query without its NaN values, for each type that it may have: no comparison with NaN is true. */
+/** Wraps a PromQL query so that it drops NaN values. Returns one variant for a vector query and one for a scalar. */
 export function withoutNaN(query: string): { readonly ofVector: string; readonly ofScalar: string } {
   // A comment runs to the end of its line.
   const ofVector = `(${query}${query.includes('#') ? '\n' : ''}) >= -Inf`;

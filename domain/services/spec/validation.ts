@@ -82,7 +82,7 @@ const mountPointErrors = ({ containers }: ServiceSpec): CrossFieldError[] =>
     return twice ? [{ path: ['containers', at, 'volumes', twice], message }] : [];
   });
 
-/** A service is one entry in discovery: one port, one scheme, any number of names. */
+/** Checks that all public endpoints of a service have the same port and scheme, because it has one routing entry. */
 function endpoints({ public_endpoints: all }: ServiceSpec): CrossFieldError[] {
   const published = all.filter(({ scheme }) => scheme !== undefined);
   const [first] = published;
@@ -143,7 +143,7 @@ function unitPortErrors(spec: ServiceSpec): CrossFieldError[] {
   return isAskedElsewhere ? [{ path: ['health', 'port'], message: `the port of its unit: ${port}` }] : [];
 }
 
-/** Routers verify an https service, so it needs a server certificate. */
+/** Reports https endpoints of a service that has no server certificate, which routers need in order to verify it. */
 const httpsErrors = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): CrossFieldError[] =>
   own.some((one) => credentialSides(one).includes('server'))
     ? []
@@ -243,7 +243,7 @@ export function claimConflictErrors(services: Readonly<Record<string, ServiceSpe
   const held = new Map<string, RoutingClaims>(
     Object.keys(services).map((name) => [name, { publicNames: [] }]),
   );
-  // By name or port. Comparing each service with all others would take quadratic time.
+  // Index the owning service by name or port, because comparing each service with all others takes quadratic time.
   const holders = new Map<string | number, string>();
   return Object.entries(services).flatMap(([service, spec]) => {
     const { public_endpoints: all } = spec;

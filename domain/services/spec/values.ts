@@ -1,6 +1,6 @@
 /**
- * Arguments, variables and mount paths reach a container as written. This file refuses those that cannot, and shows the
- * rest.
+ * Validates and displays a container's arguments, environment variables and mount paths. They must reach the container
+ * exactly as written, so values for which that is impossible are refused.
  */
 import { parseMountTarget, type Container } from './attributes.ts';
 import { expandedSequences } from './expansion.ts';
@@ -66,7 +66,7 @@ function textProblem(text: string): string | undefined {
 
 const utf8Length = (text: string): number => new TextEncoder().encode(text).length;
 
-/** Docker's mount options and its `source:target` form would otherwise become part of a folder's name. */
+/** Rejects Docker's mount options and `source:target` form, which would otherwise become part of the mount path. */
 function targetProblem(target: string): string | undefined {
   const { mountPath } = parseMountTarget(target);
   const option = mountPath === target ? /:([a-z, ]*|(r[ow]|z),[^/:]*)$/i : /:(r[ow]|z)?$/i;
@@ -111,7 +111,7 @@ export function referenceNotes({ containers }: ServiceSpec): string[] {
   });
 }
 
-/** True if the service has something that releases up to 0.2.0 could change on its way to a container. */
+/** True if the service has arguments, variables or mount paths that releases up to 0.2.0 could pass on incorrectly. */
 export const hasCorrectedValues = ({ containers }: ServiceSpec): boolean =>
   containers.some(
     (container) =>
@@ -120,6 +120,6 @@ export const hasCorrectedValues = ({ containers }: ServiceSpec): boolean =>
       Object.values(container.volumes).some((target) => target.endsWith(':ro')),
   );
 
-/** Shown in the plan that replaces such instances, because no difference between the specifications explains it. */
+/** The plan's note on replacing instances that an earlier release misconfigured, although the spec is unchanged. */
 export const CORRECTED_NOTE =
   'note: an earlier release changed arguments, variables or mount paths of the old instances; the new ones get them as written';

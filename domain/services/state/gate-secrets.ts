@@ -1,7 +1,7 @@
 /** The secrets that metric gates authenticate with. Only borders receive them, since gates are evaluated there. */
 import type { ServiceSpec } from '../spec/service.ts';
 
-/** The id under which a border asks the signer for them. */
+/** The request id under which a border asks the certificate signer for the secrets of metric gates. */
 export const GATE_SECRETS = 'metric-gates';
 
 /** The names of the secrets that the gates of these services use, each once. */

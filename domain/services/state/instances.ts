@@ -4,7 +4,7 @@ interface Instances {
   readonly count: number;
 }
 
-/** `web@3…7`, `web@3` */
+/** Formats a range of a service's instances, such as `web@3…7` or `web@3`. */
 export function instancesText(service: string, { first, count }: Instances): string {
   if (count === 0) return `no instance of ${service}`;
   return `${service}@${first}${count > 1 ? `…${first + count - 1}` : ''}`;
@@ -22,11 +22,11 @@ export interface InstanceState {
   readonly node: string;
   /** The pod's IP address; empty until it has one. */
   readonly address: string;
-  /** Its containers run and pass their probes. */
+  /** True if the instance's containers are running and pass their probes. */
   readonly healthy: boolean;
-  /** It is in the routing table. */
+  /** True if the instance is in the routing table, so that it receives traffic. */
   readonly routed: boolean;
   readonly restarts: number;
-  /** Why it is not healthy. */
+  /** Why the instance is not healthy. */
   readonly because?: string;
 }

@@ -2,7 +2,7 @@
 import { instanceNumbers } from './instances.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
-/** https://prometheus.io/docs/prometheus/latest/http_sd/ */
+/** A group of Prometheus scrape targets, in the format of https://prometheus.io/docs/prometheus/latest/http_sd/ */
 export interface TargetGroup {
   /** Names that resolve inside the zone, such as `7.web.zone.local:9100`. */
   readonly targets: readonly string[];
@@ -11,7 +11,7 @@ export interface TargetGroup {
 
 interface Zone {
   readonly zone: string;
-  /** Services by their names. */
+  /** The zone's deployed services, keyed by name. */
   readonly recorded: Readonly<
     Record<
       string,
@@ -30,8 +30,8 @@ export const hasDynamicTargets = ({ recorded }: Zone): boolean =>
   );
 
 /**
- * A `static` endpoint, the default, targets every recorded instance, so a missing one shows as down. A `dynamic`
- * endpoint targets only the instances that are serving.
+ * Returns the Prometheus targets of a zone's services. A `static` endpoint, the default, targets every recorded
+ * instance, so a missing one shows as down. A `dynamic` endpoint targets only the instances that are serving.
  *
  * @param routed the serving instances of each service, by instance number
  */

@@ -35,7 +35,7 @@ const recordedSchema = z.object({
   spec: serviceSchema,
   version: z.string(),
   definition: definitionSchema,
-  /** Absent if an earlier release left the placement to the scheduler. */
+  /** The nodes that the service is assigned to. Absent if an earlier release left that to the Kubernetes scheduler. */
   placement: placementSchema.optional(),
   /** The running generations, oldest first. There are two during a roll, or after an incomplete one. */
   generations: z.array(generationSchema),

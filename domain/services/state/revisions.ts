@@ -21,7 +21,7 @@ export const revisionsSchema = z.object({
   format: z.literal(1),
   /** The creation time in the zone manifest. A new zone with the same name starts a new history. */
   zoneCreatedAt: z.string(),
-  /** The oldest first. */
+  /** The service's revisions, oldest first. */
   revisions: z.array(revisionSchema),
 });
 storedFormat(revisionsSchema, { userInput: [serviceSchema] });

@@ -20,7 +20,7 @@ export type SecretVersion = Omit<SealedValue, 'sealed'>;
 /** `secrets/<name>.json`, for all zones of the environment. */
 export const storedSecretSchema = z.object({
   format: z.literal(1),
-  /** The oldest first. */
+  /** The encrypted versions of the secret, oldest first. */
   values: z.array(valueSchema).min(1),
 });
 export type StoredSecret = z.output<typeof storedSecretSchema>;
@@ -117,7 +117,7 @@ function issueOf(
   return { path, value: name, expected };
 }
 
-/** @throws {InvalidInput} if a secret or client has no version, because the approved plan must determine what runs */
+/** Throws `InvalidInput` if a secret or OAuth 2.0 client has no version: the approved plan must determine what runs. */
 export function assertSecretVersions(service: string, spec: ServiceSpec): void {
   const issues = (['secrets', 'oauth2_clients'] as const).flatMap((field) =>
     (spec[field] ?? []).flatMap(({ version }, at) =>
