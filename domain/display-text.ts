@@ -56,7 +56,7 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
     /^runs here until its next change, which moves it within ("\S+")$/,
     'stays on this node until its next rollout, which moves it to another node of group $1',
   ],
-  // Reasons of the zone watch
+  // Reasons that the ZoneWatch workflow reports
   [/^its machines cannot be looked at: /, "cannot check the zone's machines: "],
   [/^nobody in the zone answers: /, "the zone's Temporal worker is not responding: "],
   [/^("zonewright node replace") gives (\S+) another machine$/, '$2 has no instance; run $1'],
@@ -70,7 +70,7 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   ],
 ];
 
-/** The wording to show for a text of a hashed plan or of the zone watch. Any other text is returned unchanged. */
+/** Returns the user-facing wording of a text from a hashed plan or the ZoneWatch workflow. Others are unchanged. */
 export function displayText(text: string): string {
   const rewording = REWORDINGS.find(([pattern]) => pattern.test(text));
   return rewording === undefined ? text : text.replace(...rewording);

@@ -57,7 +57,7 @@ export const applyOutlineOf = ({ rolls, adjustments, unchanged, gone, hash }: Ap
   return { rolls: names(rolls), adjustments: names(adjustments), unchanged, gone: names(gone), hash };
 };
 
-/** Services that a plan changes. */
+/** Returns the names of the services that a plan changes. */
 export const changedServices = ({ rolls, adjustments, gone }: ApplyOutline, prune: boolean): string[] => [
   ...rolls,
   ...adjustments,
@@ -74,7 +74,11 @@ export interface ApplyRequest {
   readonly only?: readonly string[] | undefined;
 }
 
-/** @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use */
+/**
+ * Plans the changes that make a zone's services match `services.yml`.
+ *
+ * @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use
+ */
 export function planApply(request: ApplyRequest): ApplyPlan {
   const { ground: zoneState, running, options, prune, only } = request;
   const services = resolveEndpoints(zoneState, request.services);

@@ -42,7 +42,8 @@ function pathsIn({ properties = {}, items, anyOf = [] }: Schema, at: readonly st
 }
 
 /**
- * This release's attributes that older borders may lack. Borders report this list, and plans check files against it.
+ * Returns the `services.yml` attributes that older borders might not support. Each border reports its own list, and
+ * planning checks files against it.
  */
 export function newerAttributes(): readonly string[] {
   const schemaOf = () => z.toJSONSchema(serviceSchema, { io: 'input', unrepresentable: 'any' }) as Schema;
@@ -65,6 +66,8 @@ function givenAt(
 }
 
 /**
+ * Checks that the zone's border supports every attribute that a service uses.
+ *
  * @param known the newer attributes that the border reports; `undefined` if it has not been queried yet
  * @throws {InvalidInput} naming each attribute that the border does not support
  */

@@ -55,7 +55,11 @@ export interface ChangeRequest extends RollRequest {
   readonly restart?: boolean;
 }
 
-/** @param running the recorded or observed instances; `undefined` if there are none */
+/**
+ * Combines the zone's state and the desired service into the input of `planChange`.
+ *
+ * @param running the recorded or observed instances; `undefined` if there are none
+ */
 export const changeRequest = (
   zoneState: ZoneState,
   desired: DesiredService,
@@ -90,7 +94,7 @@ export interface Adjustment {
   readonly health: HealthCheck;
   readonly definition: ServiceDefinition;
   readonly definedAs?: ServiceDefinition;
-  /** Absent if an earlier release left the placement to the scheduler. */
+  /** The nodes that the service is assigned to. Absent if an earlier release left that to the Kubernetes scheduler. */
   readonly placement?: Placement;
   readonly placedAt?: Placement;
   /** The new disruption budget: how many instances must keep serving during evictions. */
@@ -104,6 +108,8 @@ export type ServiceChange = RollPlan | Adjustment;
 export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in change;
 
 /**
+ * Plans the change of one service: a rolling update, or an in-place change that keeps the running instances.
+ *
  * @returns `undefined` if the running service already matches the specification
  * @throws {InvalidInput} if the service cannot run in this zone
  */
@@ -132,7 +138,7 @@ const placementFor = (
     desiredInstanceCount(spec, workers) - runs.count,
   );
 
-/** @throws {ZonewrightError} `Conflict` if there is nothing to change */
+/** Like `planChange`, but throws a `Conflict` error if the service already matches its specification. */
 export function planRequiredChange(request: ChangeRequest): ServiceChange {
   const change = planChange(request);
   if (change) return change;
@@ -180,28 +186,28 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
-/** Instances that an adjustment starts; with a count of 0 where it starts none. */
+/** Returns the instances that an in-place change starts when scaling up. The count is 0 if it starts none. */
 export const addedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + runs.count,
   count: Math.max(0, count - runs.count),
 });
 
-/** Instances that an adjustment stops. */
+/** Returns the instances that an in-place change stops when scaling down. */
 export const removedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + count,
   count: Math.max(0, runs.count - count),
 });
 
-/** True if an earlier release started these instances, and did not give them the values that `specified` has. */
+/** True if an earlier release started the `old` instances with arguments, variables or mounts that it had altered. */
 function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
   if (old.length === 0 || !hasCorrectedValues(specified)) return false;
   const version = serviceVersionOf(serviceShapeOf(specified));
   return !old.some((one) => one.version === version || isUnchangedLegacy(one, specified, specified));
 }
 
-/** @param specified the specification that was applied last */
+/** Formats a service's planned change for approval. `specified` is the specification that was applied last. */
 export function changeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = displayedChanges(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
@@ -255,7 +261,8 @@ function isLegacyVersion({ version }: Pick<Generation, 'version'>, spec: Service
 }
 
 /**
- * True if 0.1.0 started these instances and `spec` asks for nothing new of them. It did not escape `$`.
+ * True if release 0.1.0 started the running instances and they still match `spec`. That release did not escape `$`, so
+ * a service that needs escaping never matches.
  *
  * @param applied the specification that was applied last; it covers the fields that the old version leaves out
  */
@@ -282,6 +289,6 @@ const routingOf = ({ scheme, hostPort, publicNames, port }: ServiceDefinition): 
   port,
 ];
 
-/** Shown in the plan that replaces such instances, because no difference between the specifications shows it. */
+/** The plan's note on replacing instances of release 0.1.0, whose behavior changes even if the spec does not. */
 const LEGACY_WARNING =
   'note: release 0.1.0 started the old instances; the new ones run as "user" (never root), and volumes without ":rw" are read-only';

@@ -4,7 +4,7 @@ import { isEqualJson } from '../../hash.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
-/** One value that differs; absent on the side that does not have it. */
+/** A value that differs between two service specifications. `before` or `after` is absent if it is not set there. */
 export interface Difference {
   /** A path such as `containers.web.image`. List entries are identified by name. */
   readonly path: string;

@@ -18,7 +18,7 @@ export interface WorkerNode {
 /** The group that contains every worker node, as in Ansible. */
 export const ALL_WORKERS_GROUP = 'all';
 
-/** Workers that a service may run on. */
+/** Returns the worker nodes of a scheduling group, on which a service of that group is allowed to run. */
 export const eligibleWorkers = (
   workers: readonly WorkerNode[],
   group: string = ALL_WORKERS_GROUP,
@@ -44,7 +44,7 @@ function rankWorkers(service: string, workers: readonly WorkerNode[]): readonly 
     .map(({ worker }) => worker);
 }
 
-/** @param count the number of instances; if there are fewer nodes, several instances share one */
+/** Chooses the worker nodes for `count` instances of a service. With too few nodes, several instances share one. */
 export const placeService = (
   service: string,
   workers: readonly WorkerNode[],
@@ -68,7 +68,8 @@ export function placeOnRemainingWorkers(
 }
 
 /**
- * The number of standby nodes per availability zone. The first may be cordoned, or may already replace another node.
+ * The number of standby nodes per service and availability zone, to which evicted instances can move. Several are
+ * needed, because the first choice might be cordoned or already replace another node.
  */
 const STANDBY_NODES = 3;
 
@@ -112,7 +113,7 @@ export function placeAfterScaling(
 const nodesOf = (workers: readonly WorkerNode[]): Placement['nodes'] =>
   Object.fromEntries(workers.map(({ machine, instanceId }) => [machine, instanceId]));
 
-/** `worker-0, worker-4` */
+/** Formats the nodes of a placement as a sorted list, such as `worker-0, worker-4`. */
 export const nodesText = ({ nodes }: Placement): string =>
   Object.keys(nodes)
     .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))

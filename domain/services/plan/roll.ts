@@ -37,13 +37,13 @@ import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../spec/
 
 /** The options given when a roll is started. They override the service's `strategy`. */
 export const rollOptionsSchema = z.strictObject({
-  /** Instances started at the same time. */
+  /** How many new instances to start at a time: a number or a percentage. */
   batch: instanceCountSchema.optional(),
   /** How long the new instances must keep serving after the old ones have stopped, before the commit point. */
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
-  /** Users are notified if a wait takes longer than this. */
+  /** Users are notified if the roll waits for one step for longer than this many seconds. */
   progressSeconds: z.number().int().min(1).default(120),
-  /** A wait fails after this long. A user, or the default answer, then decides what happens. */
+  /** A step of the roll fails after waiting this many seconds. A user, or the default answer, decides what follows. */
   giveUpSeconds: z.number().int().min(1).default(600),
 });
 export type RollOptions = z.output<typeof rollOptionsSchema>;
@@ -52,11 +52,11 @@ export interface RollRequest {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
-  /** The domain of public names. */
+  /** The DNS domain under which the service's public host names are created. */
   readonly domain: string;
   /** The running generations, in any order. Instance numbers may have gaps. */
   readonly running: readonly Generation[];
-  /** The current definition; absent for a new service. */
+  /** The service's current routing definition; absent for a new service. */
   readonly definedAs?: ServiceDefinition | undefined;
   /** Workers of the zone. */
   readonly workers: readonly WorkerNode[];
@@ -101,7 +101,7 @@ export const desiredInstanceCount = (
   workers: readonly WorkerNode[],
 ): number => (wanted === 'all' ? eligibleWorkers(workers, group).length : wanted);
 
-/** The desired placement. */
+/** Returns the worker nodes that a service's specification assigns it to. */
 export const desiredPlacement = (
   service: string,
   spec: ServiceSpec,
@@ -163,7 +163,7 @@ export const highestInstanceNumber = (running: readonly Pick<Generation, 'first'
 export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
   resolveInstanceCount(wanted ?? count, count);
 
-/** The definition with full host names. The service's own name is left out, because it is always routed. */
+/** Returns a service's routing definition with full host names. Its own name is omitted, as that is always routed. */
 export function definitionForDomain(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {
   const definition = serviceDefinitionOf(spec, serviceShapeOf(spec));
   const others = definition.publicNames.filter((name) => name !== service);
@@ -232,10 +232,12 @@ function assertEnoughWorkers(
 
 /** Host paths that containers can read in every zone: programs, libraries, and the folders meant for services. */
 const READABLE = ['/srv', '/mnt', '/usr/bin', '/usr/lib', '/usr/lib64', '/usr/local', '/usr/share'];
-/** Host paths that containers can write in every zone. Root executes or reads the files everywhere else. */
+/** Host paths that containers can write in every zone. Elsewhere, root might execute or trust what they write. */
 const WRITABLE = ['/srv', '/mnt'];
 
 /**
+ * Checks that a service's containers mount only host paths that the zone allows.
+ *
  * @param hostVolumes additional folders that the zone file allows for reading and writing
  * @throws {InvalidInput} naming each volume that the zone does not allow, and the setting that would
  */

@@ -13,7 +13,7 @@ import {
 } from '../spec/strategy.ts';
 import type { Generation } from '../state/record.ts';
 
-/** Settings that were not requested are absent. */
+/** How a rolling update proceeds. Optional features that were not requested are absent. */
 export interface RolloutSettings {
   /** The cumulative number of new instances after each batch. The last entry is the total. */
   readonly batches: readonly number[];
@@ -26,13 +26,13 @@ export interface RolloutSettings {
   readonly least: number;
   /** How long the new instances must stay healthy after the old ones have stopped, before the commit point. */
   readonly soakSeconds: number;
-  /** Roll back after a failed step, without asking. */
+  /** If set, the roll is rolled back after a failed step, without asking the user. */
   readonly onFailure?: 'roll-back';
 }
 
 const SOAK_SECONDS = 10;
 
-/** How long a roll soaks if its options do not say. */
+/** Returns the default soak time: how long new instances must stay healthy before a roll is committed. */
 export const defaultSoakSeconds = (strategy: ServiceStrategy | undefined): number =>
   strategy?.soak_seconds ?? SOAK_SECONDS;
 
@@ -50,7 +50,11 @@ export interface RolloutOverrides {
   readonly old: readonly Generation[];
 }
 
-/** @throws {InvalidInput} when it would take too many batches or moves, or its gate cannot work */
+/**
+ * Computes a roll's settings from the service's strategy and the roll's options.
+ *
+ * @throws {InvalidInput} if the roll would need too many batches or steps, or its metric gate is invalid
+ */
 export function rolloutSettingsOf({
   service,
   strategy = {},
@@ -74,8 +78,8 @@ export function rolloutSettingsOf({
 }
 
 /**
- * As a Deployment resolves `maxSurge` and `maxUnavailable`: if rounding leaves both at zero, one instance may be
- * missing.
+ * Resolves `surge` and `max_unavailable` to instance counts, as a Kubernetes Deployment does: if rounding leaves both
+ * at zero, one instance is allowed to be unavailable.
  */
 function surgeLimitsOf(
   { surge = '100%', max_unavailable: wanted = 0 }: ServiceStrategy,
@@ -89,7 +93,7 @@ function surgeLimitsOf(
   return isRoundedAway ? { surge: 0, missing: 1 } : room;
 }
 
-/** For a zone without its own Prometheus. @throws {InvalidInput} if the metric gate names no other server */
+/** Throws `InvalidInput` if a metric gate names no Prometheus server. Call it for a zone that lacks its own. */
 export function assertGateHasServer(service: string, { gate }: ServiceStrategy = {}): void {
   if (gate === undefined || gate.prometheus !== undefined) return;
   const expected =
@@ -99,7 +103,8 @@ export function assertGateHasServer(service: string, { gate }: ServiceStrategy =
 }
 
 /**
- * Files are checked when they are read. This is for a recorded service, and for a workflow that is started directly.
+ * Throws `InvalidInput` if a metric gate's Prometheus URL is invalid. File validation checks this too, but stored
+ * services and directly started workflows bypass it.
  */
 function assertUsableGateAddress(service: string, gate: Gate | undefined): void {
   const expected = gateAddressProblem(gate);
@@ -136,7 +141,7 @@ export function rolloutSettingsText({
   ];
 }
 
-/** Each batch adds a wait to the workflow history, which has no room for hundreds. */
+/** The maximum number of batches in a roll. Each batch adds events to the workflow history, whose size is limited. */
 const MAX_BATCHES = 50;
 
 /**
@@ -175,7 +180,7 @@ export interface SurgeLimits {
   readonly missing: number;
 }
 
-/** Each move adds several steps to the workflow history. */
+/** The maximum number of start and stop steps in a roll. Each adds events to the size-limited workflow history. */
 const MAX_MOVES = 40;
 
 /** Orders a roll's starts and stops. @throws {InvalidInput} if the limits allow no progress, or need too many moves */

@@ -14,7 +14,7 @@ export interface ZoneState {
   readonly zone: string;
   readonly environment: string;
   readonly domain: string;
-  /** The domain of public names; set only if the zone has HTTPS. */
+  /** The DNS domain of the services' public host names; set only if the zone has HTTPS. */
   readonly publicDomain?: string | undefined;
   /** True if the zone has an OpenID provider for sign-in. */
   readonly hasSignIn?: boolean;
@@ -26,7 +26,7 @@ export interface ZoneState {
   readonly images?: ImageRules;
   /** Host paths that services may mount in addition to the standard ones. */
   readonly hostVolumes?: readonly string[];
-  /** True if the zone has a services CA. Zones of earlier releases lack it. */
+  /** True if the zone has the CA that signs service credentials. Zones of earlier releases lack it. */
   readonly hasServicesAuthority?: boolean;
   /** True if one Prometheus sees all requests. Each border's Prometheus scrapes only its own router. */
   readonly isMonitored?: boolean;
@@ -35,7 +35,7 @@ export interface ZoneState {
   readonly recordedAt?: string;
 }
 
-/** @param record the stored services record. It is ignored if it belongs to an earlier zone with the same name. */
+/** Builds the planning state from a zone's manifest and services record. A record of a former zone is ignored. */
 export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | undefined): ZoneState {
   const { zone, environment, domain, createdAt, made, spec } = manifest;
   const { services: recorded, updatedAt: recordedAt } = currentRecord(manifest, record);
@@ -70,7 +70,7 @@ export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['reco
     }),
   );
 
-/** A node counts as a worker node once it is admitted. */
+/** Returns the worker node that a manifest entry admits to the cluster, or an empty list for any other entry. */
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   if (kind !== 'node-admission' || ref === undefined) return [];
   const { instanceId, labels } = plan as PlanOf<'node-admission'>;
