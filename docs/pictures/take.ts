@@ -3,7 +3,7 @@
  * They show the blocked roll from step 7 of `docs/tutorial.md`.
  *
  *     node docs/pictures/take.ts list [query] [file]                  # a filtered list of workflows
- *     node docs/pictures/take.ts history <operation> [file] [pixels]  # an operation's event history, scrolled down
+ *     node docs/pictures/take.ts history <operation> [file] [pixels]  # an operation's Timeline tab, scrolled down
  *     node docs/pictures/take.ts details <operation> [file]           # an operation's User Metadata tab
  */
 import { statSync } from 'node:fs';
@@ -37,7 +37,7 @@ interface Picture {
   readonly file: string;
   /** Selector of an element that appears once the page has loaded. */
   readonly readySelector: string;
-  /** How far to scroll down an event history, in pixels. */
+  /** How far to scroll down a timeline, in pixels. */
   readonly scrollPixels: number;
 }
 
@@ -55,9 +55,9 @@ async function pictureOf([kind = '', subject = '', file, pixels = '0']: readonly
     }
     case 'history':
       return {
-        url: `${await runUrl(subject)}/history?sort=ascending`,
+        url: `${await runUrl(subject)}/timeline?sort=ascending`,
         file: file ?? subject,
-        readySelector: '[data-testid="event-summary-row"], .event-history-row, table tbody tr',
+        readySelector: 'main',
         scrollPixels,
       };
     case 'details':
@@ -72,9 +72,9 @@ async function pictureOf([kind = '', subject = '', file, pixels = '0']: readonly
   }
 }
 
-/** Expands the event history and scrolls to it. It is minimized by default, and below the workflow's input. */
+/** Scrolls to the timeline, which is below the workflow's input, and expands it if it is minimized. */
 async function revealHistory(page: Page, scrollPixels: number): Promise<void> {
-  const title = page.getByRole('heading', { name: 'Event History' });
+  const title = page.getByRole('heading', { name: 'Timeline' });
   if ((await title.count()) === 0) return;
   const minimized = page.getByRole('button', { name: 'Minimized' });
   if ((await minimized.count()) > 0) await minimized.first().click();

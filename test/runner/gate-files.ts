@@ -109,7 +109,7 @@ export const GATE_FILES = {
     'test/system/installed-package.test.ts': 8,
     'test/system/upgrade-from-0.1.0.test.ts': 16,
     'test/system/aws-guide.test.ts': 6,
-    'test/system/tutorial.test.ts': 6,
+    'test/system/tutorial.test.ts': 7,
     'test/system/real-kernel.test.ts': 17,
     'test/system/upgrade-from-0.2.0.test.ts': 11,
     'test/operations/hostile.test.ts': 5,
