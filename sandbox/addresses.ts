@@ -10,9 +10,9 @@ import { readState } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 const INDEXES = 16;
-/** Maps each index to a sandbox's state folder. A host reboot clears it, along with the sandbox networks. */
+/** Folder with one file per reserved sandbox index, holding that sandbox's state folder. A reboot clears it. */
 const RESERVATIONS = '/run/zonewright';
-/** Below the kernel's ephemeral port range. */
+/** Start of the sandboxes' port blocks. It is below the kernel's ephemeral port range. */
 const FIRST_PORT = 21_000;
 const PORTS_PER_SANDBOX = 100;
 
@@ -47,13 +47,13 @@ export function reserveIndex(home: string): Promise<number> {
 export const isAnyIndexReserved = (): boolean =>
   Array.from({ length: INDEXES }, (_, index) => holderOf(index)).some((holder) => holder !== undefined);
 
-/** Releases the index reserved for the state folder `home`. */
+/** Frees the sandbox index (which determines addresses and ports) that is reserved for the state folder `home`. */
 export function releaseIndex(home: string): void {
   const index = reservedIndex(home);
   if (index !== undefined) rmSync(reservation(index), { force: true });
 }
 
-/** The index reserved for the state folder `home`. Works even if the state file is lost. */
+/** Returns the sandbox index reserved for the state folder `home`. Works even if the state file is lost. */
 export function reservedIndex(home: string): number | undefined {
   for (let index = 0; index < INDEXES; index++) {
     if (holderOf(index) === home) return index;
@@ -69,7 +69,7 @@ const reservation = (index: number): string => join(RESERVATIONS, `index-${index
 
 async function isFree(index: number, home: string): Promise<boolean> {
   const holder = holderOf(index);
-  // If the holder's state file is gone, it was deleted without `down`. Check below whether its network remains.
+  // A sandbox without a state file was deleted without `sandbox down`. Check below whether its network remains.
   if (holder !== undefined && holder !== home && readState(holder)) return false;
   if (existsSync(`/sys/class/net/${computerLink(index)}`)) return false;
   return (await namespacesOf(index)).length === 0 && !isRouted(sandboxAddresses(index));
@@ -127,7 +127,7 @@ export async function choosePorts<Name extends string>(
 const portInUse = (port: number, base: number, count: number): string =>
   `Cannot listen on port ${port}: it is in use, expected ports ${base} to ${base + count - 1} to be free`;
 
-/** Tests the wildcard address, because the sandbox's own address does not exist until its network is created. */
+/** Whether the port can be bound. Tests 0.0.0.0, because the sandbox's own address does not exist yet. */
 function isFreePort(port: number): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const server = createServer()

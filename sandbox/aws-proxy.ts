@@ -32,7 +32,7 @@ if (home === undefined)
   throw new Error("Cannot start the AWS API proxy: expected the sandbox's state folder as the argument");
 
 const closers: Array<() => Promise<void>> = [];
-/** Closes everything in reverse order, continuing after errors. */
+/** Closes the opened components in reverse order, continuing after errors. */
 const close = async (): Promise<void> => {
   for (const each of closers.splice(0).reverse())
     await each().catch((error: unknown) => console.error(error));
@@ -88,7 +88,7 @@ async function open(folder: string): Promise<void> {
   for (const { host, port } of settings.listen) await proxy.listen(host, port);
 }
 
-/** Machines reach Temporal only through the zone proxy. */
+/** Creates the sandbox's network. Machines' connections to Temporal are forwarded to the zone proxy. */
 async function openSandboxNetwork(state: SandboxState): Promise<ObservableNetwork> {
   const { addresses } = state;
   const endpoint = new URL(state.awsEndpoint);

@@ -13,7 +13,7 @@ import { readState, sandboxHome } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 import { runCommand } from '../toolchain/run.ts';
 
-/** Short, because the services' state is deleted anyway. Temporal would otherwise take ten seconds to exit. */
+/** Time between SIGTERM and SIGKILL. Short, because all state is deleted and Temporal takes ten seconds to exit. */
 const GRACE_MS = 2_000;
 const LOCK = '.lock';
 /** Entries of the state folder that are kept: the layers of baked images, and the lock held during teardown. */
@@ -37,7 +37,7 @@ export async function stopSandbox({ home = sandboxHome(), signal }: DownOptions 
   return taken;
 }
 
-/** Like `down`, for a caller that already holds the lock. */
+/** Like `stopSandbox`, for a caller that already holds the lock on the state folder. */
 export async function stopSandboxLocked(home: string): Promise<boolean> {
   const state = readState(home);
   const index = state?.addresses.index ?? reservedIndex(home);

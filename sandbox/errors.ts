@@ -16,7 +16,7 @@ const RUNTIME_FAILURES: readonly SandboxErrorCode[] = ['start-failed', 'left-beh
 export class SandboxError extends Error {
   override readonly name = 'SandboxError';
   readonly code: SandboxErrorCode;
-  /** 2 if nothing was started, otherwise 1. */
+  /** The process exit code: 2 if the command failed before it started anything, otherwise 1. */
   readonly exitCode: 1 | 2;
 
   constructor(code: SandboxErrorCode, message: string, cause?: unknown) {

@@ -2,10 +2,10 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-/** A dozen machines exhaust the default of 128, and kubelets then fail with "inotify_init: too many open files". */
+/** Minimum sysctl values. A dozen machines exhaust the default of 128 inotify instances, and kubelets then fail. */
 const WANTED: Readonly<Record<string, number>> = { 'fs/inotify/max_user_instances': 8_192 };
 
-/** Kubelets change these on the shared kernel. Unless restored, the host would reboot ten seconds after an oops. */
+/** Sysctls that kubelets change on the host's kernel. Unless restored, an oops would reboot the host after 10 s. */
 const SET_BY_KUBELETS = [
   'kernel/panic',
   'kernel/panic_on_oops',

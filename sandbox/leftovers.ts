@@ -11,7 +11,7 @@ import { markedProcesses } from './processes.ts';
 
 export interface SandboxTraces {
   readonly home: string;
-  /** Undefined if the sandbox never reserved an index. */
+  /** The sandbox index, which appears in its network names. Undefined if it never reserved one. */
   readonly index: number | undefined;
   /** Ids of the sandbox's instances, which appear in their cgroup names. */
   readonly instances: readonly string[];
@@ -29,7 +29,7 @@ export async function findLeftovers({ home, index, instances }: SandboxTraces): 
   ];
 }
 
-/** Service processes have a marker environment variable. Processes in machines do not, so match their root mount. */
+/** Finds the sandbox's pids: services by an environment variable, and processes in machines by their root mount. */
 function processesOf(home: string): number[] {
   const machines = machinesFolder(home);
   const marked = markedProcesses(home).map(({ pid }) => pid);

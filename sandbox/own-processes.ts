@@ -19,7 +19,7 @@ const timeoutEnvironment = (home: string) => {
     ZONEWRIGHT_POLL_MS: process.env['ZONEWRIGHT_POLL_MS'] ?? '500',
   };
 };
-/** Module loading produces a lot of garbage. A smaller young generation saves 50 MB of memory. */
+/** Node flag that shrinks V8's young generation. It saves 50 MB, because module loading creates much garbage. */
 const SMALL_HEAP_FLAG = '--max-semi-space-size=4';
 const workers: Service = {
   name: 'workers',
@@ -37,7 +37,7 @@ const workers: Service = {
 };
 
 const ZONE_PROXY = modulePath('workers/zone-proxy.ts');
-/** The only route from machines to Temporal. */
+/** The zone proxy process, which is the only way for sandbox machines to reach Temporal. */
 export const zoneProxy: Service = {
   name: 'zone-proxy',
   tools: [],
@@ -52,5 +52,5 @@ export const zoneProxy: Service = {
   outlived: true,
 };
 
-/** Started after the environment's bucket, hosted zone and roles exist. */
+/** The Temporal worker processes. They start after the environment's bucket, hosted zone and roles exist. */
 export const WORKER_PROCESSES: readonly Service[] = existsSync(WORKERS) ? [workers] : [];

@@ -22,7 +22,7 @@ export async function thisComputer(home: string): Promise<Computer> {
   return { platform: process.platform, uid: process.getuid?.(), freeBytes: bavail * bsize };
 }
 
-/** @throws {SandboxError} */
+/** @throws {SandboxError} unless the host runs Linux, the user is root and there is enough free disk space */
 export function checkComputer({ platform, uid, freeBytes }: Computer, home: string): void {
   if (platform !== 'linux') {
     throw new SandboxError(

@@ -109,6 +109,6 @@ export function contextOf(home: string, state: SandboxState): ContextFile {
   };
 }
 
-/** Same lengths as AWS keys: 20 and 40 characters. */
+/** Generates a random access key id. It has 20 characters and the secret key below has 40, as on AWS. */
 const accessKey = (): string => `AKIA${randomBytes(8).toString('hex').toUpperCase()}`;
 const secretKey = (): string => randomBytes(30).toString('base64url');

@@ -9,7 +9,7 @@ export async function isHttpReady(url: string): Promise<boolean> {
     await response.body?.cancel();
     return response.ok;
   } catch {
-    return false; // not yet
+    return false; // The server is not listening yet.
   }
 }
 

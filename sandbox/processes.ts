@@ -18,7 +18,7 @@ export function residentBytes(pid: number): number | undefined {
   }
 }
 
-/** Environment variable set on every sandbox process and inherited by its children. `down` uses it to find them. */
+/** Environment variable set on every sandbox process and its children, so that `sandbox down` can find them. */
 export const PROCESS_MARKER_VARIABLE = 'ZONEWRIGHT_SANDBOX_PROCESS';
 
 /** Lists the processes of the sandbox in `home`, including those missing from its state file. */

@@ -21,7 +21,7 @@ export interface ServiceContext {
 
 export interface Service {
   readonly name: string;
-  /** The tools that it needs. They are obtained before any service starts. */
+  /** The external programs that the service needs. They are downloaded or built before any service starts. */
   readonly tools: readonly ToolName[];
   launch(context: ServiceContext): LaunchCommand;
   /** Readiness probe. Default: the service is ready as soon as it runs. */
@@ -133,5 +133,5 @@ const temporal: Service = {
   outlived: true,
 };
 
-/** Started before the environment's bucket, hosted zone and roles are created. */
+/** The sandbox's servers. They start before the environment's bucket, hosted zone and roles are created. */
 export const SERVERS: readonly Service[] = [emulator, s3Server, front, temporal];

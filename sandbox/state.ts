@@ -26,7 +26,7 @@ export interface SandboxState {
   /** Administrator credentials. They are valid only in this sandbox's simulated account. */
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** Zone store of the sandbox's environment. */
+  /** Name of the S3 bucket that holds the zones' state in this sandbox. */
   readonly bucket: string;
   readonly environmentDomain: string;
   /** Name of the source AMI for image recipes. */
@@ -62,7 +62,7 @@ export interface SandboxProxySettings {
 export const statePath = (home: string): string => join(home, 'sandbox.json');
 export const sandboxProxySettingsPath = (home: string): string => join(home, 'front.json');
 export const logFolder = (home: string): string => join(home, 'log');
-/** Image layers survive `down`. Only `reset` removes them. */
+/** Returns the folder of the image layers. It survives `sandbox down`; only `sandbox reset` removes it. */
 export const imagesFolder = (home: string): string => join(home, 'images');
 
 export function readState(home: string = sandboxHome()): SandboxState | undefined {

@@ -26,7 +26,7 @@ export interface UpOptions extends SandboxOptions {
   readonly home?: string;
   readonly onProgress?: (progress: SandboxProgress) => void;
   readonly signal?: AbortSignal;
-  /** Receives the progress of the sandbox's tools in place of `onProgress`, for a caller that obtains other tools at the same time. */
+  /** Receives tool download and build progress instead of `onProgress`, so it can be merged with other tools'. */
   readonly onToolProgress?: (progress: Progress) => void;
   /** Overrides of the services to run, for tests. */
   readonly servers?: readonly Service[];
@@ -144,7 +144,7 @@ class Startup {
     return result;
   }
 
-  /** After a failure it waits until no other start is in progress, so that the caller can take everything down. */
+  /** Starts services concurrently. On failure, waits for all pending starts so that the caller can clean up. */
   async startTogether(services: readonly Service[], tools: Partial<Record<ToolName, string>>): Promise<void> {
     const failed = new AbortController();
     const signal = AbortSignal.any([failed.signal, this.#options.signal ?? []].flat());

@@ -24,7 +24,7 @@ const PROGRAMS = {
 };
 /** The EBS driver's formatting and mount tools, and Python for the dashboard. */
 const PACKAGES = ['e2fsprogs', 'mount', 'util-linux', 'python3'];
-/** The Python version in that Debian suite. */
+/** The Python version of the Debian release that the add-on images are built from. */
 const PYTHON = '3.11';
 const DASHBOARD = 'kube-web-view';
 

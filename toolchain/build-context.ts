@@ -7,7 +7,7 @@ import type { BuildContext, ObtainOptions, Progress, Tool } from './tool.ts';
 const REPEAT_MS = 5_000;
 const reportToStderr = createProgressEstimator((line) => void process.stderr.write(`tools: ${line}\n`));
 
-/** `close` ends the progress reports. */
+/** Creates the context in which a tool is downloaded or built. Call `close` to stop its progress reports. */
 export function openBuildContext(
   { name, source }: Tool,
   options: ObtainOptions,

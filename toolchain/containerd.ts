@@ -4,7 +4,7 @@ import { SUITE } from './mmdebstrap.ts';
 import { releasePackage } from './release.ts';
 import type { Package, Tool } from './tool.ts';
 
-/** Debian keeps this version for the life of a suite and only applies patches. */
+/** Debian's containerd version. Debian only patches it for the life of a release. */
 const VERSION = '1.6.20';
 
 const fromBaseRoot: Package = {

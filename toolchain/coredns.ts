@@ -16,7 +16,7 @@ const release = releasePackage('coredns', VERSION, (platform) => {
   return [{ url, sha256, to: { members: { coredns: 'coredns' } } }];
 });
 
-/** Has only the plugins that `go/sandbox/coredns` lists. */
+/** CoreDNS built from source, with only the plugins that `go/sandbox/coredns` lists. */
 const build = goPackage({
   name: 'coredns',
   version: VERSION,

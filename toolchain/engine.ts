@@ -34,6 +34,8 @@ export function environmentVariable(tool: string, platform: Platform = thisPlatf
 }
 
 /**
+ * Finds a tool, or else downloads or builds it.
+ *
  * @param lookup resolves the tool's build dependencies by name
  * @returns absolute path of the executable, file or folder
  * @throws {ToolUnavailableError}
@@ -102,7 +104,7 @@ async function make(tool: Tool, context: BuildContext, options: ObtainOptions): 
   return join(await folder, source.file);
 }
 
-/** @returns the folder that the tool's `file` is relative to */
+/** Tries the tool's sources in order until one succeeds. @returns the folder that its `file` is relative to */
 async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainOptions): Promise<string> {
   const { source } = tool;
   const attempts =
@@ -121,7 +123,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
     } catch (error) {
       if (context.signal?.aborted || error instanceof CacheError) throw error;
       causes.push(`${from}: ${error instanceof Error ? error.message : String(error)}`);
-      // A wrong checksum can mean tampering, which another source must not hide.
+      // A wrong checksum can mean tampering, so report it instead of falling back to the next source.
       if (error instanceof ChecksumError) break;
     }
   }
@@ -141,7 +143,7 @@ function mustRunHere(platform: Platform): void {
   );
 }
 
-/** @returns the package's folder in the cache */
+/** Downloads or builds a package unless it is cached. @returns the package's folder in the cache */
 async function makePackage(candidate: Package, context: BuildContext): Promise<string> {
   if (candidate.crossPlatform !== true) mustRunHere(context.platform);
   await candidate.prepare?.(context);
@@ -163,7 +165,7 @@ const folderOf = async (candidate: Package, context: BuildContext): Promise<stri
     ...(await candidate.cacheKey(context)),
   ]);
 
-/** Suggests only the fixes that the next attempt would actually pick up. */
+/** Returns the advice for a tool that could not be obtained, listing only the fixes that would take effect. */
 function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
   const { source, onPath } = tool;
   const runsHere = isThisPlatform(platform);
@@ -177,7 +179,7 @@ function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
   return ways.join(', or ');
 }
 
-/** Build dependencies are always obtained for the host, whatever platform the tool itself targets. */
+/** Creates a tool's build context. Its build dependencies are for the host, whatever platform the tool targets. */
 const contextFor = (
   tool: Tool,
   lookup: Lookup,

@@ -5,15 +5,15 @@ import pLimit from 'p-limit';
 import { cacheRoot } from './cache-folder.ts';
 import { type BuildContext, type Package, WAITING } from './tool.ts';
 
-/** Linking and the largest packages use only one CPU, so a second build can use another. */
+/** Allows two Go builds at a time. Linking and the largest packages use one CPU, which leaves one for another. */
 const limitBuilds = pLimit(2);
-/** The programs that the sandbox needs at startup share one Go module, so common dependencies compile once. */
+/** The Go module shared by the programs that the sandbox needs at startup, so common dependencies compile once. */
 export const SANDBOX_GO_MODULE = 'sandbox';
 
 export interface GoBuild {
   /** Output file → Go package. `./<name>` is our own `main` package, which omits unused features. */
   readonly binaries: Readonly<Record<string, string>>;
-  /** Values for the linker's `-X`, by variable. */
+  /** Values to set with the linker's `-X` flag, keyed by Go variable. */
   readonly variables?: Readonly<Record<string, string>>;
   readonly tags?: readonly string[];
 }

@@ -99,7 +99,7 @@ export interface ToolStatus {
   readonly problem?: string;
 }
 
-/** Needed only by a benchmark or by a check that can be skipped. The six main workflows need none of them. */
+/** Tools that only a benchmark or a skippable check needs. The six main workflows need none of them. */
 export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'add-ons',
   'argo-rollouts',
@@ -135,7 +135,7 @@ export function obtain(name: ToolName, options: ToolOptions = {}): Promise<strin
   return path;
 }
 
-/** For a check that is skipped when its tool cannot be obtained. `unavailable` is the reason, on one line. */
+/** Like `obtain`, but returns a one-line reason instead of throwing if the tool is unavailable. */
 export async function obtainOptional(
   name: ToolName,
   options: ToolOptions = {},
@@ -149,7 +149,7 @@ export async function obtainOptional(
   }
 }
 
-/** Obtains tools concurrently. The first failure stops the others, and is thrown once they have ended. */
+/** Obtains tools concurrently. The first failure cancels the other downloads and builds, and is then thrown. */
 export async function obtainAll<Name extends ToolName>(
   names: readonly Name[],
   options: ToolOptions = {},

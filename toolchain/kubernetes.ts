@@ -1,4 +1,4 @@
-/** The Kubernetes programs, in any version. */
+/** Defines the Kubernetes binaries (kube-apiserver, kubelet, kubectl and others) as tools, for a given version. */
 import { readFileSync, rmSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { condaPackage } from './conda.ts';
@@ -43,7 +43,7 @@ const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
 
 const BUILD_SECONDS = 520;
 
-/** Only kubectl is released for platforms other than Linux. */
+/** The official Kubernetes release binaries. Only kubectl is released for platforms other than Linux. */
 const release = (version: string): Package =>
   releasePackage('kubernetes', version, (platform) =>
     NAMES.filter((name) => platform.os === 'linux' || name === 'kubectl').map((name) => {
@@ -61,7 +61,7 @@ const conda = (version: string): Package =>
     programs: NAMES,
   });
 
-/** All programs are built together: they share nearly everything that takes time to compile. */
+/** Builds all Kubernetes binaries from source in one run, because they share nearly all their dependencies. */
 function build(version: string): Package {
   const [major = '', minor = ''] = version.split('.');
   const prefix = 'k8s.io/component-base/version';
@@ -99,8 +99,8 @@ function build(version: string): Package {
 }
 
 /**
- * Kubernetes cannot be built with `go install`: its go.mod points at folders that the published module lacks. This module
- * points at their published copies instead. Go's checksum database verifies the downloads.
+ * Writes a Go module that can build Kubernetes. `go install` cannot, because the upstream go.mod points at staging
+ * folders that the published module lacks. This module uses their published copies, verified by Go's checksum database.
  */
 export async function writeModule(
   version: string,

@@ -32,7 +32,7 @@ export async function withLock<T>(
   }
 }
 
-/** Creating a hard link is atomic, so a reader never sees a partly written lock file. */
+/** Tries to take the lock by creating a hard link, which is atomic, so a reader never sees a partial lock file. */
 function tryLock(path: string, me: string): boolean {
   const candidate = `${path}.${process.pid}.${crypto.randomUUID()}`;
   writeFileSync(candidate, me);
@@ -49,7 +49,7 @@ function tryLock(path: string, me: string): boolean {
   }
 }
 
-/** Two processes may break the same stale lock. If the later one finds that it took a fresh lock, it puts it back. */
+/** Removes a stale lock file. If another process has replaced it with a live lock meanwhile, puts that one back. */
 function breakLock(path: string, stale: string): void {
   const removed = `${path}.stale.${crypto.randomUUID()}`;
   try {

@@ -23,7 +23,7 @@ export const maven: Tool = {
 
 const COPY = 'org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies';
 
-/** Each path is relative to a Maven repository: `io/grpc/grpc-api/1.76.0/grpc-api-1.76.0.jar`. */
+/** Schema of a jar list. Paths are relative to a Maven repository: `io/grpc/grpc-api/1.76.0/grpc-api-1.76.0.jar`. */
 const jars = z.array(z.strictObject({ path: z.string(), sha256: z.string().length(64) }));
 export type JarList = z.output<typeof jars>;
 

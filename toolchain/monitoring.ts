@@ -9,7 +9,7 @@ const monitor = (name: string, version: string, program: Package): Tool => ({
   source: { kind: 'packages', packages: [program], file: `lib/${program.name}` },
 });
 
-/** A folder with the program and its libraries, because it works only with its own version of systemd's libraries. */
+/** systemd-journal-upload, as a folder with its libraries, because it needs the matching systemd version. */
 export const journalUpload: Tool = {
   name: 'journal-upload',
   version: '252',
@@ -32,7 +32,7 @@ const logProgram = (name: string): Tool => ({
   version: LOGS.version,
   source: { kind: 'packages', packages: [logPrograms], file: name },
 });
-/** Stores and searches logs. */
+/** VictoriaLogs, the server that stores and searches logs. */
 export const victoriaLogs = logProgram('victoria-logs');
 /** Tails log files and ships them to VictoriaLogs. */
 export const vlagent = logProgram('vlagent');

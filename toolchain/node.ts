@@ -9,7 +9,7 @@ import { ChecksumError, type Package, type Tool } from './tool.ts';
 const VERSION = '24.21.0';
 const FILE = 'bin/node';
 
-/** `linux-x64` */
+/** Returns a platform's name in Node's release files, such as `linux-x64`. */
 const nodePlatform = (platform: Platform): string => platformName(platform).replace('amd64', 'x64');
 
 export const nodeRelease = releasePackage('node', VERSION, (platform) => {
@@ -32,7 +32,7 @@ const NPM_INTEGRITY: Readonly<Record<string, string>> = {
     'sha512-FpJRPEz2OvvTLfjIOlNGFY9JLPMKgl5m+d4oGYBLg24kJ1mmvN1Zl/HPJgF4HDaJ51ISev1l1cRZ/DM+keXW5g==',
 };
 
-/** A third party's copy of the official binary. */
+/** The official Node binary as repackaged on npm by a third party, used if the release cannot be downloaded. */
 export const nodeFromNpm: Package = {
   name: 'node',
   version: VERSION,

@@ -25,7 +25,7 @@ const build = goPackage({
   variables: { [`${MODULE}/pkg/version.VERSION`]: `v${VERSION}` },
 });
 
-/** Signs users in, on the borders of zones that have `signIn`. */
+/** The authenticating proxy that runs on the borders (edge nodes) of zones that configure `signIn`. */
 export const oauth2Proxy: Tool = {
   name: 'oauth2-proxy',
   version: VERSION,

@@ -24,7 +24,7 @@ export async function probePath(probe: PathProbe): Promise<{ path: string; versi
   return undefined;
 }
 
-/** For `PathProbe.accepts`. */
+/** Returns a predicate that accepts versions equal to or newer than `minimum`. */
 export const atLeast =
   (minimum: string) =>
   (version: string): boolean =>

@@ -1,8 +1,8 @@
 /** The operating system and processor that a program runs on, in the names that Go and most release files use. */
 export interface Platform {
-  /** `linux`, `darwin` */
+  /** The operating system, such as `linux` or `darwin`. */
   readonly os: string;
-  /** `amd64`, `arm64` */
+  /** The CPU architecture, such as `amd64` or `arm64`. */
   readonly arch: string;
 }
 
@@ -17,7 +17,7 @@ export const imagePlatform = (architecture: 'x86_64' | 'arm64'): Platform => ({
   arch: architecture === 'x86_64' ? 'amd64' : 'arm64',
 });
 
-/** `linux-amd64` */
+/** Formats a platform as `<os>-<arch>`, such as `linux-amd64`. */
 export const platformName = ({ os, arch }: Platform): string => `${os}-${arch}`;
 
 export const isThisPlatform = (platform: Platform): boolean =>

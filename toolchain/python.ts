@@ -11,7 +11,7 @@ export const readLock = (name: string): string => readFileSync(lockFile(name), '
 
 export interface Python {
   readonly executable: string;
-  /** Wheels differ by minor version. */
+  /** The major and minor version, such as `3.11`, which determines the wheels to install. */
   readonly version: string;
 }
 

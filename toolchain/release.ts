@@ -79,7 +79,7 @@ export async function extractMembers(
   rmSync(unpacked, { recursive: true });
 }
 
-/** A checksum file holds one bare checksum, or lines of `<checksum>  <file name>`. */
+/** Downloads a file's published SHA-256. The checksum file holds one bare checksum, or `<checksum>  <name>` lines. */
 async function publishedChecksum(url: string, fileUrl: string, context: BuildContext): Promise<string> {
   const text = await get(url, context, (response) => response.text());
   for (const line of text.trim().split('\n')) {

@@ -10,9 +10,9 @@ const OUTPUT_LIMIT = 4 << 20;
 const KILL_AFTER_MS = 15_000;
 
 /**
- * Some programs signal their whole process group when they fail (mmdebstrap sends SIGHUP), so a command gets its own.
- * That also hides it from Ctrl-C. A watcher therefore ends the group when our end of its stdin closes, which happens
- * on an abort and when this process ends for any reason.
+ * Shell wrapper that runs a command with a watcher. The command has its own process group, because some programs
+ * signal their whole group when they fail (mmdebstrap sends SIGHUP), so Ctrl-C does not reach it. The watcher
+ * terminates the group when stdin closes, which happens on an abort and when this process exits for any reason.
  */
 const WITH_WATCHER = `exec 3<&0 </dev/null
 (read -r _ <&3; kill -TERM 0) >/dev/null 2>&1 &
@@ -23,7 +23,7 @@ export class CommandError extends Error {
 }
 
 /**
- * After an abort it settles only when the command and its children have ended.
+ * Runs a command. If it is aborted, the promise settles only after the command and its children have exited.
  *
  * @returns what the command wrote to stdout, then stderr
  * @throws {CommandError} unless it exits with code 0

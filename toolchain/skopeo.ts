@@ -1,7 +1,7 @@
 import { debianProgram } from './debian-program.ts';
 import type { Tool } from './tool.ts';
 
-/** Tests use it to push container images, as a user would. */
+/** skopeo, with which tests push container images as a user would. */
 export const skopeo: Tool = {
   name: 'skopeo',
   version: '1.9',

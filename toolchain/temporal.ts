@@ -5,7 +5,7 @@ import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
-/** Includes server 1.31.0 and UI 2.49.1. */
+/** The Temporal CLI version. It includes server 1.31.0 and UI 2.49.1. */
 const VERSION = '1.7.0';
 const RELEASE = `https://github.com/temporalio/cli/releases/download/v${VERSION}`;
 const SHA256: Readonly<Record<string, string>> = {
@@ -27,7 +27,7 @@ const conda = condaPackage({
   programs: ['temporal'],
 });
 
-/** Newer tags cannot be built as a module, because their go.mod has local replacements. Includes server 1.29.1. */
+/** The CLI version built from source (server 1.29.1). Newer tags have local replacements in go.mod, so cannot be. */
 const BUILT_VERSION = '1.5.1';
 const build = goPackage({
   name: 'temporal',

@@ -29,14 +29,14 @@ export interface ObtainOptions {
 export interface PathProbe {
   readonly command: string;
   readonly args: readonly string[];
-  /** Its first group is the version. */
+  /** Matches the command's output. The first capture group is the version. */
   readonly pattern: RegExp;
   readonly accepts: (version: string) => boolean;
 }
 
 /** The helpers available to a package while it is downloaded or built. */
 export interface BuildContext {
-  /** Where the result will run. */
+  /** The platform on which the tool will run. */
   readonly platform: Platform;
   readonly signal: AbortSignal | undefined;
   /** Reports progress. @param seconds processor time that the step usually takes; default: that of the previous step */
@@ -49,16 +49,16 @@ export interface BuildContext {
 export interface RunOptions {
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** Progress message while it runs. */
+  /** The progress message to show while the command runs. */
   readonly message?: string;
-  /** Let it finish when the build is aborted: an interrupted dpkg has to be repaired by hand. */
+  /** Lets the command finish even if the build is aborted. An interrupted dpkg has to be repaired by hand. */
   readonly uninterruptible?: boolean;
 }
 
-/** In order of preference. PyPI and npm come last: most programs there are repackaged by third parties. */
+/** Sources of tools, in order of preference. PyPI and npm come last, as they hold mostly third-party repackagings. */
 export const SUPPLIERS = ['release', 'Debian', 'conda-forge', 'Go build', 'Maven', 'PyPI', 'npm'] as const;
 
-/** One way to get a folder of files. The folder is cached under a hash of everything that decides its contents. */
+/** One way to download or build a tool's files. The result is cached under a hash of all its inputs. */
 export interface Package {
   readonly name: string;
   readonly version: string;
@@ -76,7 +76,7 @@ export interface Package {
 }
 
 export type Source =
-  /** `file` in the first of these packages that is cached or can be built. */
+  /** The tool is `file` in the first of these packages that is cached or can be built. */
   | { readonly kind: 'packages'; readonly packages: readonly Package[]; readonly file: string }
   /** Debian packages that are installed on the host and provide `file`. */
   | {

@@ -24,7 +24,7 @@ const release = releasePackage('versitygw', VERSION, (platform) => {
   ];
 });
 
-/** This build supports only the options that zonewright uses. */
+/** versitygw built from source, with only the options that zonewright uses. */
 const build = goPackage({
   name: 'versitygw',
   version: VERSION,

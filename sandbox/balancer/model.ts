@@ -14,10 +14,10 @@ export type TargetState = 'initial' | 'healthy' | 'unhealthy';
 
 export interface BalancerNode {
   serve(ports: readonly BalancerListener[]): void;
-  /** @param target `172.16.6.10:80` */
+  /** Returns a target's health. @param target address and listener port, such as `172.16.6.10:80` */
   stateOf(target: string): TargetState;
   close(): void;
 }
 
-/** @param namespace path of the network namespace that holds the load balancer's interface */
+/** Starts a load balancer node. @param namespace path of the network namespace that holds its interface */
 export type StartBalancer = (namespace: string) => BalancerNode;

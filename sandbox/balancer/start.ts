@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { modulePath } from '../../bin/installation.ts';
 import type { StartBalancer, TargetState } from './model.ts';
 
-/** Runs a node in its interface's namespace, where routes and security groups apply. It exits with this process. */
+/** Starts a load balancer process in its interface's network namespace, where routes and security groups apply. */
 export const startBalancer: StartBalancer = (namespace) => {
   const command = [`--net=${namespace}`, process.execPath, modulePath('sandbox/balancer/node.ts')];
   const child = spawn('nsenter', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });

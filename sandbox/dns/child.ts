@@ -8,7 +8,7 @@ export interface ServerSettings {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
-  /** Path of the namespace. */
+  /** Path of the network namespace in which the server runs. */
   readonly namespace: string;
   /** Matches the output that the server prints when it is ready. */
   readonly ready: RegExp;

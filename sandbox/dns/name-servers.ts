@@ -45,7 +45,7 @@ export class NameServers {
     this.#route53.onChange(() => this.#scheduleReload());
   }
 
-  /** Acts as the registrar: the root delegates the domain to its hosted zone as soon as one exists. */
+  /** Acts as the registrar: the root name server delegates the domain to its hosted zone once that exists. */
   register(domain: string): void {
     const name = normalizeDnsName(domain);
     if (!this.#domains.includes(name)) this.#domains.push(name);

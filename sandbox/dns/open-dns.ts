@@ -12,14 +12,14 @@ export interface Dns {
 
 export async function openDns(options: {
   readonly home: string;
-  /** Path of the namespace of the sandbox's internet. */
+  /** Path of the network namespace that simulates the internet. */
   readonly namespace: string;
   readonly coredns: string;
   readonly unbound: string;
   /** The address at which the host queries the resolver. */
   readonly resolver: string;
   readonly route53: Route53;
-  /** Domains registered from the start. */
+  /** Domains that the root name server delegates from startup. */
   readonly domains: readonly string[];
 }): Promise<Dns> {
   const folder = join(options.home, 'dns');

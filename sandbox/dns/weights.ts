@@ -2,7 +2,7 @@
 import { activeHealthChecks, probeHealthCheck } from '../aws/route53/health-checks.ts';
 import type { HealthCheck, RecordSet, Route53Store } from '../aws/route53/store.ts';
 
-/** Route 53 picks a record per query. The sandbox's name servers read zone files, so it picks once per interval. */
+/** How often a weighted record is picked. Route 53 picks per query, but the sandbox serves static zone files. */
 const DRAW_MS = 1_000;
 
 const weightOf = ({ weighted }: RecordSet): number => weighted?.weight ?? 0;
@@ -31,7 +31,7 @@ export function pickWeightedRecord(
   return wanted.at(at) as RecordSet;
 }
 
-/** Runs the health checks and triggers a new pick every interval while any weighted records exist. */
+/** Runs the Route 53 health checks, and periodically has the name servers pick their weighted records again. */
 export class WeightedRouting {
   readonly #store: Route53Store;
   readonly #timer: NodeJS.Timeout;

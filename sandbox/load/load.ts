@@ -48,7 +48,7 @@ export interface Load {
 }
 
 const TICK_MS = 5;
-/** Below the router's 10 s idle timeout. A request sent just as the router closes the connection would be lost. */
+/** How long idle connections are kept. Below HAProxy's 10 s, since a request sent just as it closes is lost. */
 const IDLE_MS = 5_000;
 
 export function startLoad(options: LoadOptions): Load {

@@ -31,7 +31,7 @@ export function createCgroups(instanceId: string): readonly string[] {
   });
 }
 
-/** A new cgroup v1 cpuset is empty and accepts no processes until CPUs and memory nodes are assigned. */
+/** Copies the parent's CPUs and memory nodes to a new cgroup v1 cpuset, which accepts no processes while empty. */
 function inheritCpus(root: string, folder: string): void {
   for (const file of ['cpuset.cpus', 'cpuset.mems']) {
     if (existsSync(join(folder, 'cgroup.controllers')) || !existsSync(join(folder, file))) continue;
@@ -39,7 +39,7 @@ function inheritCpus(root: string, folder: string): void {
   }
 }
 
-/** A killed process leaves its cgroup only when it is next scheduled, which can take a while on a busy host. */
+/** How long to wait for a cgroup to empty. A killed process leaves it only when next scheduled. */
 const REMOVE_TIMEOUT_MS = 30_000;
 
 /** Removes the machine's cgroups recursively, waiting until they contain no processes. */

@@ -75,7 +75,7 @@ function recordedProcess(home: string, instanceId: string): number[] {
   return record !== undefined && startTicks(record.pid) === record.startTicks ? [record.pid] : [];
 }
 
-/** A kill may have truncated the record. The scans of /proc find the process in that case. */
+/** Parses a machine's process record. Returns undefined if a crash truncated it; scanning /proc covers that case. */
 function parseRecord(text: string): { readonly pid: number; readonly startTicks: string } | undefined {
   try {
     return JSON.parse(text) as { pid: number; startTicks: string };

@@ -50,7 +50,7 @@ export async function prepareDisk(disk: MachineDisk, spec: MachineSpec): Promise
   else await run('cp', ['-a', '--reflink=auto', source, disk.containerd]);
 }
 
-/** A captured layer holds containerd's complete data, so lower layers are ignored. */
+/** Finds containerd's data folder in the topmost layer that has one. That layer holds the complete data. */
 function uppermostContainerd(layers: readonly string[]): string | undefined {
   return layers.map((layer) => join(layer, CONTAINERD)).find((folder) => existsSync(folder));
 }

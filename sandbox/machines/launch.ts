@@ -9,7 +9,8 @@ import type { MachineSpec } from './model.ts';
 import type { BootVolumes } from './volumes.ts';
 
 /**
- * $1: the machine's cgroups, one per line. $2, $3: options and mount point of the root. The rest: nspawn's arguments.
+ * The shell script that starts a machine. $1 is its cgroups, one per line. $2 and $3 are the mount options and
+ * mount point of its root file system. The remaining arguments go to systemd-nspawn.
  * The root is mounted in a private mount namespace, so it is unmounted whenever the machine's processes exit.
  */
 const LAUNCH = `set -e

@@ -23,7 +23,7 @@ export interface MachinesSettings {
   readonly network: Pick<Network, 'machineNamespace' | 'setLink' | 'renewMachine'>;
 }
 
-/** Removes any machines left in `home` by an earlier run, and returns an empty set. */
+/** Creates the manager of the sandbox's machines, after removing any that an earlier run left in `home`. */
 export async function openMachines(settings: MachinesSettings): Promise<Machines> {
   await removeMachines(settings.home);
   return new SystemdMachines(settings);
@@ -130,7 +130,7 @@ class SystemdMachines implements Machines {
     const machine = this.#watch(spec, child);
     const record = { instanceId: spec.instanceId, pid: machine.pid, startTicks: startTicks(machine.pid) };
     await writeFile(disk.record, JSON.stringify(record));
-    // Do not check twice: PID 1 may briefly be missed while nspawn reparents it from an intermediate child.
+    // Look for PID 1 only until it is first seen: it can briefly disappear while systemd-nspawn reparents it.
     const isSettled = () => child.exitCode !== null || containerInitPid(machine.pid) !== undefined;
     if ((await eventually(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
     await machine.kill();
@@ -140,7 +140,7 @@ class SystemdMachines implements Machines {
     );
   }
 
-  /** Resets a reused namespace, because a freshly booted kernel has none of the previous boot's network state. */
+  /** Returns the machine's network namespace. A reused one is reset first, since a real reboot clears its state. */
   async #prepareNetwork(interfaceId: string): Promise<string> {
     const { network } = this.#settings;
     if (this.#used.has(interfaceId)) await network.renewMachine?.(interfaceId);

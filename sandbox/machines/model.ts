@@ -16,9 +16,9 @@ export type ExitReason = 'poweroff' | 'reboot' | 'killed';
 export interface Machines {
   /** Mounts the root file system and boots. Resolves once the machine's init runs. Does nothing if already running. */
   boot(spec: MachineSpec): Promise<void>;
-  /** Asks systemd to halt and kills it after `graceSeconds`. Resolves when all processes are gone. Keeps the disk. */
+  /** Shuts a machine down, killing it after `graceSeconds`. Resolves when its processes are gone. Keeps the disk. */
   stop(instanceId: string, graceSeconds: number): Promise<void>;
-  /** Halts and boots again with the same disk. */
+  /** Shuts a machine down and boots it again with the same disk. */
   reboot(instanceId: string): Promise<void>;
   /** Simulates a power cut: takes the link down, then sends SIGKILL to the machine's PID 1. Keeps the disk. */
   powerCut(instanceId: string): Promise<void>;
@@ -58,7 +58,7 @@ export interface InstanceMetadata {
   /** Raw bytes, already decoded from base64. */
   readonly userData?: Uint8Array;
   readonly tags: Readonly<Record<string, string>>;
-  /** InstanceMetadataTags=enabled. */
+  /** Whether the metadata service exposes the instance's tags (InstanceMetadataTags=enabled). */
   readonly tagsInMetadata: boolean;
   readonly instanceProfile?: { readonly arn: string; readonly id: string; readonly roleName: string };
 }

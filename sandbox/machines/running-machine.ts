@@ -4,7 +4,7 @@ import { MachineError } from './errors.ts';
 import type { MachineSpec } from './model.ts';
 import { containerInitPid, signalProcess } from './processes.ts';
 
-/** SIGRTMIN+3: systemd halts. */
+/** SIGRTMIN+3, the signal that tells systemd to shut the machine down. */
 const HALT_SIGNAL = 37;
 
 /** A booted machine, until its process exits. */

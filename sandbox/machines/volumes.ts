@@ -19,7 +19,7 @@ export interface MachineVolume {
 export interface BootVolumes {
   /** Each is `<host device>:<device name in the machine>`. */
   readonly devices: readonly string[];
-  /** Each as `link:target`. */
+  /** Symbolic links to create for the devices, each as `<link>:<target>`. */
   readonly links: readonly string[];
 }
 
@@ -45,13 +45,13 @@ async function openVolume(home: string, { id, gib }: MachineVolume): Promise<str
   return (await run('losetup', ['--find', '--show', file])).trim();
 }
 
-/** Idempotent. The kernel detaches a busy device when its last user closes it. */
+/** Detaches a volume's loop devices. Idempotent. The kernel detaches a busy device when its last user closes it. */
 async function closeVolume(home: string, id: string): Promise<void> {
   for (const device of loopDevicesBelow(folderOf(home, id)))
     await run('losetup', ['--detach', `/dev/${device}`]);
 }
 
-/** Idempotent. */
+/** Deletes a volume's data from the host. Idempotent. */
 const removeVolume = (home: string, id: string): Promise<void> =>
   rm(folderOf(home, id), { recursive: true, force: true });
 
@@ -110,7 +110,7 @@ export class Volumes {
     this.#attached.set(instanceId, attached);
   }
 
-  /** Only the most recently attached volume can be detached, because device names depend on position. */
+  /** Detaches a volume. It must be its machine's most recently attached one, as device names depend on position. */
   async detach(id: string): Promise<void> {
     const [instanceId, all] = [...this.#attached].findLast(([, some]) => some.at(-1)?.id === id) ?? [];
     if (instanceId === undefined || all === undefined)

@@ -38,7 +38,7 @@ export function run(command: string, args: readonly string[], options: CommandOp
   });
 }
 
-/** Runs a command inside a namespace. Never `ip netns exec`, which hides the cgroup mounts. */
+/** Runs a command in a network namespace. Uses nsenter, because `ip netns exec` hides the cgroup mounts. */
 export function runInNamespace(
   namespace: string,
   command: string,

@@ -61,7 +61,7 @@ function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): str
         'ct state established,related accept',
         'ct state invalid drop',
         `oifname != "${COMPUTER_LINK}" ip daddr ${addresses.elasticCidr} accept`,
-        // On the host, machines can reach only the two services above.
+        // Of the host's ports, machines can reach only the AWS API proxy and Temporal, through the DNAT rules above.
         `oifname "${COMPUTER_LINK}" ct status dnat accept`,
         'drop',
       ]),

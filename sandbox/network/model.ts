@@ -35,7 +35,7 @@ export interface AclEntryModel {
   readonly cidr: string;
   /** IP protocol number. `-1` means all protocols. */
   readonly protocol: string;
-  /** `22-22` */
+  /** The port range, such as `22-22`. */
   readonly ports?: string;
 }
 
@@ -108,7 +108,7 @@ export interface SandboxAddresses {
   readonly index: number;
   /** The host's end of the link to the sandbox's internet. Sandbox services listen here. */
   readonly computer: string;
-  /** The other end, in the namespace of the sandbox's internet. */
+  /** The address at the sandbox's end of its link to the host, in the simulated internet's namespace. */
   readonly internet: string;
   /** The /24 from which Elastic IPs are allocated. The host has a route to it. */
   readonly elasticCidr: string;
@@ -124,9 +124,9 @@ export const AWS_SERVICE_ADDRESS = '198.18.255.1';
 export const TEMPORAL_SERVICE_ADDRESS = '198.18.255.2';
 /** The root name server of the sandbox's internet. */
 export const ROOT_NAME_SERVER_ADDRESS = '198.18.255.53';
-/** The recursive resolver behind every VPC's 169.254.169.253 and base + 2, on port 53, in the internet's namespace. */
+/** The recursive resolver to which each VPC's DNS addresses (169.254.169.253 and CIDR base + 2) are forwarded. */
 export const RESOLVER_SERVICE_ADDRESS = '198.18.255.54';
-/** Contains all service addresses. Any of them can be bound in the internet namespace. The host has no route to it. */
+/** The block that holds the simulated internet's service addresses. The host has no route to it. */
 export const SERVICE_CIDR = '198.18.255.0/24';
 
 export interface Network {

@@ -7,8 +7,9 @@ import { createHash } from 'node:crypto';
 /** Where `ip netns add` keeps namespaces. */
 export const NETNS_FOLDER = '/run/netns';
 
-/** The link to the internet in a VPC router, and the link to the host in the internet namespace. */
+/** Name of the link from a VPC router's namespace to the simulated internet. */
 export const INTERNET_LINK = 'inet0';
+/** Name of the link from the simulated internet's namespace to the host. */
 export const COMPUTER_LINK = 'computer';
 /** Name of the only link of a machine. */
 export const MACHINE_LINK = 'host0';
@@ -24,14 +25,14 @@ export const computerLink = (index: number): string => `zw${index}`;
 
 /** Link names use the end of the id, because the kernel allows only 15 characters. */
 const linkName = (letter: string, id: string): string => `${letter}-${id.slice(-12)}`;
-/** In a router, the link to an interface's machine. */
+/** Returns the name of the link from a VPC router to the machine with this network interface. */
 export const interfaceLink = (interfaceId: string): string => linkName('e', interfaceId);
-/** In the internet, the link to a VPC's router. */
+/** Returns the name of the link from the simulated internet to a VPC's router. */
 export const routerLink = (vpcId: string): string => linkName('v', vpcId);
 /** The link for a NAT gateway's traffic. It has the same name in the router and internet namespaces. */
 export const natLink = (natGatewayId: string): string => linkName('n', natGatewayId);
 
-/** The table of a router that holds the implicit local route of a VPC. */
+/** Number of the kernel routing table in which a VPC router keeps the VPC's implicit local route. */
 export const LOCAL_TABLE = 100;
 
 /** The kernel table number for a route table. Derived from its id, so it is unaffected by other tables. */

@@ -118,7 +118,7 @@ class NetworkState {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Changes one nftables set element. That is faster than replacing the ruleset, which matters for a power cut. */
+  /** Connects or disconnects an interface by changing one nftables set element, since a power cut must be fast. */
   setLink(interfaceId: string, up: boolean): Promise<void> {
     return this.#lock(async () => {
       const nic = this.#model.interfaces.find((each) => each.id === interfaceId);

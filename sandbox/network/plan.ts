@@ -12,7 +12,7 @@ export interface NamespacePlan {
   readonly settings: Readonly<Record<string, string>>;
   /** Text for `nft -f`, replaced as a whole in one transaction. */
   readonly ruleset: string;
-  /** In execution order. */
+  /** The `ip` commands that configure the namespace, in execution order. */
   readonly steps: readonly IpStep[];
 }
 
@@ -43,7 +43,7 @@ export function replaceTable(body: string): string {
   return `table ip ${TABLE}\ndelete table ip ${TABLE}\ntable ip ${TABLE} {\n${body}}\n`;
 }
 
-/** Declares a named set or map. nft rejects an empty element list. */
+/** Declares a named nftables set or map. An empty element list is omitted, because nft rejects it. */
 export function declareSet(
   kind: 'set' | 'map',
   name: string,

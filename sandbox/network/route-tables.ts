@@ -18,7 +18,7 @@ export function activeNatGateways(model: NetworkModel, vpc: VpcModel): readonly 
   });
 }
 
-/** The routes of one table. */
+/** Converts one VPC route table into `ip route` commands. */
 export function renderRouteTable(
   model: NetworkModel,
   vpc: VpcModel,

@@ -12,7 +12,7 @@ export const VPC_RESOLVER_ADDRESS = '169.254.169.253';
 /** The nftables set of disconnected interfaces. All their traffic is dropped. */
 export const CUT_SET = 'cut';
 
-/** `cut`: ids of the interfaces whose link is down. */
+/** Renders a VPC router's nftables ruleset. `cut` holds the ids of the interfaces whose link is down. */
 export function renderRouterRules(
   vpc: VpcModel,
   model: NetworkModel,
@@ -119,7 +119,7 @@ function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[
     'oifname "n-*" ct direction reply drop',
     'ct state established,related accept',
     'ct state invalid drop',
-    // Security groups do not filter the VPC resolver. Direct access to its address in the internet is blocked.
+    // Security groups do not filter the VPC resolver. Queries sent straight to the resolver behind it are dropped.
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} ct status dnat accept`,
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} drop`,
     ...interfaceVerdicts('out', interfaces),

@@ -16,7 +16,7 @@ const groupChain = (direction: Direction, id: string): string => `${direction}-$
 const interfaceChain = (direction: Direction, id: string): string => `${direction}-${id}`;
 const membersSet = (id: string): string => `members-${id}`;
 
-/** Sets and chains of all groups, and those of the interfaces that use them. */
+/** Renders the nftables sets and chains for a VPC's security groups and for the interfaces that use them. */
 export function renderSecurityGroups(
   groups: readonly SecurityGroupModel[],
   interfaces: readonly InterfaceModel[],
@@ -78,7 +78,7 @@ function renderInterface(direction: Direction, nic: InterfaceModel, known: Reado
 }
 
 function renderAdmit(interfaces: readonly InterfaceModel[]): string {
-  // A packet for no interface in the VPC is leaving it. Its source was already checked in the forward chain.
+  // A packet not addressed to an interface is leaving the VPC. The forward chain already checked its source.
   return declareChain(ADMIT_CHAIN, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
 }
 

@@ -44,7 +44,7 @@ export async function claimAddress(
   return wanted;
 }
 
-/** @param only checks just this address, which is faster when the subnet has hundreds in use */
+/** Lists the private addresses in use in a subnet. With `only`, checks just that address, which is faster. */
 async function takenAddresses(world: AwsWorld, subnetId: string, only?: string): Promise<Set<string>> {
   const found = await world.read('DescribeNetworkInterfaces', {
     'Filter.1.Name': 'subnet-id',
@@ -83,8 +83,8 @@ const addressOf = (number: number): string =>
   [24, 16, 8, 0].map((shift) => Math.floor(number / 2 ** shift) % 256).join('.');
 
 /**
- * Picks an address for an interface that AWS places itself. AWS may pick any free, unreserved address, so the sandbox
- * deliberately picks one that a plan might want to use.
+ * Picks a private address for a network interface that AWS creates itself. AWS can pick any free, unreserved address,
+ * so the sandbox deliberately picks one that zonewright might want for a node, to expose conflicts.
  */
 export async function autoAssignAddress(world: AwsWorld, SubnetId: string): Promise<string> {
   const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');

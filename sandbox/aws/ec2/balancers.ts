@@ -20,7 +20,7 @@ export class Balancers {
   readonly #all = new Map<string, Balancer>();
   /** Target group ARN → target address → time at which draining ends (Infinity while registered). */
   readonly #targets = new Map<string, Map<string, number>>();
-  /** The node and listener port that health-check each target group, by ARN. */
+  /** The load balancer node and listener port that check each target group, keyed by target group ARN. */
   readonly #served = new Map<string, { readonly node: BalancerNode; readonly port: number }>();
 
   constructor(world: AwsWorld, start: StartBalancer) {
@@ -61,7 +61,7 @@ export class Balancers {
     this.#all.set(arn, { node, interfaceId, dnsName, publicIp, activeAt: Date.now() + world.delays.natMs });
   }
 
-  /** As on AWS, the network interface lingers and blocks deletion of its subnet, security group and gateway. */
+  /** Removes a load balancer. As on AWS, its interface briefly blocks deleting the subnet, group and gateway. */
   async remove(arn: string): Promise<void> {
     const { route53, delays, ec2Lock, emulator, mirror } = this.#world;
     const balancer = this.#all.get(arn);
@@ -97,7 +97,7 @@ export class Balancers {
       }));
   }
 
-  /** A target is an IP address or an instance id. */
+  /** Returns the IP address of a target, which is registered by IP address or by instance id. */
   #hostOf = (target: string): string => this.#world.instances.get(target)?.privateIp ?? target;
 
   /** Configures the nodes from the emulator's current listeners and target groups. */

@@ -15,11 +15,11 @@ export interface HollowInstance {
 }
 
 export const createHollowControl = (world: AwsWorld, metadata: MetadataSource) => ({
-  /** Makes new instances of this type hollow. Pass undefined to turn that off. */
+  /** Makes new instances of this type hollow (listed by EC2, but never booted). Undefined turns that off. */
   choose(instanceType: string | undefined): void {
     world.instances.hollowType = instanceType;
   },
-  /** Ids of the hollow instances that are running and not disconnected. */
+  /** Returns the ids of the hollow (never booted) instances that are in the running state and not disconnected. */
   running: (): string[] =>
     world.instances.all
       .filter((one) => one.isHollow && one.state === 'running' && !one.isCutOff)
@@ -32,7 +32,7 @@ export const createHollowControl = (world: AwsWorld, metadata: MetadataSource) =
 });
 export type HollowControl = ReturnType<typeof createHollowControl>;
 
-/** Whether a call affects only hollow instances, in which case the network needs no update. */
+/** Whether a call affects only hollow (never booted) instances, in which case the network needs no update. */
 export function affectsOnlyHollowInstances({ instances }: AwsWorld, params: URLSearchParams): boolean {
   const values = new Set(params.values());
   const named = instances.all.filter(({ id, interfaceId }) => values.has(id) || values.has(interfaceId));

@@ -11,7 +11,7 @@ export const hostSchema = z.strictObject({
 
 const idOf = (interfaceId: string): string => interfaceId.replace('eni-', 'host-');
 
-/** Boots a host, which has no instance metadata or credentials. Returns its machine id. */
+/** Boots a simulated non-EC2 machine, which has no instance metadata or credentials. Returns its machine id. */
 export async function bootHost(
   world: AwsWorld,
   home: string,
@@ -34,7 +34,7 @@ export async function bootHost(
   return { id: instanceId };
 }
 
-/** Stops and deletes all hosts. */
+/** Stops and deletes all simulated non-EC2 machines. */
 export async function removeHosts({ mirror, machines, ec2Lock }: AwsWorld): Promise<void> {
   for (const [interfaceId, { instanceId, outside }] of mirror.guests) {
     if (outside === undefined) continue;

@@ -15,7 +15,7 @@ export interface StoredSnapshot {
   readonly volumeId: string;
   readonly startTime: string;
   readonly description: string;
-  /** Top layer first: folder names relative to the store, or absolute paths. Empty if there is no OS on it. */
+  /** Overlay layers, top first, as absolute paths or relative to the image store. Empty for a data volume. */
   readonly layers: readonly string[];
   readonly encrypted: boolean;
   readonly kmsKeyId?: string;
@@ -90,7 +90,7 @@ export class ImageStore {
     return layers.map((layer) => resolve(this.#folder, layer));
   }
 
-  /** Reserves a name and path for a new layer. `removeUnused` skips the layer until `settle` is called. */
+  /** Reserves a name and path for a new layer, which is safe from cleanup until the caller calls `settle`. */
   newLayer(): { readonly name: string; readonly path: string; settle(): void } {
     const name = newId('layer-');
     this.#arriving.add(name);

@@ -23,7 +23,7 @@ export interface InstanceRecord {
   /** Instance store volumes. Their data survives a reboot but not a stop. */
   readonly diskIds: readonly string[];
   readonly interfaceId: string;
-  /** True if no machine boots for this instance. See `hollow.ts`. */
+  /** True if EC2 lists the instance but no machine boots for it, as in scale tests. See `hollow.ts`. */
   readonly isHollow: boolean;
   /** Network interfaces that are deleted on termination. */
   readonly ownInterfaceIds: readonly string[];
@@ -36,7 +36,7 @@ export interface InstanceRecord {
   reason?: { readonly code: string; readonly message: string };
   /** Time of the state change, in EC2's format: `2026-11-21 14:00:00 GMT`. */
   reasonTime?: string;
-  /** The machine's writable layer was frozen as `layers[0]`, and nothing has been written since. */
+  /** True if the machine's writable layer became the read-only `layers[0]` and it has not booted since. */
   captured?: boolean;
   /** Final console output of a terminated machine. */
   lastConsole?: string;

@@ -18,7 +18,7 @@ export function stateXml(record: Pick<InstanceRecord, 'state'>): XmlObject {
   return { code: STATE_CODES[record.state], name: record.state };
 }
 
-/** Corrects the emulator's description in place. */
+/** Overwrites the emulator's description of an instance, in place, with the state that the proxy tracks. */
 export function correctInstanceDescription(world: AwsWorld, instance: XmlObject): void {
   const record = world.instances.get(String(instance['instanceId']));
   if (record === undefined) return;
@@ -54,7 +54,7 @@ export function correctInstanceDescription(world: AwsWorld, instance: XmlObject)
   instance['dnsName'] = '';
 }
 
-/** False once AWS would have stopped listing the terminated instance. */
+/** Whether DescribeInstances still lists the instance. Terminated instances disappear after a delay. */
 export function isInstanceListed(world: AwsWorld, record: InstanceRecord): boolean {
   return record.terminatedAt === undefined || Date.now() - record.terminatedAt < world.delays.terminatedMs;
 }

@@ -65,7 +65,7 @@ export class Instances {
     this.#boot(record);
   }
 
-  /** With `force`, cuts the power instead of shutting down cleanly. */
+  /** Stops an instance. With `force`, cuts the power instead of shutting down cleanly. */
   stop(record: InstanceRecord, force: boolean): void {
     changeInstanceState(record, 'stopping', USER_SHUTDOWN);
     this.#enqueue(record, async () => {
@@ -87,7 +87,7 @@ export class Instances {
   }
 
   /**
-   * Freezes the instance's disk into a layer, which later captures of the unchanged disk reuse.
+   * Saves the instance's disk as a read-only image layer, which is reused until the disk changes.
    * A running instance is stopped and rebooted, as EC2 does unless NoReboot is set.
    */
   async capture(record: InstanceRecord): Promise<readonly string[]> {
@@ -138,7 +138,7 @@ export class Instances {
       await ec2Lock(() => mirror.apply());
     }
     if (record.state === 'pending') for (const id of record.diskIds) await machines.volumes.remove(id);
-    // RunInstances holds the lock until it has set up the instance's network.
+    // Wait for RunInstances, which holds the EC2 lock until it has set up the instance's network.
     await ec2Lock(() => Promise.resolve());
     await machines.boot({
       instanceId: record.id,

@@ -8,7 +8,7 @@ import { userDataOf } from '../rules/instance-attributes.ts';
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html */
 const SESSION_SECONDS = 6 * 3600;
 const RENEWED_BEFORE_MS = 10 * 60_000;
-/** Cache lifetime. A booting machine sends dozens of requests in a row. */
+/** How long an instance's metadata is cached. A booting machine sends dozens of requests in a row. */
 const CACHE_MS = 1000;
 
 export class ProxyMetadataSource implements MetadataSource {

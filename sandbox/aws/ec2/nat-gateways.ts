@@ -36,7 +36,7 @@ export class NatGateways {
     return this.#records.get(id);
   }
 
-  /** Replaces the emulator's gateway addresses in a response with the real ones. */
+  /** Replaces the NAT gateway addresses that the emulator chose with the sandbox's addresses in a response. */
   correct<T extends XmlValue>(value: T): T {
     const addresses = new Map(this.all.map((record) => [record.emulatorIp, record.privateIp]));
     return addresses.size === 0 ? value : (replaceTexts(value, addresses) as T);

@@ -12,7 +12,7 @@ import {
   type NetworkSource,
 } from './network-records.ts';
 
-/** Mutations that never affect the network. */
+/** Matches the mutating EC2 actions that never affect the network. */
 const UNRELATED = /Tags$|Image|Snapshot|Volume|KeyPair|LaunchTemplate|^AllocateAddress$|^RebootInstances$/;
 
 const ALL = Object.keys(NETWORK_SOURCES) as NetworkSource[];

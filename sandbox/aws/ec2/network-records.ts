@@ -12,7 +12,7 @@ import type {
 } from '../../network/model.ts';
 import { itemsOf, textOrEmpty, textOf, type XmlObject } from '../proxy/xml.ts';
 
-/** The model's inputs: each response field and the Describe call that returns it. */
+/** The EC2 data that the network model is built from: each response field and the call that returns it. */
 export const NETWORK_SOURCES = {
   vpcSet: 'DescribeVpcs',
   internetGatewaySet: 'DescribeInternetGateways',
@@ -27,11 +27,11 @@ export const NETWORK_SOURCES = {
 
 export type NetworkSource = keyof typeof NETWORK_SOURCES;
 
-/** The latest response from each source. */
+/** The items from the latest response to each Describe call, keyed by response field. */
 export type NetworkRecords = Partial<Record<NetworkSource, XmlObject[]>>;
 
 export interface NatState {
-  /** Address in the gateway's subnet. The emulator's own choice may be outside it. */
+  /** Address in the gateway's subnet. The address that the emulator chose might be outside the subnet. */
   readonly privateIp: string;
   readonly state: string;
 }

@@ -51,7 +51,7 @@ export class Authorizer {
     }
   }
 
-  /** A trust policy that names the caller is sufficient. One that names the account defers to the caller's policies. */
+  /** Authorizes AssumeRole. If the trust policy names only the account, the caller's policies must allow it too. */
   async #authoriseAssumeRole({ identity, params }: AwsCall): Promise<void> {
     const { emulator, accountId } = this.#parts;
     const resource = params.get('RoleArn') ?? '';
@@ -77,7 +77,7 @@ export class Authorizer {
     }
   }
 
-  /** Evaluates a real request, adding the region and transport condition keys. */
+  /** Evaluates the caller's policies for an API request, adding the region and transport condition keys. */
   verdict(
     identity: Identity,
     permission: RequiredPermission,
@@ -87,7 +87,7 @@ export class Authorizer {
     return this.simulate(identity, permission, { ...request, ...context });
   }
 
-  /** Evaluates a request whose condition keys the caller supplies. */
+  /** Evaluates an identity's policies with the given condition keys, as the IAM policy simulator does. */
   async simulate(
     identity: Identity,
     permission: RequiredPermission,

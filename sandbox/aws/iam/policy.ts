@@ -22,7 +22,7 @@ export interface PolicyStatement {
 }
 
 export interface AccessRequest {
-  /** `s3:PutObject`. */
+  /** The IAM action, such as `s3:PutObject`. */
   readonly action: string;
   readonly resource: string;
   /** Condition keys and policy variables. Keys are case-insensitive. */
@@ -86,7 +86,7 @@ function conditionHolds(
 
 type Compare = (expected: string, actual: string) => boolean;
 
-/** Negated operators such as `StringNotEquals` invert their entry here. An unknown operator never matches. */
+/** IAM condition operators. Negated ones (`StringNotEquals`) invert their entry. Unknown ones never match. */
 const OPERATORS: Readonly<Record<string, Compare>> = {
   StringEquals: (expected, actual) => unescaped(expected) === actual,
   StringEqualsIgnoreCase: (expected, actual) => unescaped(expected).toLowerCase() === actual.toLowerCase(),

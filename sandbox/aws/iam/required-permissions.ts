@@ -38,7 +38,7 @@ const DESCRIBED: Readonly<Record<string, readonly string[]>> = {
   RegisterTargets: ['Instances', 'InternetGateways', 'Subnets', 'Vpcs'],
 };
 
-/** Calls that ELB issues with the caller's permissions. Each load balancer is treated as the account's first. */
+/** Returns the permissions for calls that ELB makes as the caller, assuming the account's first load balancer. */
 function dependentPermissions(
   { action, params }: AwsCall,
   { region, accountId }: EmulatedAccount,
@@ -53,7 +53,7 @@ function dependentPermissions(
     action: 'iam:CreateServiceLinkedRole',
     resource: `arn:aws:iam::${accountId}:role/${role}`,
   });
-  // Only some accounts require it: https://github.com/kubernetes-sigs/aws-load-balancer-controller/issues/3917
+  // Only some accounts require this: https://github.com/kubernetes-sigs/aws-load-balancer-controller/issues/3917
   if (params.has('SecurityGroups.member.1'))
     permissions.push({
       action: 'ec2:GetSecurityGroupsForVpc',
@@ -62,7 +62,7 @@ function dependentPermissions(
   return permissions;
 }
 
-/** Tagging on creation requires `AddTags` as well as the create action. */
+/** Returns the permissions for an ELB call. Tagging on creation requires `AddTags` as well as the create action. */
 function elbPermissions(call: AwsCall, account: EmulatedAccount): RequiredPermission[] {
   const [resource, context] = [elbResourceArn(call, account), tagContext(call.params)];
   const own = { action: `elasticloadbalancing:${call.action}`, resource, context };
@@ -114,8 +114,9 @@ async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<
 }
 
 /**
- * EC2 uses a volume's KMS key as the caller. AWS accepts the call and fails the volume or instance seconds later; the sandbox
- * refuses the call. https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
+ * Returns the KMS permissions needed to encrypt a volume, because EC2 uses the key with the caller's permissions.
+ * Without them, AWS accepts the call and fails the volume or instance seconds later; the sandbox rejects the call.
+ * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
  */
 function volumeKeyPermissions(
   { params }: AwsCall,
@@ -146,7 +147,7 @@ function touchedBy(action: string): readonly string[] {
   );
 }
 
-/** Image and snapshot ARNs have no account id. */
+/** Builds the ARN of an EC2 resource. Image and snapshot ARNs have no account id. */
 const arnOf = ({ region, accountId }: EmulatedAccount, type: string, id: string): string =>
   `arn:aws:ec2:${region}:${type === 'image' || type === 'snapshot' ? '' : accountId}:${type}/${id}`;
 

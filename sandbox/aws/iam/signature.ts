@@ -15,7 +15,7 @@ export interface SignatureClaim {
   readonly service: string;
   readonly signedHeaders: readonly string[];
   readonly signature: string;
-  /** `20261121T135400Z`. */
+  /** The signing time, such as `20261121T135400Z`. */
   readonly time: string;
   /** Validity of a presigned URL, in seconds. */
   readonly expires?: number;
@@ -101,7 +101,7 @@ function canonicalRequest(claim: SignatureClaim, request: SignableRequest): stri
 const headerValue = (value: string | string[] | undefined): string =>
   (Array.isArray(value) ? value.join(',') : (value ?? '')).trim().replaceAll(/ +/g, ' ');
 
-/** S3 signs the path encoded once. All other services encode it twice. */
+/** Returns the canonical URI for signing. S3 encodes the path once; all other services encode it twice. */
 function canonicalPath(path: string, service: string): string {
   const segments = path.split('/');
   if (service === 's3')
@@ -123,7 +123,7 @@ const encode = (text: string): string =>
 export const sha256 = (data: string | Uint8Array): string => createHash('sha256').update(data).digest('hex');
 const hmac = (key: string | Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 
-/** `20261121T135400Z`. */
+/** Formats a date for `x-amz-date`, such as `20261121T135400Z`. */
 export const amzTime = (date: Date): string => date.toISOString().replaceAll(/[-:]|\.\d{3}/g, '');
 
 /** Parses an `x-amz-date` into epoch milliseconds. Returns NaN if it is malformed. */

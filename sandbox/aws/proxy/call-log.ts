@@ -18,7 +18,7 @@ export interface LoggedCall {
   /** ARN of the caller. */
   readonly identity?: string;
   readonly requestId: string;
-  /** Kind of the injected fault, if any. */
+  /** The kind of fault that a test injected into this call, if any. */
   readonly fault?: string;
   /** Redacted parameters of EC2, IAM and STS calls. Logged only in tests. */
   readonly parameters?: Readonly<Record<string, string>>;

@@ -24,7 +24,7 @@ export interface AwsCall {
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
-  /** Query protocol parameters. Rules may change them before the call is forwarded. */
+  /** Query protocol parameters. Proxy rules can change them before the call is forwarded to the emulator. */
   readonly params: URLSearchParams;
   readonly identity: Identity;
 }
@@ -32,7 +32,7 @@ export interface AwsCall {
 export interface AwsResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** The body of an XML response. Rules may edit it. */
+  /** The body of an XML response. Proxy rules can edit it. */
   readonly document?: XmlDocument;
   /** The body of a non-XML response. */
   readonly body?: Buffer;
@@ -58,7 +58,7 @@ export type NextHandler = (call: AwsCall) => Promise<AwsResponse>;
  */
 export interface ProxyRule {
   readonly name: string;
-  /** For example `ec2:RunInstances`. A trailing `*` is a wildcard. */
+  /** The API actions that the rule handles, such as `ec2:RunInstances`. A trailing `*` is a wildcard. */
   readonly actions: readonly string[];
   apply(call: AwsCall, next: NextHandler): Promise<AwsResponse>;
 }
@@ -74,7 +74,7 @@ export function ruleApplies(rule: ProxyRule, call: AwsCall): boolean {
 export const isReadOnlyAction = (action: string): boolean =>
   /^(Describe|Get|List|Head|Search|Lookup|Simulate)/.test(action);
 
-/** Values of `Name.1`, `Name.2` … in order. */
+/** Reads a list parameter of the query protocol: the values of `Name.1`, `Name.2` and so on, in order. */
 export function listParam(params: URLSearchParams, name: string): string[] {
   const values: Array<[number, string]> = [];
   for (const [key, value] of params) {
@@ -84,7 +84,7 @@ export function listParam(params: URLSearchParams, name: string): string[] {
   return values.sort(([a], [b]) => a - b).map(([, value]) => value);
 }
 
-/** Structures `Name.1.Key`, `Name.1.Other.Key` … in order, keyed by what follows the number. */
+/** Reads a list of structures (`Name.1.Key`, `Name.2.Key`) as one map each, keyed by the text after the number. */
 export function structListParam(params: URLSearchParams, name: string): Array<Map<string, string>> {
   const found = new Map<number, Map<string, string>>();
   for (const [key, value] of params) {
@@ -147,7 +147,7 @@ export function ec2Response(call: AwsCall, fields: XmlObject): AwsResponse {
   return { status: 200, headers: {}, document };
 }
 
-/** Ends an authorized EC2 dry run. EC2 validates little else in a dry run. @throws {AwsError} `DryRunOperation` */
+/** Throws `DryRunOperation` if the call is an EC2 dry run. EC2 checks little more than permissions in one. */
 export function endDryRun({ service, params }: AwsCall): void {
   if (service !== 'ec2' || params.get('DryRun') !== 'true') return;
   const message = 'Request would have succeeded, but DryRun flag is set.';

@@ -1,4 +1,4 @@
-/** The proxy's control API at `/_sandbox/…`: call log, inventory, faults and health. Only the host may call it. */
+/** The proxy's control API at `/_sandbox/…`: call log, inventory, faults and health. It rejects other hosts. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { z, ZodError } from 'zod';
 import type { HollowControl } from '../ec2/hollow.ts';
@@ -15,7 +15,7 @@ export interface ControlDependencies {
   readonly inventory: () => Promise<InventoryItem[]>;
   /** Rejects with the reason if the proxy is unhealthy. */
   readonly health: () => Promise<void>;
-  /** Has the root name server delegate a domain in addition to the environment's. */
+  /** Delegates an additional domain from the sandbox's root name server to its hosted zone. */
   readonly registerDomain: (domain: string) => Promise<void>;
   /** The host's address in the sandbox network. */
   readonly computer: string;

@@ -1,4 +1,4 @@
-/** Client for the AWS emulator. Forwards client calls and sends the proxy's own. */
+/** Client for the AWS emulator (moto). Forwards clients' calls and sends the AWS API proxy's own requests. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
 import { AwsError, type AwsCall, type AwsResponse } from './call.ts';
@@ -117,7 +117,7 @@ export class Emulator {
 /** How long the proxy retries its own requests while the emulator is unreachable. */
 const RETRY_TIMEOUT_MS = 60_000;
 
-/** No client retries the proxy's own requests. Losing one could leave an instance in `shutting-down` forever. */
+/** Retries a request of the proxy on connection errors. Losing one could leave an instance stuck shutting down. */
 async function retryWhileUnreachable(send: () => Promise<AwsResponse>): Promise<AwsResponse> {
   for (const end = Date.now() + RETRY_TIMEOUT_MS; ; await sleep(200)) {
     try {

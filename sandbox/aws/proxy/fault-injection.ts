@@ -12,7 +12,7 @@ export interface FaultedCall<T> {
   readonly service: string;
   readonly effects: readonly FaultEffect[];
   readonly socket: Socket;
-  /** Buffers the rest of the request, so `work` can still run after the connection is dropped. */
+  /** Buffers the request body, so that the call can still be handled after the connection is dropped. */
   readonly detach: () => Promise<void>;
   readonly work: () => Promise<T>;
   /** Releases a result that will not be sent. */

@@ -31,12 +31,12 @@ const effectSchema = z.discriminatedUnion('kind', [
 export const faultSchema = z.strictObject({
   match: z.strictObject({
     service: z.string(),
-    /** `*` and `?` are wildcards. */
+    /** The API action to match. `*` and `?` are wildcards. */
     action: z.string(),
     /** The fault applies from the nth matching call on, counting from 1. */
     nth: z.number().int().positive().default(1),
     times: z.number().int().positive().optional(),
-    /** Wildcard patterns by parameter name, such as `InstanceId.1`. S3 has `bucket` and `key`; others have `path`. */
+    /** Wildcard patterns keyed by parameter name (`InstanceId.1`), by `bucket` or `key` for S3, or by `path`. */
     params: z.record(z.string(), z.string()).default({}),
   }),
   effect: effectSchema,
@@ -93,7 +93,7 @@ export class Faults {
   }
 }
 
-/** The service's throttling error. */
+/** Returns the error that an AWS service sends when it throttles a request. */
 export function throttleError(service: string): { code: string; message: string; status: number } {
   if (service === 'ec2')
     return { code: 'RequestLimitExceeded', message: 'Request limit exceeded.', status: 503 };

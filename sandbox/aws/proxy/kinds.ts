@@ -1,7 +1,7 @@
 /** An EC2 resource type: its id prefix, the call and fields that list it, and its not-found error code. */
 export interface Ec2ResourceKind {
   readonly prefix: string;
-  /** As in ARNs and tag specifications. */
+  /** The type's name in ARNs and tag specifications, such as `security-group`. */
   readonly resourceType: string;
   readonly describe: string;
   readonly set: string;

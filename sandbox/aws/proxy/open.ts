@@ -44,7 +44,7 @@ export interface AwsProxyOptions {
   readonly machines: Machines;
   readonly startBalancer: StartBalancer;
   readonly profile: AwsProfile;
-  /** An extra outermost rule, which sees responses exactly as clients receive them. */
+  /** An extra proxy rule that wraps all others, so it sees responses exactly as clients receive them. */
   readonly watch?: ProxyRule;
   /** Includes request parameters in the call log. */
   readonly logsParameters?: boolean;
@@ -178,7 +178,7 @@ async function setLink(world: AwsWorld, instanceId: string, up: boolean): Promis
   record.isCutOff = !up;
 }
 
-/** A sandbox account starts with no resources. */
+/** Deletes the emulator's default VPCs, so that a sandbox account starts with no resources. */
 async function removeDefaultVpcs(emulator: Emulator): Promise<void> {
   for (const vpc of itemsOf(await emulator.ec2('DescribeVpcs'), 'vpcSet')) {
     const VpcId = textOf(vpc, 'vpcId') ?? '';

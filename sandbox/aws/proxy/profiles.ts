@@ -15,7 +15,7 @@ export interface AwsDelays {
   readonly detachedMs: number;
   /** How long DescribeInstances still lists a terminated instance. */
   readonly terminatedMs: number;
-  /** How long a machine may take to halt before its power is cut. */
+  /** How long a machine gets to shut down cleanly before it is killed. */
   readonly haltSeconds: number;
 }
 
@@ -33,18 +33,18 @@ export const UNLIMITED_QUOTA = 10_000;
 
 export interface AwsProfile {
   readonly delays: AwsDelays;
-  /** How long Temporal workers wait for a resource that may still appear. Longer than the worst read lag. */
+  /** How long Temporal workers wait for a new resource to show up in reads. Exceeds the longest simulated lag. */
   readonly windowMs: number;
   readonly quotas: Quotas;
   /** Maximum size of a single S3 copy request. */
   readonly copyBytes: number;
-  /** How long reads miss a new resource, in seconds. Each resource gets a random value in this range. */
+  /** How long a new resource is missing from reads, in seconds. Each gets a random value in this range. */
   readonly unseenSeconds?: readonly [least: number, most: number];
   /** Multiplier for AWS's request rate limits. Default: no rate limits. */
   readonly requestRates?: number;
   /** Last letters of availability zones that the account does not have. */
   readonly closedZones: string;
-  /** Instance types that are unavailable, by availability zone letter, in addition to those that AWS does not offer. */
+  /** Instance types that are unavailable in addition to AWS's own gaps, keyed by availability zone letter. */
   readonly notOffered: Readonly<Record<string, RegExp>>;
 }
 
@@ -92,7 +92,7 @@ const hostile = {
 
 /**
  * Divides a profile's AWS delays and zonewright's wait window by `times`, so a wait that is too short stays too short.
- * The time that machines get to halt is not scaled.
+ * The time that machines get to shut down is not scaled.
  */
 export function speedUpProfile(
   { delays, unseenSeconds, requestRates, ...profile }: AwsProfile,

@@ -37,7 +37,7 @@ export interface AwsProxyDependencies {
   readonly log: CallLog;
   readonly s3: S3ProxyDependencies;
   readonly rules: readonly ProxyRule[];
-  /** Handles `/_sandbox/…`. */
+  /** Handles requests to the sandbox's control API, under `/_sandbox/`. */
   readonly control: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 }
 
@@ -65,7 +65,7 @@ export class AwsProxyServer {
     });
   }
 
-  /** Runs a read through the rules as the administrator. Used by rules and the inventory. */
+  /** Runs a read-only call as the administrator, with the proxy's corrections applied. For internal use. */
   async read(
     service: string,
     action: string,

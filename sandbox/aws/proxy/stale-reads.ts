@@ -9,7 +9,7 @@ import type { AwsProfile } from './profiles.ts';
 import { isObject, itemsOf } from './xml.ts';
 import type { XmlObject, XmlValue } from './xml.ts';
 
-/** Calls whose results the profile hides. Route 53 is exempt, because it lists new resources immediately. */
+/** Actions whose new resources are briefly hidden from reads. Route 53 is exempt: it lists them immediately. */
 const CREATES = /^(Create|Run|Allocate|Copy|Register)/;
 const NAMES = ['RoleName', 'InstanceProfileName', 'PolicyName'];
 
@@ -23,7 +23,7 @@ export class StaleReads implements ProxyRule {
     this.#always = always;
   }
 
-  /** Hides the resources that this call created. */
+  /** Hides the resources that this call created from reads for `seconds`, to simulate eventual consistency. */
   hide(call: AwsCall, response: AwsResponse, seconds: number): void {
     const given = new Set(call.params.values());
     const until = Date.now() + seconds * 1000;

@@ -29,9 +29,9 @@ export interface AwsWorld {
   readonly startBalancer: StartBalancer;
   readonly mirror: NetworkMirror;
   readonly route53: Route53;
-  /** Serializes changes to EC2 records. The holder sees a consistent view. */
+  /** Serializes changes to EC2 records, so that code holding the lock sees a consistent view. */
   readonly ec2Lock: LimitFunction;
   readonly natGateways: NatGateways;
-  /** Runs an EC2 read through the rules as the administrator. */
+  /** Runs a read-only EC2 call as the administrator, with the proxy's corrections applied to the response. */
   readonly read: (action: string, params?: Readonly<Record<string, string>>) => Promise<XmlObject>;
 }

@@ -90,7 +90,7 @@ const checkXml = (check: HealthCheck): XmlObject => ({
   },
 });
 
-/** Probes the endpoint once, at the first A record of its name. @returns whether its health state changed */
+/** Runs a health check once, against its domain's first A record. @returns whether the health state changed */
 export async function probeHealthCheck(store: Route53Store, check: HealthCheck): Promise<boolean> {
   const records = store.served().flatMap((zone) => zone.records);
   const [address] = records.find(({ name, type }) => name === check.domain && type === 'A')?.values ?? [];

@@ -45,7 +45,7 @@ export function createHostedZone(
   return { ...answer, status: 201, headers: { location } };
 }
 
-/** Hosted zones that share a delegation set must not have the same name or be subdomains of each other. */
+/** Throws if a hosted zone with the same delegation set has this name, or is its parent or subdomain. */
 function refuseConflict(store: Route53Store, name: string, set: DelegationSet): void {
   const inside = (inner: string, outer: string): boolean => inner === outer || inner.endsWith(`.${outer}`);
   const conflict = [...store.zones.values()].find(

@@ -27,7 +27,7 @@ export function delegationSetXml(set: DelegationSet): XmlObject {
   };
 }
 
-/** A change is PENDING for `changeMs` after it is submitted, then INSYNC. */
+/** Renders a change's status: PENDING for `changeMs` after it is submitted, then INSYNC. */
 export function changeXml(change: Change, changeMs: number): XmlObject {
   return {
     Id: `/change/${change.id}`,

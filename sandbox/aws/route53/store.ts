@@ -4,14 +4,14 @@ import type { SandboxAddresses } from '../../network/model.ts';
 import { AwsError } from '../proxy/call.ts';
 
 export interface RecordSet {
-  /** Lower case, with a final dot, as Route 53 shows it. */
+  /** The record's DNS name in lower case with a trailing dot, as Route 53 shows it. */
   readonly name: string;
   readonly type: string;
   /** Set for weighted records. The identifier distinguishes record sets with the same name and type. */
   readonly weighted?: {
     readonly identifier: string;
     readonly weight: number;
-    /** A record without a health check counts as healthy. */
+    /** The id of the record's health check. A record without one counts as healthy. */
     readonly healthCheckId?: string;
   };
   readonly ttl?: number;
@@ -62,7 +62,7 @@ export interface HealthCheck {
 }
 
 const TOP_LEVELS = ['com', 'net', 'org', 'co.uk'];
-/** A /24 holds 64 groups of four addresses. The first group is not used. */
+/** Maximum number of delegation sets. Each takes four addresses of a /24, whose first four are not used. */
 const MAX_SETS = 63;
 
 export class Route53Store {

@@ -47,7 +47,7 @@ export function clientTokensRule(world: AwsWorld): ProxyRule {
   };
 }
 
-/** A RunInstances token is scoped to the availability zone, if the request implies one. */
+/** Returns the availability zone to which a RunInstances client token is scoped, or an empty string if none. */
 async function zoneOf(world: AwsWorld, call: AwsCall): Promise<string> {
   if (call.action !== 'RunInstances') return '';
   const subnetId = call.params.get('SubnetId') ?? call.params.get('NetworkInterface.1.SubnetId');

@@ -20,7 +20,7 @@ interface Stack {
   body?: string;
   readonly resources: XmlObject[];
   readonly outputs: XmlObject[];
-  /** Newest first. */
+  /** The stack's events, newest first. */
   readonly events: XmlObject[];
 }
 
@@ -191,7 +191,7 @@ class StackCreation {
     return created;
   }
 
-  /** @returns `undefined` for `AWS::NoValue` */
+  /** Resolves references and intrinsic functions in a template value. `AWS::NoValue` yields undefined. */
   async evaluate(value: unknown): Promise<unknown> {
     if (!(value instanceof Object)) return value;
     const [[key, argument] = ['']] = Object.entries(value);

@@ -46,7 +46,7 @@ export function elasticAddressesRule(world: AwsWorld): ProxyRule {
   };
 }
 
-/** Disassociates first, or the emulator would keep the address's old association and the interface's old address. */
+/** Implements AssociateAddress. Removes the old associations first, because the emulator would keep them. */
 async function associate(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const { params } = call;
   const address = await requireAddress(world, call);

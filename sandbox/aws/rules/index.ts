@@ -1,4 +1,4 @@
-/** All rules, outermost first. A call passes down the list, and its response passes back up. */
+/** Lists the AWS API proxy's rules (middleware), outermost first. Responses pass through them in reverse. */
 import type { ProxyRule } from '../proxy/call.ts';
 import type { AwsWorld } from '../proxy/world.ts';
 import { clientTokensRule } from './client-tokens.ts';

@@ -1,5 +1,5 @@
 /**
- * Hides the availability zones and instance type offerings that the profile marks as unavailable.
+ * Hides the availability zones and instance types that the simulated account does not offer.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceTypeOfferings.html
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';

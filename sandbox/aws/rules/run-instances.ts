@@ -19,7 +19,7 @@ import { correctInstanceDescription } from '../ec2/instance-view.ts';
 import type { AwsWorld } from '../proxy/world.ts';
 import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
-/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html: limit of the raw data. */
+/** EC2's limit on user data before base64: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
 const MAX_USER_DATA_BYTES = 16 * 1024;
 
 export function runInstancesRule(world: AwsWorld): ProxyRule {
@@ -205,7 +205,7 @@ async function placeInSubnet(world: AwsWorld, params: URLSearchParams): Promise<
   if (!params.has(`${nic}DeleteOnTermination`)) params.set(`${nic}DeleteOnTermination`, 'true');
 }
 
-/** An existing network interface determines the availability zone. */
+/** Places the instance in the availability zone of its existing network interface. Throws if that is in use. */
 async function placeByInterface(world: AwsWorld, params: URLSearchParams): Promise<void> {
   const id = params.get('NetworkInterface.1.NetworkInterfaceId') ?? '';
   const found = await world.read('DescribeNetworkInterfaces', { 'NetworkInterfaceId.1': id });

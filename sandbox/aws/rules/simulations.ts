@@ -59,11 +59,11 @@ export function policySimulationRule(world: AwsWorld, access: Authorizer): Proxy
 
 const ACTIONS: Readonly<Record<string, { readonly resources: readonly string[] }>> = reference;
 
-/** The simulator denies an action on a resource type that the action does not support, regardless of the policies. */
+/** Whether an action applies to this type of resource. If not, the simulator denies it regardless of policies. */
 const supportsResource = (action: string, resource: string): boolean =>
   resource === '*' || (ACTIONS[action]?.resources.some((type) => matchesPattern(type, resource)) ?? true);
 
-/** The API accepts the ARN of a user, group or role, but not of a role session. */
+/** Resolves the ARN of the user or role to simulate. As on AWS, the ARN of a role session is rejected. */
 async function principal({ accountId, emulator }: AwsWorld, arn: string): Promise<Identity> {
   const [, type, path = ''] = /^arn:aws:iam::\d{12}:(user|role)\/(.+)$/.exec(arn) ?? [];
   const name = path.split('/').at(-1) ?? '';

@@ -14,7 +14,7 @@ export interface StackConnection {
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
 }
 
-/** What `Ref` and `Fn::GetAtt` return. */
+/** A created CloudFormation resource: the values that `Ref` and `Fn::GetAtt` return for it. */
 export interface CreatedStackResource {
   readonly ref: string;
   readonly attributes?: Readonly<Record<string, unknown>>;

@@ -118,7 +118,7 @@ function uploadOperation(
   return on('ListParts', 's3:ListMultipartUploadParts');
 }
 
-/** A copy requires read access to its source. */
+/** Returns the permission to read the source object of a copy, or none if the request is not a copy. */
 function copyPermissions(source: string | string[] | undefined): Array<[string, string]> {
   if (typeof source !== 'string') return [];
   const [path = '', query = ''] = source.replace(/^\//, '').split('?');
@@ -147,7 +147,7 @@ export function listConditionKeys(query: URLSearchParams): Record<string, string
   return context;
 }
 
-/** DeleteObjects requires the delete permission on each object. */
+/** Returns the permissions for a DeleteObjects request: one delete permission per object. */
 export function deleteObjectsPermissions(operation: S3Operation, body: Buffer): S3Operation['needs'] {
   const { Object: objects } = parseXml(body.toString()).fields;
   const list = (Array.isArray(objects) ? objects : [objects]) as Array<{ Key?: string; VersionId?: string }>;

@@ -69,7 +69,7 @@ export async function handleS3Request(
   await reply(parts, state, operation, result, response);
 }
 
-/** Bucket names are global. These simulate buckets that belong to other accounts or regions. */
+/** Names of simulated buckets that belong to other accounts or regions. S3 bucket names are global. */
 export const FOREIGN_BUCKETS = {
   private: 'backups',
   public: 'public-data',
@@ -77,6 +77,7 @@ export const FOREIGN_BUCKETS = {
 } as const;
 
 /**
+ * Responds to a request for a bucket of another account or region as S3 does, in most cases by throwing an error.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadBucket.html
  *
  * @returns true if it sent the response
@@ -99,7 +100,8 @@ function handleForeignBucket(
 }
 
 /**
- * All other buckets belong to the sandbox's one account. The check is done here, because the S3 server has a different owner id.
+ * Throws `AccessDenied` if the request expects a bucket owner other than the sandbox's account. The proxy checks
+ * this itself, because the S3 server behind it has a different owner id.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html
  */
 function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {

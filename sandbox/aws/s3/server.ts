@@ -115,7 +115,7 @@ export class S3Server {
   }
 }
 
-/** A presigned URL carries some headers in its query; the S3 server gets them as headers. */
+/** Removes a presigned URL's signature, and moves its `x-amz-*` query parameters into headers for the S3 server. */
 function withoutPresigning({ query, headers }: S3Request): {
   query: URLSearchParams;
   headers: Record<string, string>;

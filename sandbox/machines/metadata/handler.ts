@@ -40,7 +40,7 @@ const errorResponse = (status: number, reason: string): MetadataResponse => ({
   body: `${status} - ${reason}\n`,
 });
 
-/** Behaves like IMDSv2: every request needs a token, and tokens are not issued to proxied requests. */
+/** Handles a metadata request as IMDSv2 does: it needs a token, and proxied requests cannot obtain one. */
 export async function handleMetadataRequest(
   request: MetadataRequest,
   source: MetadataSource,
@@ -83,7 +83,7 @@ async function find(
   return resolveMetadataPath(tree, rest.map(decodeName).join('/'));
 }
 
-/** Tag keys may contain spaces. An invalid escape sequence is taken literally. */
+/** URL-decodes a path segment, since tag keys can contain spaces. An invalid escape sequence is taken literally. */
 function decodeName(name: string): string {
   try {
     return decodeURIComponent(name);

@@ -14,8 +14,8 @@ export interface MetadataService {
 }
 
 /**
- * Serves all current and future VPCs. The service is reachable in a VPC as soon as `network.apply` returns. Callers are
- * identified by VPC and source address, which a machine cannot forge.
+ * Starts the instance metadata service in all current and future VPCs. It is reachable in a VPC as soon as
+ * `network.apply` returns. Callers are identified by VPC and source address, which a machine cannot forge.
  */
 export async function openMetadata(options: {
   readonly network: ObservableNetwork;

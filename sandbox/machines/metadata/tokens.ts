@@ -1,11 +1,11 @@
 /** IMDSv2 session tokens. Each is bound to one instance and one process, and expires after the requested TTL. */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 
-/** Six hours, as on EC2. */
+/** The longest lifetime of an IMDSv2 token: six hours, as on EC2. */
 export const MAX_TTL_SECONDS = 21_600;
 
 export class SessionTokens {
-  /** Tokens from an earlier process are rejected. Clients then request a new one, as they do on expiry. */
+  /** The signing key, random per process. After a restart, clients request a new token as they do on expiry. */
   readonly #key = randomBytes(32);
   readonly #now: () => number;
 

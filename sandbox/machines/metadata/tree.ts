@@ -2,7 +2,7 @@
 import type { InstanceMetadata, RoleCredentials } from '../model.ts';
 
 export type MetadataLeaf = string | Uint8Array;
-/** A leaf may be computed on request. Undefined means that the path does not currently exist. */
+/** A node of the metadata tree. A function computes its content on request, or returns undefined for a 404. */
 export type Entry = MetadataLeaf | (() => Promise<MetadataLeaf | undefined>) | Folder;
 export interface Folder {
   readonly [name: string]: Entry | undefined;
@@ -28,7 +28,7 @@ function list(folder: Folder): string {
   return entries.map(([name, entry]) => (isFolder(entry) ? `${name}/` : name)).join('\n');
 }
 
-/** The tree under one API version, such as `latest/`. */
+/** Builds the instance metadata that is served under each API version, such as `latest/`. */
 export function instanceTree(
   facts: InstanceMetadata,
   credentials: () => Promise<RoleCredentials | undefined>,
