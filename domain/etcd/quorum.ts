@@ -107,12 +107,12 @@ function projectLearner(
   const at = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   const named = members.find((member) => member.name === name);
   const refusals = [
-    ...(at ? [`${memberLabel(at)} has the address ${peerUrl} already`] : []),
+    ...(at ? [`${memberLabel(at)} already has the address ${peerUrl}`] : []),
     ...(named && named !== at
-      ? [`there is a member "${name}" already, at ${named.peerUrls.join(', ')}`]
+      ? [`a member named "${name}" already exists at ${named.peerUrls.join(', ')}`]
       : []),
     ...(voters.length >= MAX_VOTERS
-      ? [`there are ${voters.length} voters already, the most there may be`]
+      ? [`the cluster already has ${voters.length} voting members, which is the maximum`]
       : []),
     ...unfinished(members.filter((member) => member !== at)),
     // etcd refuses a new member while a voter is unreachable.
@@ -129,14 +129,14 @@ function projectPromotion(members: readonly EtcdMember[], { id }: ChangeOf<'prom
   const now = quorumOf(voters);
   if (!learner) return { refusals: [`there is no member ${id}`], during: now, after: now };
   if (!learner.isLearner)
-    return { refusals: [`${memberLabel(learner)} votes already`], during: now, after: now };
+    return { refusals: [`${memberLabel(learner)} is already a voting member`], during: now, after: now };
   const during = quorumOf([...voters, { ...learner, healthy: false }]);
   const after = quorumOf([...voters, learner]);
   const refusals = [
     ...(learner.started ? [] : [`${memberLabel(learner)} has not started`]),
     ...(learner.started && !learner.healthy ? [`${memberLabel(learner)} is not healthy`] : []),
     ...(voters.length >= MAX_VOTERS
-      ? [`there are ${voters.length} voters already, the most there may be`]
+      ? [`the cluster already has ${voters.length} voting members, which is the maximum`]
       : []),
     ...(after.kept ? [] : [`with ${memberLabel(learner)} quorum would be lost: ${quorumText(after)}`]),
   ];
@@ -147,7 +147,7 @@ function projectPromotion(members: readonly EtcdMember[], { id }: ChangeOf<'prom
 const unfinished = (members: readonly EtcdMember[]): string[] =>
   members.flatMap((member) => {
     if (!member.started) return [`${memberLabel(member)} has not started`];
-    return member.isLearner ? [`${memberLabel(member)} is a learner still`] : [];
+    return member.isLearner ? [`${memberLabel(member)} is still a learner`] : [];
   });
 
 /** Members that block the change and can safely be removed: those that never started, then learners, then voters. */

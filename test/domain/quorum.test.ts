@@ -107,20 +107,20 @@ const CASES: readonly Case[] = [
     first: [1],
   },
   { members: 'VVu', change: add, because: [/member 2 at .* has not started/], first: [2] },
-  { members: 'VL', change: add, because: [/"director-1" is a learner still/], first: [1] },
+  { members: 'VL', change: add, because: [/"director-1" is still a learner/], first: [1] },
   { members: 'VVvn', change: add, because: [/has not started/, /is not healthy/], first: [3, 2] },
   { members: 'Vv', change: add, because: [LOST, /is not healthy/] },
   { members: 'VVVVVV', change: add, after: [6, 4, 6] },
-  { members: 'VVVVVVV', change: add, because: [/7 voters already/] },
+  { members: 'VVVVVVV', change: add, because: [/already has 7 voting members/] },
   {
     members: 'VVV',
     change: { ...add, peerUrl: 'https://172.16.0.1:2380' },
-    because: [/"director-1" has the address https:\/\/172\.16\.0\.1:2380 already/],
+    because: [/"director-1" already has the address https:\/\/172\.16\.0\.1:2380/],
   },
   {
     members: 'VVV',
     change: { ...add, name: 'director-2' },
-    because: [/a member "director-2" already, at https:\/\/172\.16\.0\.2:2380/],
+    because: [/a member named "director-2" already exists at https:\/\/172\.16\.0\.2:2380/],
   },
   // A learner must be healthy to be promoted, because it then counts towards quorum.
   { members: 'VL', change: promote(1), after: [2, 2, 2], keptDuring: false },
@@ -130,9 +130,9 @@ const CASES: readonly Case[] = [
   { members: 'Vn', change: promote(1), because: [/has not started/, WOULD] },
   { members: 'VVvL', change: promote(3), after: [3, 3, 4], keptDuring: false },
   { members: 'VvL', change: promote(2), because: [LOST] },
-  { members: 'VV', change: promote(1), because: [/"director-1" votes already/] },
+  { members: 'VV', change: promote(1), because: [/"director-1" is already a voting member/] },
   { members: 'VV', change: promote(5), because: [/^there is no member 5$/] },
-  { members: 'VVVVVVVL', change: promote(7), because: [/7 voters already/] },
+  { members: 'VVVVVVVL', change: promote(7), because: [/already has 7 voting members/] },
 ];
 
 const describeChange = (change: MembershipChange): string =>
