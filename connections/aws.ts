@@ -114,8 +114,9 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
   const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name;
   const where = `(context "${context.name}")`;
   if (UNREACHABLE.has(code) || UNREACHABLE.has(error.name)) {
-    const target = context.aws.endpoint ?? `AWS in "${context.aws.region}"`;
-    return new ClientError(EXIT.usage, `Cannot reach "${target}" ${where}`, { cause: error });
+    const { endpoint, region } = context.aws;
+    const target = endpoint === undefined ? `AWS in "${region}"` : `"${endpoint}"`;
+    return new ClientError(EXIT.usage, `Cannot reach ${target} ${where}`, { cause: error });
   }
   if (BAD_CREDENTIALS.has(error.name)) {
     return new ClientError(EXIT.usage, `Cannot use the AWS credentials of context "${context.name}"`, {

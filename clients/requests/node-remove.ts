@@ -116,7 +116,7 @@ export const removalResultText = ({
   notBack,
 }: OperationResult<'NodeRemove'>): string =>
   [
-    `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} pods evicted, ${removed} resources deleted`,
+    `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} ${evicted === 1 ? 'pod' : 'pods'} evicted, ${removed} resources deleted`,
     ...(isHost(instanceId) ? ['the host still has its keys: run "./join leave" on it to delete them'] : []),
     ...(notBack === undefined ? [] : [`workloads not fully recovered: ${notBack}`]),
   ].join('\n');

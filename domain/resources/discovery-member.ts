@@ -6,7 +6,7 @@ import { resource } from './resource.ts';
  */
 export const discoveryMember = resource({
   kind: 'discovery-member',
-  noun: 'member of discovery',
+  noun: 'discovery registration',
   plan: z.strictObject({
     /** The machine's name, e.g. `worker-0`. */
     machine: z.string(),

@@ -5,7 +5,7 @@ import { resource } from './resource.ts';
 /** The folder of a backup in the zone store. Deleting the resource deletes everything in the folder. */
 export const etcdBackup = resource({
   kind: 'etcd-backup',
-  noun: 'backup of etcd',
+  noun: 'etcd backup',
   plan: z.strictObject({
     bucket: z.string(),
     /** The backup's key prefix in the bucket, ending with a slash. */

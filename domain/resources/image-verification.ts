@@ -4,7 +4,7 @@ import { resource } from './resource.ts';
 /** The tag that marks an image as having booted and passed its tests. */
 export const imageVerification = resource({
   kind: 'image-verification',
-  noun: 'verification of an image',
+  noun: 'image verification',
   plan: z.strictObject({
     imageId: z.string(),
     digest: z.string(),

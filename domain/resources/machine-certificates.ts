@@ -7,7 +7,7 @@ import { resource } from './resource.ts';
  */
 export const machineCertificates = resource({
   kind: 'machine-certificates',
-  noun: 'certificates of a machine',
+  noun: 'machine certificates',
   plan: z.strictObject({
     bucket: z.string(),
     /** The key prefix before `machines/`. Empty or ends with a slash. */

@@ -4,7 +4,7 @@ import { resource } from './resource.ts';
 /** Makes a joined node schedulable: sets its labels and removes the joining taint. */
 export const nodeAdmission = resource({
   kind: 'node-admission',
-  noun: 'admission of a node',
+  noun: 'node admission',
   plan: z.strictObject({
     /** Name of the Node object. */
     node: z.string(),

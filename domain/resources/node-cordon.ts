@@ -4,7 +4,7 @@ import { resource } from './resource.ts';
 /** Cordons a node, and records the responsible operation in an annotation. */
 export const nodeCordon = resource({
   kind: 'node-cordon',
-  noun: 'cordon of a node',
+  noun: 'node cordon',
   plan: z.strictObject({
     /** Name of the Node object. */
     node: z.string(),

@@ -6,7 +6,7 @@ const labelChange = z.record(z.string(), z.string().nullable());
 /** Sets or removes labels on a node. */
 export const nodeLabels = resource({
   kind: 'node-labels',
-  noun: 'labels of a node',
+  noun: 'node labels',
   plan: z.strictObject({
     /** Name of the Node object. */
     node: z.string(),

@@ -13,7 +13,7 @@ const rule = z.strictObject({
 /** The rules of one security group. They are a separate resource because groups refer to each other. */
 export const securityGroupRules = resource({
   kind: 'security-group-rules',
-  noun: 'rules of a security group',
+  noun: 'security group rules',
   plan: z.strictObject({ groupId: z.string(), ingress: z.array(rule), egress: z.array(rule) }),
   /** `id` is the id of the security group. */
   ref: z.object({ id: z.string() }),

@@ -8,7 +8,7 @@ import { resource } from './resource.ts';
  */
 export const serviceDefinition = resource({
   kind: 'service-definition',
-  noun: 'definition of a service',
+  noun: 'service definition',
   plan: z.strictObject({
     service: z.string(),
     definition: definitionSchema,

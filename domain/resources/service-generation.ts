@@ -7,7 +7,7 @@ import { resource } from './resource.ts';
  */
 export const serviceGeneration = resource({
   kind: 'service-generation',
-  noun: 'generation of a service',
+  noun: 'service generation',
   plan: z.strictObject({
     service: z.string(),
     generation: z.number().int().min(1),

@@ -13,7 +13,7 @@ export type Placement = z.output<typeof placementSchema>;
 /** Labels the nodes that a service is allowed to run on. Undo restores the previous placement. */
 export const servicePlacement = resource({
   kind: 'service-placement',
-  noun: 'placement of a service',
+  noun: 'service placement',
   plan: z.strictObject({
     service: z.string(),
     placement: placementSchema,

@@ -4,7 +4,7 @@ import { resource } from './resource.ts';
 /** A copy of an etcd snapshot in a machine's own prefix of the zone store, where the machine can read it. */
 export const snapshotCopy = resource({
   kind: 'snapshot-copy',
-  noun: 'copy of a snapshot',
+  noun: 'snapshot copy',
   plan: z.strictObject({
     bucket: z.string(),
     /** The S3 object to copy: the exact version of the snapshot that passed a test restore. */

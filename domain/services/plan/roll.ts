@@ -200,7 +200,7 @@ export function rollText(plan: RollPlan): string {
       ? `  unit       ${service}@.service of the machines' image`
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
     `  nodes      ${nodesText(placement)}${currentNodesSuffix(placement, placedAt)}`,
-    `  reached    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
+    `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
     ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, generated on each node`),
     ...secretLines(spec).map((line) => `  ${line}`),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),

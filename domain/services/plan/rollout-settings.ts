@@ -132,7 +132,7 @@ export function rolloutSettingsText({
     'start' in move ? `scale new to ${move.start}` : `stop ${totalInstances(move.stop)} old`,
   );
   return [
-    `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)}`,
+    `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)} instances`,
     ...(room.length > 0 ? [`order      ${room.join(', ')}`] : []),
     ...(canary ? [`canary     ${canary.count} beside the old ones, ${pause}`] : []),
     ...(gate ? [`gate       ${gate.query} ${boundText(gate)}`] : []),
