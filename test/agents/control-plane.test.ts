@@ -149,7 +149,7 @@ function insideNamespace(): void {
     for (const { what, spec } of PRIVILEGED_SPECS) {
       const refused = create('zonewright:edit', workloads(spec), '--dry-run=server');
       assert.equal(refused.length, workloads(spec).length, refused.join('\n'));
-      for (const line of refused) assert.match(line, /only who may cluster-admin (starts|adds)/, what);
+      for (const line of refused) assert.match(line, /only cluster-admin users can (start|add)/, what);
       for (const group of ['zonewright:cluster-admin', 'zonewright:operators'])
         for (const line of create(group, workloads(spec), '--dry-run=server'))
           assert.match(line, /created/, what);
@@ -158,11 +158,11 @@ function insideNamespace(): void {
       assert.match(line, /created/);
     assert.match(
       as('zonewright:edit', '-n', 'kube-system', 'create', 'token', 'coredns').text,
-      /changes or enters/,
+      /change objects or exec into pods in system namespaces/,
     );
     assert.match(
       as('zonewright:edit', '-n', 'kube-system', 'delete', 'daemonset', 'coredns').text,
-      /changes or enters/,
+      /change objects or exec into pods in system namespaces/,
     );
     const taken = { ports: [{ port: 6443 }], externalIPs: ['192.0.2.1'] };
     const service = { apiVersion: 'v1', kind: 'Service', metadata: { name: 'taken', namespace: 'default' } };

@@ -2,7 +2,7 @@
 # Last step of the bake, run as root in the unpacked archive.
 set -eu
 
-# Units and users of the agents; all but the join are started by it, once the machine knows its role.
+# Install the agents' units and users. Only the join agent is enabled; it starts the others once the machine knows its role.
 agents=/usr/local/lib/zonewright/agents
 install -m 0644 "$agents"/units/* /etc/systemd/system/
 install -m 0644 "$agents/users.conf" /usr/lib/sysusers.d/zonewright-agents.conf
@@ -10,20 +10,20 @@ systemd-sysusers
 systemctl daemon-reload
 systemctl enable zonewright-join.service
 
-# Started by the join, on workers only and with the configuration it writes.
+# The join agent starts containerd on worker nodes only, with the configuration that it writes.
 systemctl disable containerd.service haproxy.service
 systemctl stop containerd.service haproxy.service
 /usr/local/lib/zonewright/container-runtime /usr/share/zonewright/container-runtime.txt
 
-# The join starts another, which knows people by the zone's certificates.
+# The join agent starts a separate SSH server, which authenticates users by certificates from the zone's CA.
 systemctl mask ssh.service ssh.socket
 
-# A node changes by being replaced: an upgrade in the night would restart its containerd.
+# Nodes are updated by replacing them. An unattended upgrade would restart containerd.
 systemctl mask apt-daily.timer apt-daily-upgrade.timer unattended-upgrades.service
 
 install -d -m 0755 /usr/share/zonewright/images /etc/kubernetes/pki /etc/cni/net.d /var/lib/zonewright
 
-# Images of one static binary, in the format of `docker save`: no registry is needed to start a pod.
+# Build container images of one static binary each, in `docker save` format, so that pods can start without a registry.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 reproducible='--sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner'
@@ -42,7 +42,7 @@ JSON
 }
 
 install -d "$work/busybox/bin" "$work/busybox/etc" "$work/busybox/www"
-# Services run as nobody.
+# Services run as the unprivileged user "nobody" by default, and need a writable /tmp.
 install -d -m 1777 "$work/busybox/tmp"
 install -m 0755 /bin/busybox "$work/busybox/bin/busybox"
 for applet in $(/bin/busybox --list); do

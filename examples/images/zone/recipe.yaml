@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../../schema/recipe.schema.json
-# The built-in recipe, "builtin:zone". Borders, directors and workers all boot from this image; user data gives them their role.
-# To add to it, write a recipe with "extends: builtin:zone": docs/operations/bake-ami.md
+# The built-in recipe, "builtin:zone". Borders, directors and worker nodes all boot from this image; user data sets their role.
+# To customize it, write a recipe with "extends: builtin:zone". See docs/images.md.
 name: zone
 architecture: x86_64
 instanceType: m6i.large
@@ -55,7 +55,7 @@ files:
   - { to: /etc/chrony/sources.d/zonewright.sources, path: files/clock.sources }
   - { to: /etc/systemd/system/cri-containerd-.scope.d/zonewright.conf, path: files/pods-last.conf }
   - { to: /etc/containerd/certs.d/registry.zone.local/hosts.toml, path: files/registry.toml }
-  # Images of containers that every node shall have, from a folder of archives by "docker save": docs/services.md
+  # To preload container images on every node, add a folder of "docker save" archives. See docs/services.md.
   # - { to: /usr/share/zonewright/images, path: images }
   # For zones with "monitoring: true".
   - { to: /usr/local/bin/node-exporter, tool: node-exporter, mode: '0755', for: monitoring }
@@ -70,11 +70,11 @@ files:
   # For zones with "signIn".
   - { to: /usr/local/bin/oauth2-proxy, tool: oauth2-proxy, mode: '0755', for: signIn }
 
-# Those of agents come with their programs: install.sh.
+# The agents' units are not listed here: they ship with the agents, and install.sh installs them.
 units:
-  # Started with the kubelet, and never restarted by the join: that would end all pods.
+  # Starts with the kubelet. The join agent never restarts it, because that would stop all pods.
   - { path: units/zonewright-pods.service, enable: true }
-  # Started by the join, once the machine knows its role and has its certificates.
+  # Started by the join agent, once the machine knows its role and has its certificates.
   - { path: units/zonewright-etcd-volume.service }
   - { path: units/zonewright-disks@.service }
   - { path: units/etcd.service }
@@ -88,7 +88,7 @@ units:
   - { path: units/zonewright-images.service }
   - { path: units/kubelet.service }
   - { path: units/kube-proxy.service }
-  # Services that are no containers: started by the agents of the workers that they are placed on.
+  # Services that run as systemd units instead of containers. The presence agent starts them on their worker nodes.
   - { path: units/hello@.service }
 
 install: install.sh
@@ -116,10 +116,10 @@ test:
     - { run: getent passwd etcd etcd-discovery kube }
     - { run: getent passwd $(cut -d' ' -f2 /usr/local/lib/zonewright/agents/users.conf) }
     - { run: systemctl cat $(ls /usr/local/lib/zonewright/agents/units) }
-    # A unit that would listen on port 80 by itself must not.
+    # HAProxy must not start by itself at boot, because it would listen on port 80.
     - { run: systemctl is-enabled zonewright-haproxy.service || true, expect: disabled }
     - { run: test -s /usr/share/zonewright/images/busybox.tar }
-    # containerd starts and takes the images that are baked in.
+    # containerd starts and imports the preloaded container images.
     - { run: systemctl start containerd.service && /usr/local/lib/zonewright/import-images }
     - { run: 'ctr -n k8s.io images ls -q', expect: 'zonewright.dev/pause:1' }
     - { run: 'ctr -n k8s.io images ls -q', expect: 'zonewright.dev/coredns:1' }

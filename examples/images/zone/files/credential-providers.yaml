@@ -1,4 +1,4 @@
-# Who the kubelet asks for credentials, by the names of images. Others (Artifactory, Harbor) go beside it.
+# The kubelet's registry credential providers, selected by image name. Add others (Artifactory, Harbor) to this list.
 apiVersion: kubelet.config.k8s.io/v1
 kind: CredentialProviderConfig
 providers:

@@ -1,6 +1,6 @@
-# Whoever starts a pod that is near its node's root is root on that node: only who may everything, and what the zone itself
-# runs, does so. What controllers make of templates is theirs, so the templates are looked at, too.
-# The list is that of https://kubernetes.io/docs/concepts/security/pod-security-standards/#baseline, as far as it is about root.
+# A pod with access to its host can become root on the node, so only cluster-admin users and the zone's own components may
+# create one. Controllers create pods with their own permissions, so the pod templates of workloads are checked too.
+# The rules are those of https://kubernetes.io/docs/concepts/security/pod-security-standards/#baseline that concern root access.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: { name: root-of-nodes.zonewright.dev }
@@ -41,27 +41,27 @@ spec:
     - expression: >-
         !(variables.pod.?hostPID.orValue(false) || variables.pod.?hostIPC.orValue(false)
         || variables.pod.?hostNetwork.orValue(false))
-      message: only who may cluster-admin starts pods with hostPID, hostIPC or hostNetwork
+      message: only cluster-admin users can start pods with hostPID, hostIPC or hostNetwork
     - expression: '!variables.pod.?volumes.orValue([]).exists(volume, has(volume.hostPath))'
-      message: only who may cluster-admin starts pods with volumes of type hostPath
-    # Such a port is taken of every address of the node, those by which its kubelet and its router are reached among them.
+      message: only cluster-admin users can start pods with volumes of type hostPath
+    # A hostPort captures that port on every address of the node, including those of the kubelet and the router.
     - expression: variables.containers.all(one, one.?ports.orValue([]).all(port, port.?hostPort.orValue(0) == 0))
-      message: only who may cluster-admin starts containers with hostPort
+      message: only cluster-admin users can start containers with hostPort
     - expression: '!variables.containers.exists(one, one.?securityContext.?privileged.orValue(false))'
-      message: only who may cluster-admin starts privileged containers
+      message: only cluster-admin users can start privileged containers
     - expression: >-
         variables.containers.all(one, one.?securityContext.?procMount.orValue('Default') == 'Default'
         && one.?securityContext.?capabilities.?add.orValue([]).all(capability, capability in ['AUDIT_WRITE', 'CHOWN',
         'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'KILL', 'MKNOD', 'NET_BIND_SERVICE', 'SETFCAP', 'SETGID', 'SETPCAP', 'SETUID',
         'SYS_CHROOT']))
-      message: only who may cluster-admin adds capabilities beyond those of every container, or unmasks /proc
+      message: only cluster-admin users can add capabilities beyond the default set, or unmask /proc
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: { name: root-of-nodes.zonewright.dev }
 spec: { policyName: root-of-nodes.zonewright.dev, validationActions: [Deny] }
 ---
-# Accounts of kube-system may change the cluster: who could start a pod there, or enter one, could do so as well.
+# Service accounts in kube-system can change the cluster, and so could any user who can create or exec into a pod there.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: { name: system-namespaces.zonewright.dev }
@@ -78,7 +78,7 @@ spec:
   validations:
     - {
         expression: 'false',
-        message: only who may cluster-admin changes or enters what the cluster itself runs,
+        message: only cluster-admin users can change objects or exec into pods in system namespaces,
       }
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,5 +1,5 @@
-# Names inside the cluster: a server on each node for its own pods. It comes up with its node, and nobody's names are
-# lost with another. The join writes the service, whose address is the zone's own.
+# Cluster DNS. Each node runs a server for its own pods, so the loss of a node does not affect DNS on the others.
+# The join agent writes the Service manifest, because its address depends on the zone.
 apiVersion: v1
 kind: ServiceAccount
 metadata: { name: coredns, namespace: kube-system }
@@ -22,7 +22,7 @@ kind: ConfigMap
 metadata: { name: coredns, namespace: kube-system }
 data:
   Corefile: |
-    # Each pod asks the server of its own node.
+    # Each pod queries the server on its own node, so this name resolves to that node.
     node.zone.local:1053 {
       errors
       template IN A {
@@ -39,7 +39,7 @@ data:
       kubernetes cluster.local in-addr.arpa ip6.arpa {
         fallthrough in-addr.arpa ip6.arpa
       }
-      # Whom the machine asks, in its order: borders know the zone's names, the VPC's resolver does not.
+      # Try the machine's resolvers in order: the borders know the zone's names, and the VPC resolver does not.
       forward . /etc/resolv.conf {
         policy sequential
       }
@@ -60,7 +60,7 @@ spec:
       priorityClassName: system-node-critical
       serviceAccountName: coredns
       dnsPolicy: Default
-      # Also while its node joins, which is tried with names.
+      # Run on a node that is still joining, because the node's join test needs DNS.
       tolerations: [{ operator: Exists }]
       securityContext: { runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534 }
       containers:

@@ -1,5 +1,5 @@
-# The zone worker's group may do everything; the API server may do to kubelets what it must; people, what their
-# certificate says.
+# Grants full access to the zone's Temporal worker, and kubelet access to the API server. Users get the role of the group
+# in their certificate.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -32,7 +32,7 @@ metadata: { name: zonewright:people:cluster-admin }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin }
 subjects: [{ apiGroup: rbac.authorization.k8s.io, kind: Group, name: zonewright:cluster-admin }]
 ---
-# Zones of earlier versions have "zonewright:people:edit", which leads to another role, and a binding keeps its role.
+# Zones from earlier releases bind "zonewright:people:edit" to another role. A roleRef is immutable, so this binding has a new name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: { name: zonewright:people:editors }
@@ -47,8 +47,8 @@ subjects:
   - { apiGroup: rbac.authorization.k8s.io, kind: Group, name: zonewright:view }
   - { apiGroup: rbac.authorization.k8s.io, kind: Group, name: zonewright:edit }
 ---
-# Kubernetes' own "edit" may act as any service account. In all namespaces those of kube-system are among them, who may
-# change the cluster; so this is "edit" without that.
+# The built-in "edit" role without impersonation. Bound cluster-wide, the built-in role could impersonate the service accounts
+# in kube-system, which can change the cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: { name: zonewright:edit }

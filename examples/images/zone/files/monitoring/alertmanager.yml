@@ -1,5 +1,6 @@
-# Who is told of a zone's alerts: https://prometheus.io/docs/alerting/latest/configuration/
-# "alerts" of the zone's file names receivers in place of these. As it is, nobody: they are seen at "zonewright zone tunnel ZONE --to border-0:9093".
+# Receivers of a zone's alerts: https://prometheus.io/docs/alerting/latest/configuration/
+# "alerts" in the zone file replaces these receivers. By default, alerts are not sent anywhere. To view them, run
+# "zonewright zone tunnel ZONE --to border-0:9093".
 route:
   receiver: nobody
   group_by: [alertname, zone]

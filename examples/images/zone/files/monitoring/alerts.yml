@@ -1,4 +1,4 @@
-# What must not be in a zone. Severity "page": somebody has to act now; "ticket": today.
+# Alert rules for a zone. Severity "page" needs action now; "ticket" needs action today.
 groups:
   - name: zone
     rules:
@@ -7,7 +7,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
+          summary: '{{ $labels.instance }} is not responding'
           do: 'zonewright node list {{ $externalLabels.zone }}'
 
       - alert: ServerSilent
@@ -15,7 +15,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} at {{ $labels.instance }} does not answer'
+          summary: '{{ $labels.job }} at {{ $labels.instance }} is not responding'
           do: 'zonewright zone show {{ $externalLabels.zone }}'
 
       - alert: InstanceSilent
@@ -23,7 +23,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: 'Metrics of {{ $labels.instance }} cannot be read'
+          summary: 'Cannot scrape metrics from {{ $labels.instance }}'
           do: 'zonewright service logs {{ $externalLabels.zone }} {{ $labels.service }}'
 
       - alert: UnitFails
@@ -31,7 +31,7 @@ groups:
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.name }} fails on {{ $labels.instance }}'
+          summary: '{{ $labels.name }} has failed or keeps restarting on {{ $labels.instance }}'
           do: 'zonewright node logs {{ $externalLabels.zone }} {{ $labels.instance }} --unit {{ $labels.name }}'
 
       - alert: EtcdWithoutLeader
@@ -39,7 +39,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} of {{ $labels.instance }} knows no leader: nothing can be changed'
+          summary: '{{ $labels.job }} on {{ $labels.instance }} has no leader and cannot accept writes'
           do: 'zonewright node list {{ $externalLabels.zone }}'
 
       - alert: EtcdFull
@@ -47,22 +47,22 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.job }} of {{ $labels.instance }} is {{ $value | humanize1024 }}B; where it is full, it takes no writes'
-          do: 'see what fills it; defragment it'
+          summary: 'The {{ $labels.job }} database on {{ $labels.instance }} has grown to {{ $value | humanize1024 }}B; it will refuse writes when it reaches its quota'
+          do: 'find out what is using the space, then defragment etcd'
 
       - alert: ServiceOverfull
         expr: zonewright_service_overfull == 1
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.service }} keeps more than 64 MB in the etcd of the zone, and may write no more there'
-          do: 'zonewright zone show {{ $externalLabels.zone }}; docs/services.md says how it may again'
+          summary: '{{ $labels.service }} stores more than 64 MB in the discovery etcd and has lost write access'
+          do: 'zonewright zone show {{ $externalLabels.zone }}; see docs/services.md for how to restore write access'
 
       - alert: DiskFull
         expr: node_filesystem_avail_bytes{fstype!~"tmpfs|overlay|squashfs"} < 0.1 * node_filesystem_size_bytes
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.mountpoint }} of {{ $labels.instance }} is almost full'
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} is almost full'
           do: 'zonewright zone ssh {{ $externalLabels.zone }} {{ $labels.instance }}'
 
       - alert: ServiceAway
@@ -70,24 +70,24 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: 'No instance behind {{ $labels.proxy }} answers'
+          summary: 'No instance behind {{ $labels.proxy }} is responding'
           do: 'zonewright service routes {{ $externalLabels.zone }}'
 
-      # It goes on with what it has: who came since is asked nothing, and who is gone still is.
+      # The router keeps its last configuration: new instances get no requests, and removed ones still do.
       - alert: RouterBehind
         expr: time() - zonewright_router_current_timestamp_seconds > 60
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: 'For {{ $value | humanizeDuration }} the router has not followed what services announce'
+          summary: 'The router has not applied changes from service discovery for {{ $value | humanizeDuration }}'
           do: 'zonewright service routes {{ $externalLabels.zone }}; zonewright node logs {{ $externalLabels.zone }} border-0 --unit zonewright-border-agent'
 
-      # All are renewed after two thirds of their life, however short that is.
+      # Every certificate is renewed after two thirds of its lifetime, however short that is.
       - alert: CertificateLate
         expr: time() - zonewright_certificate_late_timestamp_seconds > 0
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.certificate }} at {{ $labels.instance }} should have been renewed long ago'
+          summary: 'Renewal of {{ $labels.certificate }} on {{ $labels.instance }} is overdue'
           do: 'zonewright node logs {{ $externalLabels.zone }} {{ $labels.instance }} --unit zonewright-join'
 
       - alert: LogsForgotten
@@ -95,13 +95,13 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: 'There are {{ $value | humanize1024 }}B of logs: the oldest go before their 30 days'
-          do: 'zonewright zone logs {{ $externalLabels.zone }} --since 1m says who writes so much'
+          summary: 'Logs use {{ $value | humanize1024 }}B, close to the limit; the oldest may be deleted before they are 30 days old'
+          do: 'zonewright zone logs {{ $externalLabels.zone }} --since 1m shows which programs log the most'
 
       - alert: LogsRefused
         expr: vl_storage_is_read_only == 1
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: 'The disk of the border is full: machines keep their logs until there is room'
+          summary: 'The border disk is full; machines buffer their logs until there is space'
           do: 'zonewright zone ssh {{ $externalLabels.zone }}'

@@ -1,4 +1,4 @@
-# Prometheus of a zone, on its border. Machines are found by their names in the zone, so joining is all they have to do.
+# The zone's Prometheus, which runs on the border. It discovers machines through the zone's DNS as soon as they join.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -43,18 +43,18 @@ scrape_configs:
   - job_name: router
     static_configs: [{ targets: ['127.0.0.1:8405'] }]
 
-  # Whether the router is up to date, and until when public names have certificates.
+  # Whether the router is up to date, and when the certificates of public names expire.
   - job_name: border-agent
     static_configs: [{ targets: ['127.0.0.1:9466'] }]
 
-  # What the zone's worker does for operations.
+  # Metrics of the zone's Temporal worker.
   - job_name: zone-worker
     static_configs: [{ targets: ['127.0.0.1:9464'] }]
 
-  # Instances of services, by "monitoring_endpoints"; the zone's worker knows who there is.
+  # Instances of services that declare "monitoring_endpoints". The zone's Temporal worker serves the list of targets.
   - job_name: services
     http_sd_configs: [{ url: 'http://127.0.0.1:9467/', refresh_interval: 15s }]
-    # Kubernetes says at which address an instance is; what its certificate says is for those who use it.
+    # Instance addresses come from Kubernetes, so certificates are not verified here. They are meant for the service's clients.
     tls_config: { insecure_skip_verify: true }
 
   - job_name: logs
