@@ -27,7 +27,7 @@ import { etcdBackupHandler, snapshotCopyHandler } from './etcd/backup-handlers.t
 import { hostHandler } from './machine/host-handler.ts';
 import { delegationSetHandler, hostedZoneHandler } from './dns/hosted-zone-handlers.ts';
 import { imageHandler, imageVerificationHandler } from './image/image-handlers.ts';
-import { dataVolumeHandler, instanceHandler, instanceHaltHandler } from './machine/instance-handlers.ts';
+import { dataVolumeHandler, instanceHandler, instanceStopHandler } from './machine/instance-handlers.ts';
 import { loadBalancerHandler } from './network/load-balancer-handler.ts';
 import { machineCertificatesHandler } from './pki/machine-certificates-handler.ts';
 import { networkAclHandler } from './network/network-acl-handler.ts';
@@ -92,7 +92,7 @@ export const createAwsHandlers = (clients: Clients, settings: StoreSettings & Ro
   'environment-names': environmentNamesHandler(clients),
   'store-document': storeDocumentHandler(clients, settings),
   'etcd-backup': etcdBackupHandler(clients, settings),
-  'instance-halt': instanceHaltHandler(clients),
+  'instance-halt': instanceStopHandler(clients),
   'snapshot-copy': snapshotCopyHandler(clients, settings),
 });
 
@@ -113,7 +113,7 @@ export function createActivities(clients: Clients, settings: ActivitySettings) {
   return {
     ...activitiesForHandlers(handlers, { ...settings, permits }),
     ...asMutations(createMutations(clients, swept, settings), permits),
-    ...asQueries(createQueries(clients, swept, settings)),
+    ...asQueries(createAwsQueries(clients, swept, settings)),
   };
 }
 
@@ -141,7 +141,7 @@ export const createPkiActivities = (clients: Clients, settings: HandlerSettings 
   });
 
 /** Signatures of the read-only activities. Workflows import this with `import type`. */
-export type QueryActivities = ReturnType<typeof createQueries> &
+export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
@@ -176,7 +176,7 @@ const createMutations = (
 });
 
 /** Creates the read-only activities of the `aws` task queue. */
-export const createQueries = (
+export const createAwsQueries = (
   clients: Clients,
   handlers: Partial<ResourceHandlers>,
   settings: ActivitySettings,

@@ -1,7 +1,7 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import type { EtcdAccess } from './cloud/etcd/client.ts';
 import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
-import type { ScratchSettings } from './etcd/scratch.ts';
+import type { ScratchEtcdSettings } from './etcd/scratch.ts';
 
 /** Connection settings of a zone's Temporal worker, which runs on the border. */
 export interface ZoneAccess {
@@ -22,5 +22,5 @@ export interface BackupAccess {
    * S3 client with the border's IAM role, which can read initial resources, and read and write (not delete) backups.
    */
   readonly s3: S3Client;
-  readonly scratch: ScratchSettings;
+  readonly scratch: ScratchEtcdSettings;
 }

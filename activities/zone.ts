@@ -1,4 +1,4 @@
-import type { ZONE_KINDS } from '../domain/resources/index.ts';
+import type { IN_ZONE_KINDS } from '../domain/resources/index.ts';
 import { backupMutations } from './etcd/backup-mutations.ts';
 import { bootstrapMutations } from './zone/bootstrap-mutations.ts';
 import { catchUpMutations } from './zone/catch-up-mutations.ts';
@@ -19,14 +19,14 @@ import {
   nodeHandler,
   nodeLabelsHandler,
   nodeOutOfServiceHandler,
-  nodeWithdrawalHandler,
+  nodeDeregistrationHandler,
 } from './node/node-handlers.ts';
 import { serviceDefinitionHandler, servicePlacementHandler } from './service/definition-handlers.ts';
 import {
   serviceGenerationHandler,
-  serviceGrowthHandler,
-  serviceShrinkHandler,
-  serviceWithdrawalHandler,
+  serviceScaleUpHandler,
+  serviceScaleDownHandler,
+  serviceDeregistrationHandler,
 } from './service/rollout-handlers.ts';
 import { asMutations, asQueries } from './runtime/wrappers.ts';
 import { withFastPolling } from './runtime/polling.ts';
@@ -45,7 +45,7 @@ import { withChangePolling } from './service/watch-changes.ts';
 import type { ZoneAccess } from './zone-access.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
-export type ZoneHandlers = Pick<ResourceHandlers, (typeof ZONE_KINDS)[number]>;
+export type ZoneHandlers = Pick<ResourceHandlers, (typeof IN_ZONE_KINDS)[number]>;
 
 export const createZoneHandlers = (
   { kubernetes, etcd, discovery }: ZoneAccess,
@@ -58,7 +58,7 @@ export const createZoneHandlers = (
     'node-admission': nodeAdmissionHandler(kubernetes, settings),
     'node-cordon': nodeCordonHandler(kubernetes, settings),
     'node-labels': nodeLabelsHandler(kubernetes, settings),
-    'node-withdrawal': nodeWithdrawalHandler(kubernetes),
+    'node-withdrawal': nodeDeregistrationHandler(kubernetes),
     'node-out-of-service': nodeOutOfServiceHandler(kubernetes, settings),
     'etcd-member': etcdMemberHandler(clusters),
     'etcd-voter': etcdVoterHandler(clusters, settings),
@@ -139,7 +139,7 @@ export const createServiceHandlers = (access: ServicesAccess, settings: Pick<Han
   'service-placement': servicePlacementHandler(access.kubernetes),
   'service-definition': serviceDefinitionHandler(access),
   'service-generation': withChangePolling(access, serviceGenerationHandler(access, settings)),
-  'service-growth': withChangePolling(access, serviceGrowthHandler(access, settings)),
-  'service-withdrawal': withChangePolling(access, serviceWithdrawalHandler(access, settings)),
-  'service-shrink': withChangePolling(access, serviceShrinkHandler(access, settings)),
+  'service-growth': withChangePolling(access, serviceScaleUpHandler(access, settings)),
+  'service-withdrawal': withChangePolling(access, serviceDeregistrationHandler(access, settings)),
+  'service-shrink': withChangePolling(access, serviceScaleDownHandler(access, settings)),
 });

@@ -5,11 +5,11 @@
  */
 import { routerKey } from '../domain/discovery/keys.ts';
 import { hasAgentSettings, readAgentSettings, type MachineConfig } from '../domain/machine-config.ts';
-import { ROUTER_FILE, ROUTER_SOCKETS } from '../domain/machines/haproxy.ts';
+import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR } from '../domain/machines/haproxy.ts';
 import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
-import { isMonitored, LOCAL_METRICS } from '../domain/machines/monitoring.ts';
+import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
 import { SIGN_IN_FILES, SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
-import { openDiscovery } from './discovery/client.ts';
+import { connectToDiscoveryEtcd } from './discovery/client.ts';
 import { runProjector } from './discovery/projector.ts';
 import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { HaproxyProcess } from './router/haproxy-process.ts';
@@ -35,7 +35,7 @@ function signInOf(machineConfig: MachineConfig): HttpsOptions['signIn'] {
 function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMetrics | undefined {
   if (!isMonitored(machineConfig)) return undefined;
   const metrics = new RouterMetrics();
-  metrics.serve(LOCAL_METRICS.borderAgent, signal);
+  metrics.serve(LOCAL_METRICS_ADDRESSES.borderAgent, signal);
   return metrics;
 }
 
@@ -45,12 +45,12 @@ await runUntilStopped((signal) =>
     runRouter({
       signal,
       key: routerKey(instanceId),
-      open: () => openDiscovery(discoveryAccess(config, 'discovery-router'), routerKey(instanceId)),
-      file: ROUTER_FILE,
-      haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKETS}/master.sock`),
+      open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-router'), routerKey(instanceId)),
+      file: ROUTER_CONFIG_PATH,
+      haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKET_DIR}/master.sock`),
       settings: {
-        statsSocket: `${ROUTER_SOCKETS}/stats.sock`,
-        ...(isMonitored(config) ? { metrics: LOCAL_METRICS.router } : {}),
+        statsSocket: `${ROUTER_SOCKET_DIR}/stats.sock`,
+        ...(isMonitored(config) ? { metrics: LOCAL_METRICS_ADDRESSES.router } : {}),
       },
       https: httpsOf(config),
       servicesAuthority: `${HTTPS_FOLDER}/services-ca.crt`,

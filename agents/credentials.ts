@@ -1,11 +1,11 @@
 /** Runs as `zonewright-credentials.service` on a worker node. Provides services with keys, certificates and secrets. */
 import { hasAgentSettings } from '../domain/machine-config.ts';
-import { EVERY_NODE } from '../domain/machines/haproxy.ts';
+import { NODE_ROUTER_SETTINGS } from '../domain/machines/haproxy.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
 import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
 import { ServiceCredentials } from './credentials/credentials.ts';
 import { ServiceSecrets } from './credentials/secrets.ts';
-import { Trigger, runReconcileLoop } from './discovery/reconcile-loop.ts';
+import { ReconcileTrigger, runReconcileLoop } from './discovery/reconcile-loop.ts';
 import { MachineFiles } from './host/files.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
 import { NodePods } from './host/pods.ts';
@@ -21,7 +21,7 @@ const { cluster, domain, role, storePrefix, zone } = config;
 const host = { role, instanceId: requiredEnv('ZW_INSTANCE_ID'), privateIp: requiredEnv('ZW_PRIVATE_IP') };
 
 await runUntilStopped(async (signal) => {
-  const trigger = new Trigger();
+  const trigger = new ReconcileTrigger();
   const pods = new NodePods(
     new KubernetesApi('/etc/kubernetes/kubelet.kubeconfig'),
     requiredEnv('ZW_NODE_NAME'),
@@ -29,7 +29,7 @@ await runUntilStopped(async (signal) => {
   pods.onChange = trigger.fire;
   const store = await openOwnStore(config);
   const files = new MachineFiles('/');
-  if (hasAgentSettings(config, EVERY_NODE)) {
+  if (hasAgentSettings(config, NODE_ROUTER_SETTINGS)) {
     // Install the CA with which the node's router verifies TLS services. It can be absent if no public service uses TLS.
     const text = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });

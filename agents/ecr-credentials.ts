@@ -7,7 +7,7 @@ import { STSClient } from '@aws-sdk/client-sts';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { ecrRegistry, type EcrRegistry } from '../domain/aws/ecr.ts';
+import { parseEcrImageName, type EcrRegistry } from '../domain/aws/ecr.ts';
 
 const API = 'credentialprovider.kubelet.k8s.io/v1';
 const requestSchema = z.object({ apiVersion: z.literal(API), image: z.string() });
@@ -17,7 +17,7 @@ const responseSchema = z.object({
 const TIMEOUT_MS = 10_000;
 
 const { image } = requestSchema.parse(JSON.parse(await text(process.stdin)));
-const registry = ecrRegistry(image);
+const registry = parseEcrImageName(image);
 if (registry === undefined) throw new Error(`Cannot get credentials for "${image}": expected an ECR image`);
 const [username = '', password = ''] = (await tokenFor(registry)).split(':');
 process.stdout.write(

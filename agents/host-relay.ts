@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
 import { text } from 'node:stream/consumers';
-import { RELAY } from '../domain/machines/host-relay.ts';
+import { HOST_RELAY_ADDRESS } from '../domain/machines/host-relay.ts';
 import { readMachineConfig, runUntilStopped } from './host/settings.ts';
 import { openMachineStore } from './host/store.ts';
 import { handleRelayRequest } from './relay/relay.ts';
@@ -42,5 +42,5 @@ await runUntilStopped(async (signal) => {
     );
   });
   server.maxConnections = 200;
-  await once(server.listen({ port: RELAY.port, host: '0.0.0.0', signal }), 'close');
+  await once(server.listen({ port: HOST_RELAY_ADDRESS.port, host: '0.0.0.0', signal }), 'close');
 });

@@ -8,7 +8,7 @@ import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
 import { SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
 import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
 import { httpsFolder } from '../domain/zone/spec/https.ts';
-import { openDiscovery } from './discovery/client.ts';
+import { connectToDiscoveryEtcd } from './discovery/client.ts';
 import { MachineFiles } from './host/files.ts';
 import { SealedSecrets } from './host/sealed-secrets.ts';
 import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
@@ -16,7 +16,7 @@ import { openMachineStore } from './host/store.ts';
 import { InstalledCertificates } from './https/installed.ts';
 import { resolvesToBorder } from './https/dns-checks.ts';
 import { orderCertificate } from './https/lego.ts';
-import { ACCOUNT_KEY } from './https/pem.ts';
+import { ACME_ACCOUNT_KEY_OBJECT } from './https/pem.ts';
 import { runPublicCertificates } from './https/run.ts';
 import { runSignInSecrets } from './https/sign-in.ts';
 
@@ -40,7 +40,7 @@ await runUntilStopped(async (signal) => {
     domain,
     publicDomain: https.domain ?? domain,
     challenge: https.challenge,
-    open: () => openDiscovery(discoveryAccess(config, 'discovery-router'), routerKey(instanceId)),
+    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-router'), routerKey(instanceId)),
     store: {
       get: (name) => store.get(`${folder}${name}`),
       put: (name, text) => store.putSealed(`${folder}${name}`, text),
@@ -50,7 +50,7 @@ await runUntilStopped(async (signal) => {
       orderCertificate({ ...https, region, host, accountKey, program: '/usr/bin/lego', signal: stopped }),
   });
   const sealed = new SealedSecrets(files, store);
-  const accountKey = () => store.get(`${folder}${ACCOUNT_KEY}`);
+  const accountKey = () => store.get(`${folder}${ACME_ACCOUNT_KEY_OBJECT}`);
   const secrets = hasAgentSettings(config, SIGN_IN_SETTINGS)
     ? [runSignInSecrets({ files, sealed, accountKey }, signal)]
     : [];

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { joinZone } from './join/join.ts';
 import { JoinReport } from './join/report.ts';
-import { ensureConfiguration } from './join/user-data.ts';
+import { ensureMachineConfig } from './join/user-data.ts';
 import { MachineFiles } from './host/files.ts';
 import { readNodeFacts, readUserData } from './host/metadata.ts';
 import { openOwnStore } from './host/relayed-store.ts';
@@ -11,7 +11,7 @@ import { systemd } from './host/systemd.ts';
 const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim());
 const files = new MachineFiles('/');
 try {
-  if (await ensureConfiguration(files, readUserData))
+  if (await ensureMachineConfig(files, readUserData))
     await joinZone({
       files,
       systemd,

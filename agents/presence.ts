@@ -7,8 +7,8 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { agentKey } from '../domain/discovery/keys.ts';
 import { hasAgentSettings } from '../domain/machine-config.ts';
-import { EVERY_NODE } from '../domain/machines/haproxy.ts';
-import { openDiscovery } from './discovery/client.ts';
+import { NODE_ROUTER_SETTINGS } from '../domain/machines/haproxy.ts';
+import { connectToDiscoveryEtcd } from './discovery/client.ts';
 import { MachineFiles } from './host/files.ts';
 import { discoveryAccess, readMachineConfig, runUntilStopped, requiredEnv } from './host/settings.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
@@ -21,7 +21,7 @@ const node = requiredEnv('ZW_NODE_NAME');
 await runUntilStopped((signal) =>
   Promise.all([
     presence(signal),
-    ...(hasAgentSettings(config, EVERY_NODE)
+    ...(hasAgentSettings(config, NODE_ROUTER_SETTINGS)
       ? [runNodeRouter({ signal, config, node, privateIp: requiredEnv('ZW_PRIVATE_IP') })]
       : []),
   ]),
@@ -34,7 +34,7 @@ function presence(signal: AbortSignal): Promise<void> {
     bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(),
     api: new KubernetesApi('/etc/kubernetes/kubelet.kubeconfig'),
     files: new MachineFiles('/'),
-    open: () => openDiscovery(discoveryAccess(config, 'discovery-node'), agentKey(node)),
+    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-node'), agentKey(node)),
     isMachineStopping: () =>
       new Promise((resolve) => {
         execFile('systemctl', ['is-system-running'], (_error, state) => resolve(state.trim() === 'stopping'));

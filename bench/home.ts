@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { stopSandbox } from '../sandbox/down.ts';
-import { readState, type SandboxState } from '../sandbox/state.ts';
-import { up, type UpOptions } from '../sandbox/up.ts';
+import { readSandboxState, type SandboxState } from '../sandbox/state.ts';
+import { bringSandboxUp, type UpOptions } from '../sandbox/up.ts';
 import { endChildren } from './cli.ts';
 
 const DEFAULT_HOME = '/var/lib/zonewright/bench';
@@ -17,7 +17,7 @@ const CLI = join(import.meta.dirname, '../clients/cli/main.ts');
 export function useBenchHome(): string {
   const home = (process.env['ZONEWRIGHT_SANDBOX_HOME'] ??= DEFAULT_HOME);
   process.env['ZONEWRIGHT_CONTEXT'] = 'sandbox';
-  if (readState(home) === undefined) return home;
+  if (readSandboxState(home) === undefined) return home;
   throw new Error(
     `Cannot measure in "${home}": a sandbox is already running there; run: ZONEWRIGHT_SANDBOX_HOME=${home} zonewright sandbox down`,
   );
@@ -42,7 +42,7 @@ export async function withSandbox<T>(
   options: Pick<UpOptions, 'workers'> = {},
 ): Promise<T> {
   try {
-    return await body(await up(options));
+    return await body(await bringSandboxUp(options));
   } finally {
     await stopSandbox();
   }

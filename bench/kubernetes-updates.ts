@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
 import { apiServerPool, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
-import { freePort } from '../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../clients/access/free-port.ts';
 import { startLoad } from '../sandbox/load/load.ts';
 import { nodeOf } from '../test/agents/discovery-fixture.ts';
 import type { HollowZone } from '../test/services/hollow-zone.ts';
@@ -68,8 +68,8 @@ export class KubernetesUpdates {
       `--hostname-override=${nodeOf('a')}`,
       '--proxy-mode=nftables',
       '--conntrack-max-per-core=0',
-      `--metrics-bind-address=127.0.0.1:${await freePort()}`,
-      `--healthz-bind-address=127.0.0.1:${await freePort()}`,
+      `--metrics-bind-address=127.0.0.1:${await findFreeLocalPort()}`,
+      `--healthz-bind-address=127.0.0.1:${await findFreeLocalPort()}`,
     ]);
     if (!kinds.includes(ROLLOUT)) return updates;
     for (const [plural, kind] of Object.entries(ARGO_KINDS)) await updates.#define(plural, kind);
@@ -77,8 +77,8 @@ export class KubernetesUpdates {
       kubeconfig,
       '--leader-elect=false',
       '--loglevel=error',
-      `--healthzPort=${await freePort()}`,
-      `--metricsport=${await freePort()}`,
+      `--healthzPort=${await findFreeLocalPort()}`,
+      `--metricsport=${await findFreeLocalPort()}`,
     ]);
     return updates;
   }

@@ -1,8 +1,8 @@
 /** Measures the time from an instance's registration in discovery until every router has loaded it. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { withDiscovery } from '../activities/cloud/etcd/discovery.ts';
+import { withDiscoveryEtcd } from '../activities/cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../activities/cloud/etcd/client.ts';
-import { outdatedRouters, readRouting } from '../activities/service/routing.ts';
+import { outdatedRouters, readServiceRouting } from '../activities/service/routing.ts';
 import { agentKey, definitionKey, memberKey, instanceRegistrationKey } from '../domain/discovery/keys.ts';
 
 const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
@@ -10,7 +10,7 @@ const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
 /** @returns the latency of each registration in seconds, in ascending order */
 export async function measureRegistrations(access: EtcdAccess, count: number): Promise<number[]> {
   const put = (key: string, value: object) =>
-    withDiscovery(access, (client) => client.put(key).value(JSON.stringify(value)).exec());
+    withDiscoveryEtcd(access, (client) => client.put(key).value(JSON.stringify(value)).exec());
   await put(memberKey(NODE), { podCidr: '127.18.0.0/16', instanceId: 'i-0bench', name: 'worker-9' });
   await put(agentKey(NODE), { bootId: 'bench', at: new Date().toISOString() });
   await put(definitionKey(SERVICE), { scheme: 'http', port: 8080 });
@@ -23,7 +23,7 @@ export async function measureRegistrations(access: EtcdAccess, count: number): P
       uid: '',
     });
     for (;;) {
-      const routing = await readRouting(access, SERVICE);
+      const routing = await readServiceRouting(access, SERVICE);
       if (routing.hosts.has(number) && outdatedRouters(routing).length === 0) break;
       await sleep(5);
     }

@@ -17,7 +17,7 @@ export function modulePath(source: string): string {
 }
 
 /** All modules in the given top-level folders, sorted and relative to `CODE_ROOT`. */
-export function modulesIn(folders: readonly string[]): string[] {
+export function listModulesIn(folders: readonly string[]): string[] {
   const patterns = folders.map((folder) => `${folder}/**/*${EXTENSION}`);
   return globSync(patterns, { cwd: CODE_ROOT }).toSorted();
 }
@@ -58,7 +58,7 @@ export function installedDependencies(): string[] {
 }
 
 /** Returns a file's name independent of the install location: `workflows/index.js`, or `zod@4.6.7/index.js`. */
-export function portableName(file: string): string {
+export function portableModuleName(file: string): string {
   const own = file.startsWith(`${CODE_ROOT}/`) ? file.slice(CODE_ROOT.length + 1) : undefined;
   if (own !== undefined && !own.split('/').includes('node_modules')) return own;
   const [, folder, rest] = /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\/(.*)$/.exec(file) ?? [];

@@ -6,20 +6,20 @@ import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 import { assertUsableZoneStore } from './zone-store.ts';
 
 /** The AWS identity of the current credentials. */
-export interface Caller {
+export interface AwsCallerIdentity {
   readonly accountId: string;
   readonly arn: string;
 }
 
-export async function getCallerIdentity({ sts }: Pick<AwsClients, 'sts'>): Promise<Caller> {
+export async function getCallerIdentity({ sts }: Pick<AwsClients, 'sts'>): Promise<AwsCallerIdentity> {
   const { Account: accountId = '', Arn: arn = '' } = await sts.send(new GetCallerIdentityCommand({}));
   return { accountId, arn };
 }
 
 /** Returns an issue for each role or permissions boundary in the context that belongs to another AWS account. */
-export function accountIssues(
+export function accountMismatchIssues(
   { aws }: Pick<ZonewrightContext, 'aws'>,
-  { accountId }: Pick<Caller, 'accountId'>,
+  { accountId }: Pick<AwsCallerIdentity, 'accountId'>,
 ): InputIssue[] {
   const named = { permissionsBoundary: aws.permissionsBoundary, ...aws.roles };
   return Object.entries(named).flatMap(([name, arn]) => {
@@ -40,7 +40,7 @@ export async function verifyAccount(
   context: ZonewrightContext,
 ): Promise<string> {
   const { accountId } = await getCallerIdentity(aws);
-  const issues = accountIssues(context, { accountId });
+  const issues = accountMismatchIssues(context, { accountId });
   if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
   await assertUsableZoneStore(aws, context, accountId);
   return accountId;

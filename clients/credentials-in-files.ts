@@ -7,7 +7,7 @@ import {
   withoutCredentials,
   type FoundCredential,
 } from '../domain/text/url-credentials.ts';
-import { hasValuesWithheld, withValuesWithheld } from '../domain/zone/kubernetes/resource-secrets.ts';
+import { hasRedactedChartValues, redactChartValues } from '../domain/zone/kubernetes/resource-secrets.ts';
 import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 
 type Warn = (line: string) => void;
@@ -70,7 +70,7 @@ export function withoutChartCredentials(spec: ZoneSpec): ZoneSpec {
 }
 
 /** @throws {InvalidInput} listing each URL in a new zone's spec whose credential would be stored */
-export function refuseZoneCredentials(spec: ZoneSpec, file: string): void {
+export function assertNoUrlCredentialsInZone(spec: ZoneSpec, file: string): void {
   refuse(file, findUrlCredentials(withoutChartCredentials(spec)), zoneAlternative);
 }
 
@@ -80,11 +80,16 @@ export function refuseZoneCredentials(spec: ZoneSpec, file: string): void {
  * @param stored the spec in the zone's manifest
  * @throws {InvalidInput} listing each URL with a credential that is not already stored
  */
-export function specForUpdate(written: ZoneSpec, stored: ZoneSpec, file: string, warn: Warn): ZoneSpec {
+export function prepareZoneSpecForUpdate(
+  written: ZoneSpec,
+  stored: ZoneSpec,
+  file: string,
+  warn: Warn,
+): ZoneSpec {
   const wanted = withoutChartCredentials(written);
   // A zone's resources are immutable, and earlier releases stored chart URLs with their credentials.
   const resources = wanted.resources?.map((given, at) => {
-    const source = hasValuesWithheld(stored.resources?.[at]) ? withValuesWithheld(given) : given;
+    const source = hasRedactedChartValues(stored.resources?.[at]) ? redactChartValues(given) : given;
     const chart = stored.resources?.[at]?.chart;
     return isChartUrl(chart) && withoutCredentials(chart) === source.chart ? { ...source, chart } : source;
   });
@@ -94,7 +99,7 @@ export function specForUpdate(written: ZoneSpec, stored: ZoneSpec, file: string,
 }
 
 /** @throws {InvalidInput} listing each URL with a credential that is not already in the service's recorded spec */
-export function refuseServiceCredentials(
+export function assertNoUrlCredentialsInServices(
   services: ServicesSpec,
   recorded: Readonly<Record<string, { readonly spec: unknown }>>,
   file: string,
@@ -111,7 +116,7 @@ export function refuseServiceCredentials(
  *
  * @throws {InvalidInput} listing each boot test command that has a credential in a URL
  */
-export function recipeForBuilder(recipe: Recipe, file: string): Recipe {
+export function withoutRecipeCredentials(recipe: Recipe, file: string): Recipe {
   refuse(file, findUrlCredentials(recipe.test, 'test'), () => 'download it under "files" instead');
   const files = recipe.files.map((one) =>
     one.url === undefined ? one : { ...one, url: withoutCredentials(one.url) },

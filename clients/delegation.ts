@@ -7,7 +7,7 @@ import { normalizeDnsName } from '../domain/network/dns.ts';
 import type { InputIssue } from '../domain/errors.ts';
 
 /** Returns an issue if the domain has no hosted zone, or if its public NS records name other servers. */
-export async function delegationIssues(
+export async function dnsDelegationIssues(
   aws: Pick<AwsClients, 'route53'>,
   { environment: { domain }, dns }: Pick<ZonewrightContext, 'environment' | 'dns'>,
 ): Promise<InputIssue[]> {

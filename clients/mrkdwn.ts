@@ -16,7 +16,7 @@ export const slackLink = (url: string, label: string): string =>
   `<${escapeMrkdwnLine(url).replaceAll('|', '%7C')}|${escapeMrkdwnLine(label)}>`;
 
 /** A Block Kit text object. Without `verbatim`, Slack turns "@channel", "#name" and URLs into mentions and links. */
-export const mrkdwn = (text: string): object => ({ type: 'mrkdwn', text, verbatim: true });
+export const mrkdwnTextObject = (text: string): object => ({ type: 'mrkdwn', text, verbatim: true });
 
 /** Options that stop Slack from turning parts of a message's `text` into mentions and links. */
 export const NO_AUTO_LINKS = { parse: 'none', link_names: false } as const;

@@ -1,5 +1,5 @@
 /** Checks which availability zones and instance types the account can use, so that a plan fails before any launch. */
-import { loadEc2, type AwsClients } from '../connections/aws.ts';
+import { loadEc2Sdk, type AwsClients } from '../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 import { collectPages } from '../domain/pagination.ts';
 
@@ -7,7 +7,7 @@ const {
   DescribeAvailabilityZonesCommand,
   paginateDescribeInstanceTypeOfferings,
   paginateDescribeInstanceTypes,
-} = loadEc2();
+} = loadEc2Sdk();
 
 type Ec2 = Pick<AwsClients, 'ec2'>;
 
@@ -29,7 +29,7 @@ export interface RequestedMachine {
 }
 
 /** Lists the availability zones that this account can use. @throws {InvalidInput} if there are none */
-export async function availabilityZones({ ec2 }: Ec2): Promise<string[]> {
+export async function listAvailabilityZones({ ec2 }: Ec2): Promise<string[]> {
   const Filters = [
     { Name: 'zone-type', Values: ['availability-zone'] },
     { Name: 'state', Values: ['available'] },
@@ -79,7 +79,7 @@ async function offersOf(
  * @returns one availability zone per machine
  * @throws {InvalidInput} listing each type that is not offered or has the wrong architecture
  */
-export async function placeMachines(
+export async function chooseAvailabilityZones(
   aws: Ec2,
   what: string,
   architecture: string | undefined,
@@ -87,7 +87,7 @@ export async function placeMachines(
   usable?: readonly string[],
 ): Promise<string[]> {
   const types = machines.map(({ instanceType }) => instanceType);
-  const offers = await offersOf(aws, types, usable ?? (await availabilityZones(aws)));
+  const offers = await offersOf(aws, types, usable ?? (await listAvailabilityZones(aws)));
   const issues = new Map<string, InputIssue>();
   const places = machines.map((machine) => {
     const { path, instanceType, availabilityZone } = machine;

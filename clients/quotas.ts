@@ -1,7 +1,7 @@
 /** Checks that planned resources fit into the account's service quotas. */
-import { loadEc2, type AwsClients } from '../connections/aws.ts';
+import { loadEc2Sdk, type AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
-import { quotaOf, type QuotaName } from '../connections/service-quotas.ts';
+import { getServiceQuota, type QuotaName } from '../connections/service-quotas.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 import { collectPages } from '../domain/pagination.ts';
 import type { PlannedStep } from '../domain/plan.ts';
@@ -52,7 +52,7 @@ const QUOTAS = {
 } as const satisfies Record<string, QuotaName & { readonly what: string }>;
 
 /** The account's usage of one quota. */
-export interface QuotaUse {
+export interface QuotaUsage {
   /** What the quota limits, e.g. `VPCs`. */
   readonly what: string;
   readonly quotaCode: string;
@@ -65,7 +65,7 @@ export interface QuotaUse {
 export const quotaIssues = async (aws: Aws, place: Place, needs: QuotaNeeds): Promise<InputIssue[]> =>
   issuesOf(await quotaUses(aws, place, needs));
 
-const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
+const issuesOf = (uses: readonly QuotaUsage[]): InputIssue[] =>
   uses
     .filter(({ used, needed, most }) => used + needed > most)
     .map(({ what, quotaCode, used, needed, most }) => ({
@@ -74,8 +74,8 @@ const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
       expected: `a quota of at least ${used + needed}, because ${used} are already in use: request an increase in Service Quotas (${quotaCode}), or remove what is no longer needed`,
     }));
 
-async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUse[]> {
-  const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2();
+async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
+  const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2Sdk();
   const vpcs = collectPages(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
   const [{ length: vpcCount }, { Addresses = [] }, vCpus] = await Promise.all([
     vpcs,
@@ -93,9 +93,9 @@ async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<Quo
   const names = ['vpcs', 'addresses', 'vCpus', 'routes'] as const;
   const uses = names
     .filter((name) => counted[name].needed > 0)
-    .map(async (name): Promise<QuotaUse> => {
+    .map(async (name): Promise<QuotaUsage> => {
       const { what, ServiceCode, QuotaCode } = QUOTAS[name];
-      const most = await quotaOf(aws, place, { ServiceCode, QuotaCode });
+      const most = await getServiceQuota(aws, place, { ServiceCode, QuotaCode });
       return { what, quotaCode: QuotaCode, ...counted[name], most };
     });
   return Promise.all(uses);
@@ -107,12 +107,12 @@ async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<Quo
  *
  * @throws {InvalidInput} listing the quotas that would be exceeded
  */
-export async function mustHaveQuota(
+export async function assertWithinQuotas(
   aws: Aws,
   place: Place,
   what: string,
   needs: QuotaNeeds,
-): Promise<QuotaUse[]> {
+): Promise<QuotaUsage[]> {
   const uses = await quotaUses(aws, place, needs).catch((error: unknown) => {
     if (['AccessDeniedException', 'ServiceException'].includes((error as Error).name)) return [];
     throw error;
@@ -123,11 +123,11 @@ export async function mustHaveQuota(
 }
 
 /** Formats usage including the planned resources, e.g. `VPCs 3 of 5, …`. */
-export const quotasText = (uses: readonly QuotaUse[]): string =>
+export const formatQuotaUsage = (uses: readonly QuotaUsage[]): string =>
   uses.map(({ what, used, needed, most }) => `${what} ${used + needed} of ${most}`).join(', ');
 
 async function countVCpus({ ec2: client }: Aws, wanted: readonly string[]) {
-  const { paginateDescribeInstances, paginateDescribeInstanceTypes } = loadEc2();
+  const { paginateDescribeInstances, paginateDescribeInstanceTypes } = loadEc2Sdk();
   const needed = wanted.filter((type) => STANDARD.test(type));
   if (needed.length === 0) return { used: 0, needed: 0 };
   const Filters = [{ Name: 'instance-state-name', Values: ['pending', 'running'] }];

@@ -1,7 +1,7 @@
 /** Checks that a zone's machines will trust the TLS certificate of Temporal or the zone proxy. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
 import { temporalForBorders, type ZonewrightContext } from '../connections/contexts.ts';
-import { hostOf } from '../connections/served-certificate.ts';
+import { hostOfAddress } from '../connections/served-certificate.ts';
 import { DAY } from '../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 
@@ -19,7 +19,7 @@ const EXPIRY_WARNING_DAYS = 14;
  */
 export async function assertTemporalTlsTrusted(context: ZonewrightContext): Promise<void> {
   const places = [context.zoneProxy?.listen ?? temporalForBorders(context).address];
-  const issues = await temporalIssues(context, {
+  const issues = await temporalTlsIssues(context, {
     places,
     timeoutMs: PLANNING_TIMEOUT_MS,
     unanswered: () => [],
@@ -42,14 +42,14 @@ const probeAllAddresses = (context: ZonewrightContext): ProbeOptions => ({
 });
 
 /** Checks that Temporal's TLS certificate has the right host name and a trusted CA, and does not expire soon. */
-export async function temporalIssues(
+export async function temporalTlsIssues(
   context: ZonewrightContext,
   { places, timeoutMs, unanswered }: ProbeOptions = probeAllAddresses(context),
 ): Promise<InputIssue[]> {
   const { address, authority } = temporalForBorders(context);
   const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
   const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
-  const name = hostOf(address);
+  const name = hostOfAddress(address);
   const results = await Promise.allSettled(places.map((one) => daysLeft(one, name, authority, timeoutMs)));
   const reached = results.find(({ status }) => status === 'fulfilled') ?? results.find(isDistrusted);
   if (reached?.status === 'fulfilled') {
@@ -79,7 +79,7 @@ function daysLeft(address: string, name: string, ca: string | undefined, timeout
   const port = Number(address.slice(address.lastIndexOf(':') + 1));
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = connect({
-      host: hostOf(address),
+      host: hostOfAddress(address),
       port,
       ALPNProtocols: ['h2'],
       timeout,

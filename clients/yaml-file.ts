@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
 import { InvalidInput } from '../domain/errors.ts';
-import { LIMITS } from '../domain/input/limits.ts';
+import { USER_INPUT_LIMITS } from '../domain/input/limits.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 
 /**
@@ -18,10 +18,12 @@ export async function readYamlFile(path: string, what: string, schema?: z.ZodTyp
 
 /** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */
 export const readUserFile = (path: string, what: string): Promise<Uint8Array> =>
-  buffer(createReadStream(path, { end: LIMITS.fileBytes })).catch((cause: NodeJS.ErrnoException) => {
-    const expected = MISSING[cause.code ?? ''] ?? 'a file that can be read';
-    throw new InvalidInput(what, [{ path: 'file', value: path, expected }], { cause });
-  });
+  buffer(createReadStream(path, { end: USER_INPUT_LIMITS.fileBytes })).catch(
+    (cause: NodeJS.ErrnoException) => {
+      const expected = MISSING[cause.code ?? ''] ?? 'a file that can be read';
+      throw new InvalidInput(what, [{ path: 'file', value: path, expected }], { cause });
+    },
+  );
 
 const MISSING: Readonly<Record<string, string>> = {
   ENOENT: 'a file that exists',

@@ -20,12 +20,12 @@ export async function assertUsableZoneStore(
   context: ZonewrightContext,
   accountId: string,
 ): Promise<void> {
-  const issues = await storeIssues(aws, context, accountId);
+  const issues = await zoneStoreIssues(aws, context, accountId);
   if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
 }
 
 /** Lists the problems that make a bucket unsuitable as the account's zone store. */
-export async function storeIssues(aws: S3, place: Place, accountId: string): Promise<InputIssue[]> {
+export async function zoneStoreIssues(aws: S3, place: Place, accountId: string): Promise<InputIssue[]> {
   const { bucket } = place.store;
   const problem = await locationProblem(aws, place, accountId);
   if (problem !== undefined) return [{ path: 'store.bucket', value: bucket, expected: problem }];

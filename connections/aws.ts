@@ -61,13 +61,13 @@ export async function withAws<T>(
     return await body({
       ...clients,
       get ec2() {
-        return (ec2 ??= new (loadEc2().EC2Client)(config));
+        return (ec2 ??= new (loadEc2Sdk().EC2Client)(config));
       },
       get iam() {
-        return (iam ??= new (loadIam().IAMClient)(config));
+        return (iam ??= new (loadIamSdk().IAMClient)(config));
       },
       get kms() {
-        return (kms ??= new (loadKms().KMSClient)(config));
+        return (kms ??= new (loadKmsSdk().KMSClient)(config));
       },
     });
   } catch (error) {
@@ -81,13 +81,13 @@ export async function withAws<T>(
  * Loads the EC2 package on first use: it is slower to load than S3, STS and Route 53 together, and half of the commands
  * do not need it. Uses `require`, because `import` would parse its 2 MB a second time to find the exports.
  */
-export const loadEc2 = () =>
+export const loadEc2Sdk = () =>
   createRequire(import.meta.url)('@aws-sdk/client-ec2') as typeof import('@aws-sdk/client-ec2');
 
 /** Loads the IAM SDK package on first use, because few commands need it. */
-export const loadIam = () =>
+export const loadIamSdk = () =>
   createRequire(import.meta.url)('@aws-sdk/client-iam') as typeof import('@aws-sdk/client-iam');
-export const loadKms = () =>
+export const loadKmsSdk = () =>
   createRequire(import.meta.url)('@aws-sdk/client-kms') as typeof import('@aws-sdk/client-kms');
 
 const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EHOSTUNREACH', 'ETIMEDOUT', 'TimeoutError']);

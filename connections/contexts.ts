@@ -15,7 +15,7 @@ import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
 import { noteDeprecated } from './deprecation.ts';
 import { ClientError, EXIT } from './errors.ts';
-import { readLimited } from './read-limited.ts';
+import { readFileUpToLimit } from './read-limited.ts';
 
 export interface ZonewrightContext extends ContextFile {
   readonly name: string;
@@ -30,7 +30,7 @@ export function temporalForBorders({ temporal, zoneProxy }: ContextFile) {
   return { address: zoneProxy.address, namespace, ...authority };
 }
 
-export const SANDBOX = 'sandbox';
+export const SANDBOX_CONTEXT_NAME = 'sandbox';
 
 /** The user's configuration directory. `ZONEWRIGHT_HOME` overrides it. */
 export const configHome = (): string =>
@@ -55,15 +55,15 @@ export function contextNames(): string[] {
   const folder = contextsFolder();
   const files = existsSync(folder) ? readdirSync(folder).filter((name) => EXTENSION.test(name)) : [];
   const names = [...new Set(files.map((name) => name.replace(EXTENSION, '')))].filter(
-    (name) => name !== SANDBOX,
+    (name) => name !== SANDBOX_CONTEXT_NAME,
   );
-  return (sandboxIsUp() ? [...names, SANDBOX] : names).toSorted();
+  return (sandboxIsUp() ? [...names, SANDBOX_CONTEXT_NAME] : names).toSorted();
 }
 
 /** Name of the context that commands use; undefined if none is selected and no sandbox is up. */
 export function currentContextName(): string | undefined {
   const chosen = process.env['ZONEWRIGHT_CONTEXT'] || readCurrent();
-  return chosen ?? (sandboxIsUp() ? SANDBOX : undefined);
+  return chosen ?? (sandboxIsUp() ? SANDBOX_CONTEXT_NAME : undefined);
 }
 
 function readCurrent(): string | undefined {
@@ -96,7 +96,7 @@ export function loadContext(name: string | undefined = currentContextName()): Zo
       },
     );
   }
-  return name === SANDBOX ? sandboxContext() : fileContext(name);
+  return name === SANDBOX_CONTEXT_NAME ? sandboxContext() : fileContext(name);
 }
 
 function sandboxContext(): ZonewrightContext {
@@ -105,7 +105,7 @@ function sandboxContext(): ZonewrightContext {
       expectation: 'a running sandbox; run "zonewright sandbox up" first',
     });
   }
-  return readContext(SANDBOX, sandboxFile());
+  return readContext(SANDBOX_CONTEXT_NAME, sandboxFile());
 }
 
 function fileContext(name: string): ZonewrightContext {
@@ -122,7 +122,7 @@ function fileContext(name: string): ZonewrightContext {
 
 function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
-  const context = parse(contextSchema, parseYaml(readLimited(path), where, contextSchema), where);
+  const context = parse(contextSchema, parseYaml(readFileUpToLimit(path), where, contextSchema), where);
   for (const note of contextDeprecationNotes(name, context.temporal)) noteDeprecated(note);
   return { name, ...context };
 }
@@ -132,7 +132,7 @@ function readContext(name: string, path: string): ZonewrightContext {
  *
  * @param fallbackUi used if the context has no `temporal.ui`
  */
-export const uiLink = (
+export const temporalUiLink = (
   { temporal }: ZonewrightContext,
   { id, runId }: { readonly id: string; readonly runId: string },
   fallbackUi?: string,

@@ -2,18 +2,18 @@
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export const DEPLOYMENT = 'zonewright';
+export const WORKER_DEPLOYMENT_NAME = 'zonewright';
 
 /**
  * `current`: new operations start on this version. `draining`: it has open operations, so its workers must keep running.
  * `drained`: it has no open operations, so its workers can stop. `inactive`: it has never been current.
  */
-export type VersionState = 'current' | 'draining' | 'drained' | 'inactive';
+export type WorkerVersionState = 'current' | 'draining' | 'drained' | 'inactive';
 
 export interface WorkerVersion {
   /** Hash of the workflow code. */
   readonly version: string;
-  readonly state: VersionState;
+  readonly state: WorkerVersionState;
   /** When the first Temporal worker of this version connected. */
   readonly createdAt: string;
   /** When this version first became current; absent if it never did. */
@@ -28,7 +28,7 @@ export interface WorkerVersions {
 }
 
 /** Maps Temporal's `WorkerDeploymentVersionStatus`. zonewright never uses ramping. */
-const STATES: Readonly<Record<number, VersionState>> = {
+const STATES: Readonly<Record<number, WorkerVersionState>> = {
   2: 'current',
   3: 'current',
   4: 'draining',
@@ -52,7 +52,7 @@ async function describe(client: Client): Promise<WorkerVersions> {
   try {
     const response = await client.workflowService.describeWorkerDeployment({
       namespace,
-      deploymentName: DEPLOYMENT,
+      deploymentName: WORKER_DEPLOYMENT_NAME,
     });
     const versions = (response.workerDeploymentInfo?.versionSummaries ?? []).map(
       ({ deploymentVersion, status, createTime, firstActivationTime }): WorkerVersion => ({
@@ -83,7 +83,7 @@ export async function setCurrentVersion(
   try {
     await client.workflowService.setWorkerDeploymentCurrentVersion({
       namespace,
-      deploymentName: DEPLOYMENT,
+      deploymentName: WORKER_DEPLOYMENT_NAME,
       buildId: version,
       conflictToken,
       identity: options.identity,

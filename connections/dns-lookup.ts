@@ -5,7 +5,7 @@ import { connect, isIPv6 } from 'node:net';
 import dnsPacket, { type Answer, type Packet } from 'dns-packet';
 import {
   RECORD_TYPES,
-  valuesOfType,
+  dnsRecordValues,
   type Dns,
   type DnsAnswerRecord,
   type DnsMessage,
@@ -25,7 +25,7 @@ interface Server {
   readonly port: number;
 }
 
-export interface Question {
+export interface DnsQuestion {
   readonly name: string;
   readonly type: RecordType;
   /** False to query an authoritative server for its own data only. */
@@ -47,7 +47,7 @@ export class DnsLookup implements Dns {
   /** Tries the recursive resolvers in order until one responds. */
   async resolve(name: string, type: RecordType, signal: AbortSignal): Promise<string[]> {
     const message = await firstAnswer(this.#resolvers, { name, type, recursive: true }, signal);
-    return valuesOfType(message.answers, type, name);
+    return dnsRecordValues(message.answers, type, name);
   }
 
   /** Resolves the addresses of the name servers and sends them a non-recursive query. */
@@ -79,7 +79,7 @@ function parseServer(text: string): Server {
 
 async function firstAnswer(
   servers: readonly Server[],
-  question: Question,
+  question: DnsQuestion,
   signal: AbortSignal,
 ): Promise<DnsMessage> {
   let lastError: unknown;
@@ -105,7 +105,7 @@ async function firstAnswer(
 }
 
 /** Queries over UDP, and again over TCP if the response is truncated. */
-async function queryServer(server: Server, question: Question): Promise<DnsMessage> {
+async function queryServer(server: Server, question: DnsQuestion): Promise<DnsMessage> {
   const query = buildQuery(question);
   const message = await queryOverUdp(server, query);
   return message.isTruncated ? queryOverTcp(server, query) : message;
@@ -150,7 +150,7 @@ function queryOverTcp({ address, port }: Server, query: Packet): Promise<DnsMess
   });
 }
 
-function buildQuery({ name, type, recursive }: Question): Packet {
+function buildQuery({ name, type, recursive }: DnsQuestion): Packet {
   // dns-packet does not check label lengths, and would send a malformed query.
   if (name.split('.').some((label) => label.length === 0 || label.length > 63))
     throw new RangeError(`Cannot look up "${name}": expected labels of 1 to 63 characters`);

@@ -11,7 +11,7 @@ const PINNED = 1;
 const RECENT_MS = 75_000;
 
 /** True if a worker (of this version, if given) has polled the task queue within the last minute. */
-export async function isPolled(
+export async function isTaskQueuePolled(
   client: Client,
   queue: string,
   tasks: keyof typeof TASK_QUEUE_TYPES,
@@ -70,7 +70,7 @@ const pinnedVersionOf = ({
 /** False if the operation is pinned to a worker version that has no workers, in which case a query would only time out. */
 export async function canBeQueried(client: Client, { taskQueue, raw }: Described): Promise<boolean> {
   const version = pinnedVersionOf(raw);
-  return version === undefined || isPolled(client, taskQueue, 'workflows', version);
+  return version === undefined || isTaskQueuePolled(client, taskQueue, 'workflows', version);
 }
 
 /** Lists the versions that need workers but have none: the current version, and those with open operations. */
@@ -78,7 +78,7 @@ export async function versionsWithoutWorkers(client: Client, queue: string): Pro
   const { versions } = await workerVersions(client);
   const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
   const polled = await Promise.all(
-    needed.map(({ version }) => isPolled(client, queue, 'workflows', version)),
+    needed.map(({ version }) => isTaskQueuePolled(client, queue, 'workflows', version)),
   );
   return needed.filter((_, at) => !polled[at]);
 }
@@ -104,10 +104,10 @@ export async function unpolledQueues(client: Client, described: Described): Prom
   // An operation that has not had its first task is not pinned yet: it waits for the current version.
   const version =
     pinnedVersionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);
-  const isServed = await isPolled(client, taskQueue, 'workflows', version);
+  const isServed = await isTaskQueuePolled(client, taskQueue, 'workflows', version);
   const own = version === undefined ? taskQueue : `${taskQueue} (version ${version})`;
   const others = [...new Set(activities)];
-  const polled = await Promise.all(others.map((queue) => isPolled(client, queue, 'activities')));
+  const polled = await Promise.all(others.map((queue) => isTaskQueuePolled(client, queue, 'activities')));
   const isUnpolled = (queue: string, at: number) => !polled[at] || untaken.includes(queue);
   return [...new Set([...(isServed ? [] : [own]), ...others.filter(isUnpolled)])];
 }

@@ -1,9 +1,9 @@
 import { closeSync, openSync, readSync } from 'node:fs';
-import { LIMITS } from '../domain/input/limits.ts';
+import { USER_INPUT_LIMITS } from '../domain/input/limits.ts';
 
 /** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */
-export function readLimited(path: string): Uint8Array {
-  const bytes = Buffer.allocUnsafe(LIMITS.fileBytes + 1);
+export function readFileUpToLimit(path: string): Uint8Array {
+  const bytes = Buffer.allocUnsafe(USER_INPUT_LIMITS.fileBytes + 1);
   const file = openSync(path, 'r');
   try {
     let length = 0;

@@ -5,7 +5,7 @@ import {
   STSClient,
   type STSClientConfig,
 } from '@aws-sdk/client-sts';
-import { isSessionOf } from '../domain/aws/account-names.ts';
+import { isSessionOfRole } from '../domain/aws/account-names.ts';
 import type { ContextFile } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 import { awsProxySettings, type AwsProxySettings } from './proxy.ts';
@@ -30,7 +30,7 @@ async function assumeRole(own: Connection, RoleArn: string) {
   try {
     // The process might already run in this role through an instance profile, and AWS refuses a role that assumes itself.
     const { Arn: caller = '' } = await sts.send(new GetCallerIdentityCommand({}));
-    if (isSessionOf(caller, RoleArn)) return await sts.config.credentials();
+    if (isSessionOfRole(caller, RoleArn)) return await sts.config.credentials();
     const { Credentials } = await sts.send(
       new AssumeRoleCommand({ RoleArn, RoleSessionName: `zonewright-${process.pid}` }),
     );

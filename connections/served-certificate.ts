@@ -2,7 +2,7 @@
 import { connect, type PeerCertificate } from 'node:tls';
 
 /** The host of `host:port` or `[host]:port`. */
-export const hostOf = (address: string): string =>
+export const hostOfAddress = (address: string): string =>
   address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 
 /**
@@ -11,8 +11,8 @@ export const hostOf = (address: string): string =>
  *
  * @param address `host:port`
  */
-export function servedCertificate(address: string, timeoutMs: number): Promise<PeerCertificate> {
-  const host = hostOf(address);
+export function fetchServerCertificate(address: string, timeoutMs: number): Promise<PeerCertificate> {
+  const host = hostOfAddress(address);
   const port = Number(address.slice(address.lastIndexOf(':') + 1));
   return new Promise((resolve, reject) => {
     const socket = connect({

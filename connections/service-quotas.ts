@@ -17,7 +17,7 @@ const loadServiceQuotas = (): typeof import('@aws-sdk/client-service-quotas') =>
  *
  * @throws {Error} the SDK's error; every HTTP 5xx response has the name `ServiceException`
  */
-export async function quotaOf(
+export async function getServiceQuota(
   { sts }: Pick<AwsClients, 'sts'>,
   context: Pick<ZonewrightContext, 'aws'>,
   name: QuotaName,

@@ -2,12 +2,12 @@
 import type { Client } from '@temporalio/client';
 import type { ZonewrightContext } from './contexts.ts';
 
-export interface Session {
+export interface TemporalSession {
   readonly context: ZonewrightContext;
   readonly client: Client;
 }
 
-export async function withTemporal<T>(body: (session: Session) => Promise<T>): Promise<T> {
+export async function withTemporal<T>(body: (session: TemporalSession) => Promise<T>): Promise<T> {
   const { loadContext } = await import('./contexts.ts');
   const context = loadContext();
   const { connectTemporal } = await import('./temporal.ts');

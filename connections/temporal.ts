@@ -31,7 +31,7 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
   try {
     await probe(address);
     const connection = await Connection.connect({
-      ...connectionOptions(context),
+      ...temporalConnectionOptions(context),
       connectTimeout: FIRST_CALL_TIMEOUT_MS,
       interceptors: GRPC_INTERCEPTORS,
       // Connect without a proxy, as workers do. grpc-js would otherwise send even loopback connections to `https_proxy`.
@@ -40,12 +40,12 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
     const workflow = isTracingEnabled() ? [(await import('./tracing.ts')).tracingClientInterceptor] : [];
     return new Client({ connection, namespace, interceptors: { workflow } });
   } catch (error) {
-    throw unreachableTemporal(context, error);
+    throw temporalUnreachableError(context, error);
   }
 }
 
 /** The error that clients and workers report when they cannot connect. */
-export function unreachableTemporal({ name, temporal }: ZonewrightContext, cause: unknown): ClientError {
+export function temporalUnreachableError({ name, temporal }: ZonewrightContext, cause: unknown): ClientError {
   return new ClientError(EXIT.usage, `Cannot reach Temporal at "${temporal.address}" (context "${name}")`, {
     cause,
     expectation:
@@ -68,7 +68,7 @@ function probe(address: string): Promise<void> {
 }
 
 /** Address, TLS settings and API key of the context's Temporal, for both clients and workers. */
-export function connectionOptions({
+export function temporalConnectionOptions({
   temporal,
 }: ZonewrightContext): Pick<ConnectionOptions, 'address' | 'tls'> & { readonly apiKey?: string } {
   const { address, tls, apiKeyFile } = temporal;

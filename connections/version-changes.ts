@@ -1,9 +1,14 @@
 /** Promotes a Temporal worker version and deletes old versions. */
 import { type Client, isGrpcServiceError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
-import { KEEPER_TYPE } from '../domain/lock/messages.ts';
-import { WATCH_TYPE } from '../domain/zone/operations/watch.ts';
-import { DEPLOYMENT, setCurrentVersion, workerVersions, type WorkerVersions } from './deployments.ts';
+import { LOCK_MANAGER_WORKFLOW_TYPE } from '../domain/lock/messages.ts';
+import { ZONE_WATCH_WORKFLOW_TYPE } from '../domain/zone/operations/watch.ts';
+import {
+  WORKER_DEPLOYMENT_NAME,
+  setCurrentVersion,
+  workerVersions,
+  type WorkerVersions,
+} from './deployments.ts';
 
 /** Enum values of Temporal's API. */
 const WORKFLOW_TASK_COMPLETED = 7;
@@ -38,7 +43,7 @@ export async function promoteVersion(
  * operations repeat their lock request, and a node replacement that ZoneWatch has started continues on its own.
  */
 async function restartKeepersAndWatches(client: Client): Promise<void> {
-  const query = `WorkflowType IN ('${KEEPER_TYPE}', '${WATCH_TYPE}') AND ExecutionStatus = 'Running'`;
+  const query = `WorkflowType IN ('${LOCK_MANAGER_WORKFLOW_TYPE}', '${ZONE_WATCH_WORKFLOW_TYPE}') AND ExecutionStatus = 'Running'`;
   for await (const { workflowId } of client.workflow.list({ query })) {
     try {
       await restartRun(client, workflowId);
@@ -79,7 +84,7 @@ export async function deleteOldVersions(client: Client, keep = KEPT_VERSIONS): P
   for (const { version, state } of versions.slice(keep)) {
     if (state !== 'drained' && state !== 'inactive') continue;
     try {
-      const deploymentVersion = { deploymentName: DEPLOYMENT, buildId: version };
+      const deploymentVersion = { deploymentName: WORKER_DEPLOYMENT_NAME, buildId: version };
       await client.workflowService.deleteWorkerDeploymentVersion({ namespace, identity, deploymentVersion });
       deleted.push(version);
     } catch (error) {

@@ -9,13 +9,13 @@ import {
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import { readStored, refuseNewerObject } from '../domain/store/formats.ts';
+import { readStored, refuseNewerObjectFormat } from '../domain/store/formats.ts';
 import type { AwsClients } from './aws.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
 /** Reads an object as text; `undefined` if it does not exist. */
-export const readText = async (aws: S3, bucket: string, key: string): Promise<string | undefined> =>
+export const readObjectText = async (aws: S3, bucket: string, key: string): Promise<string | undefined> =>
   (await readTextWithEtag(aws, bucket, key))?.text;
 
 /** Reads an object as text, with its ETag for a later conditional write; `undefined` if the object does not exist. */
@@ -27,7 +27,7 @@ export async function readTextWithEtag(
   try {
     const { Body, ETag = '', Metadata } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
     const text = (await Body?.transformToString()) ?? '';
-    refuseNewerObject(Metadata, bucket, key);
+    refuseNewerObjectFormat(Metadata, bucket, key);
     return { text, etag: ETag };
   } catch (error) {
     if (error instanceof NoSuchKey) return undefined;
@@ -36,7 +36,7 @@ export async function readTextWithEtag(
 }
 
 /** Writes an object unconditionally. */
-export async function writeText({ s3 }: S3, Bucket: string, Key: string, Body: string): Promise<void> {
+export async function writeObjectText({ s3 }: S3, Bucket: string, Key: string, Body: string): Promise<void> {
   await s3.send(new PutObjectCommand({ Bucket, Key, Body, ContentType: 'application/json' }));
 }
 
@@ -76,7 +76,7 @@ export async function readDocument<S extends z.ZodType>(
   schema: S,
   what: string,
 ): Promise<z.output<S> | undefined> {
-  const text = await readText(aws, object.bucket, object.key);
+  const text = await readObjectText(aws, object.bucket, object.key);
   return text === undefined
     ? undefined
     : readStored(schema, text, `${what} "${object.bucket}/${object.key}"`);

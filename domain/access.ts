@@ -10,7 +10,7 @@ export type AccessLevel = (typeof ACCESS_LEVELS)[number];
 /** Returns the Kubernetes group for a user's client certificate. The group is bound to the level's ClusterRole. */
 export const accessGroup = (may: AccessLevel): string => `zonewright:${may}`;
 
-export const peopleSchema = z.record(
+export const accessUsersSchema = z.record(
   z.string().regex(/^[\w.@+-]{1,64}$/, 'a name of at most 64 letters, digits and ".@+-_"'),
   z.strictObject({
     aws: z
@@ -26,10 +26,10 @@ export const peopleSchema = z.record(
     }),
   }),
 );
-export type People = z.output<typeof peopleSchema>;
+export type AccessUsers = z.output<typeof accessUsersSchema>;
 
 /** The signed header that binds an STS request to one zone and one public key. */
-export const PROOF_HEADER = 'x-zonewright-proves';
+export const IDENTITY_PROOF_HEADER = 'x-zonewright-proves';
 
 export const accessRequestSchema = z.strictObject({
   zone: z.string().regex(/^zone\d\d$/, 'the name of a zone, e.g. "zone03"'),
@@ -44,7 +44,7 @@ export const accessRequestSchema = z.strictObject({
 export type AccessRequest = z.output<typeof accessRequestSchema>;
 
 /** The text that the signed STS request is bound to. */
-export const proofSubject = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>): string =>
+export const accessRequestSignedText = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>): string =>
   `${zone}\n${publicKey}`;
 
 /** Certificates for the requested public key, which give a user access to a zone for one hour. None is secret. */
@@ -62,7 +62,7 @@ export interface AccessPass {
 }
 
 /** The audit record of access certificates issued to a user. It is written before the user receives them. */
-export interface PassRecord extends Pick<AccessPass, 'person' | 'may' | 'expiresAt'> {
+export interface AccessAuditRecord extends Pick<AccessPass, 'person' | 'may' | 'expiresAt'> {
   readonly format: 1;
   readonly zone: string;
   readonly aws: string;
@@ -70,5 +70,7 @@ export interface PassRecord extends Pick<AccessPass, 'person' | 'may' | 'expires
   readonly issuedAt: string;
 }
 
-export const passRecordKey = (zone: string, { issuedAt, serial }: Pick<PassRecord, 'issuedAt' | 'serial'>) =>
-  `zones/${zone}/access/${issuedAt}-${serial}.json`;
+export const accessAuditRecordKey = (
+  zone: string,
+  { issuedAt, serial }: Pick<AccessAuditRecord, 'issuedAt' | 'serial'>,
+) => `zones/${zone}/access/${issuedAt}-${serial}.json`;

@@ -4,12 +4,12 @@
  * section of `machine.json`. The join agent starts the others from this table.
  */
 import { type Agent, type AgentCertificate, nodeExecStart } from './machines/agent.ts';
-import { credentials } from './machines/credentials.ts';
+import { credentialsAgent } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
 import { hostRelay } from './machines/host-relay.ts';
-import { https } from './machines/https.ts';
+import { httpsAgent } from './machines/https.ts';
 import { LOG_AGENTS } from './machines/logs.ts';
-import { MONITORS } from './machines/monitoring.ts';
+import { MONITORING_AGENTS } from './machines/monitoring.ts';
 import { nameServer } from './machines/names.ts';
 import { signIn } from './machines/sign-in.ts';
 import { ssh } from './machines/ssh.ts';
@@ -84,7 +84,7 @@ export const AGENTS = {
       ],
     },
   },
-  credentials,
+  credentials: credentialsAgent,
   border: {
     on: ['border'],
     program: 'agents/border.ts',
@@ -111,11 +111,11 @@ export const AGENTS = {
   },
   haproxy,
   'node-router': nodeRouter,
-  https,
+  https: httpsAgent,
   'sign-in': signIn,
   'host-relay': hostRelay,
   names: nameServer,
   'zone-worker': zoneWorker,
-  ...MONITORS,
+  ...MONITORING_AGENTS,
   ...LOG_AGENTS,
 } as const satisfies Readonly<Record<string, Agent>>;

@@ -1,10 +1,10 @@
 /** A snapshot of the health of a zone's Kubernetes cluster, for display. */
-import { NUMBER_LABEL } from './discovery/values.ts';
+import { INSTANCE_NUMBER_LABEL } from './discovery/values.ts';
 import { instancesText } from './services/state/instances.ts';
-import { hasEnded, type PodView } from './zone/kubernetes/pods.ts';
+import { isPodFinished, type PodView } from './zone/kubernetes/pods.ts';
 
 /** An instance of a service on a node. */
-export interface NodeInstance {
+export interface ServiceInstanceOnNode {
   readonly service: string;
   /** The instance name: the service and the instance number, such as `web@3`. */
   readonly instance: string;
@@ -22,7 +22,7 @@ export interface NodeState {
   readonly cordoned: boolean;
   /** The number of pods on the node, excluding terminated pods. */
   readonly pods: number;
-  readonly instances: readonly NodeInstance[];
+  readonly instances: readonly ServiceInstanceOnNode[];
 }
 
 export interface ClusterState {
@@ -45,10 +45,10 @@ export const clusterProblems = ({ nodes = [], nodesUnseen, problems }: ClusterSt
 
 /** Counts the running pods of a node and lists its service instances. */
 export function nodeWorkload(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
-  const running = pods.filter((pod) => !hasEnded(pod));
+  const running = pods.filter((pod) => !isPodFinished(pod));
   const instances = running.flatMap(({ service, labels, ready }) => {
     if (service === undefined) return [];
-    const instance = instancesText(service, { first: Number(labels[NUMBER_LABEL]), count: 1 });
+    const instance = instancesText(service, { first: Number(labels[INSTANCE_NUMBER_LABEL]), count: 1 });
     return [{ service, instance, ready }];
   });
   const byName = new Intl.Collator('en', { numeric: true });

@@ -1,11 +1,11 @@
 /** The context file: how a process connects to an environment. Users write it; the sandbox generates its own. */
 import { z } from 'zod';
-import { peopleSchema } from './access.ts';
+import { accessUsersSchema } from './access.ts';
 import { deprecatedTemporalKeys } from './deprecated-keys.ts';
-import { REGION } from './aws/partitions.ts';
+import { REGION_PATTERN } from './aws/partitions.ts';
 import { WORKER_ROLES } from './aws/worker-roles.ts';
-import { ZONES } from './zone/layout/addresses.ts';
-import { domainName, text } from './zone/spec/fields.ts';
+import { MAX_ZONES } from './zone/layout/addresses.ts';
+import { domainName, patternSchema } from './zone/spec/fields.ts';
 import { zoneNumber } from './zone/spec/zone-names.ts';
 
 const endpointFrom = (lowestPort: number) =>
@@ -20,7 +20,7 @@ const hostAndPort = endpointFrom(1);
 const webUrl = (example: string) =>
   z.url({ protocol: /^https?$/, error: `a URL that begins with http:// or https://, e.g. "${example}"` });
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
-const bucket = text(
+const bucket = patternSchema(
   /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
   'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://"',
 );
@@ -102,7 +102,7 @@ export const contextSchema = z.strictObject({
     .strictObject({
       region: z
         .string()
-        .regex(REGION, 'an AWS region, e.g. "eu-central-1"')
+        .regex(REGION_PATTERN, 'an AWS region, e.g. "eu-central-1"')
         .meta({ description: 'The AWS region of the environment, in any partition.' }),
       profile: z.string().min(1).exactOptional().meta({
         description: "A profile in the AWS config files. Default: the AWS SDK's default credential chain.",
@@ -152,7 +152,7 @@ export const contextSchema = z.strictObject({
       }),
       zones: z
         .union([z.enum(['odd', 'even']), z.array(zoneNumber).min(1)], {
-          error: `"odd", "even", or a list of whole numbers from 0 to ${ZONES - 1}`,
+          error: `"odd", "even", or a list of whole numbers from 0 to ${MAX_ZONES - 1}`,
         })
         .exactOptional()
         .meta({
@@ -161,7 +161,7 @@ export const contextSchema = z.strictObject({
         }),
     })
     .meta({ description: 'The environment: a group of zones that share a DNS domain.' }),
-  people: peopleSchema.exactOptional().meta({
+  people: accessUsersSchema.exactOptional().meta({
     description:
       'The users who can get kubectl or SSH access to zones, by name. Only the context of the "pki" worker, which signs their certificates, counts. Default: none.',
   }),

@@ -1,6 +1,6 @@
 /** Estimates the monthly cost of a plan. The estimate is not part of the hashed plan, because prices change. */
 import { z } from 'zod';
-import { REGION } from './aws/partitions.ts';
+import { REGION_PATTERN } from './aws/partitions.ts';
 import type { Kind, PlanOf } from './resources/index.ts';
 import type { Volume } from './volume.ts';
 
@@ -20,7 +20,7 @@ interface Priced {
   readonly type?: string;
 }
 
-export interface CostPart extends Priced {
+export interface CostLineItem extends Priced {
   readonly count: number;
   /** Monthly cost of all `count` resources together. */
   readonly monthly: number;
@@ -33,7 +33,7 @@ export interface Costs {
   readonly region: string;
   /** The date of the price list. */
   readonly asOf: string;
-  readonly parts: readonly CostPart[];
+  readonly parts: readonly CostLineItem[];
   /** Resources that are missing from the price list. */
   readonly unpriced: readonly string[];
 }
@@ -49,7 +49,7 @@ export function monthlyCosts(
   { asOf, regions }: PriceList,
 ): Costs {
   const items = steps.flatMap((step) => itemsOf(step, regions[region] ?? {}));
-  const parts = new Map<string, CostPart>();
+  const parts = new Map<string, CostLineItem>();
   const unpriced = new Set<string>();
   for (const { monthly, ...priced } of items) {
     const name = priced.type ?? priced.what;
@@ -68,7 +68,7 @@ export function monthlyCosts(
 }
 
 const cents = (dollars: number): number => Math.round(dollars * 100) / 100;
-const sumOf = (parts: readonly CostPart[]): number =>
+const sumOf = (parts: readonly CostLineItem[]): number =>
   cents(parts.reduce((sum, { monthly }) => sum + monthly, 0));
 
 const hourly = (price: number | undefined) => (price === undefined ? undefined : price * HOURS);
@@ -117,7 +117,7 @@ function volumeItem({ sizeGib, type = 'gp3', iops, throughput }: Volume, { volum
 }
 
 /** The cost of an amount under tiered pricing. Each rate applies from its threshold to the next one. */
-const above = (amount = 0, rates: Rates): number =>
+const above = (amount = 0, rates: TieredRates): number =>
   rates
     .toSorted((one, other) => one.above - other.above)
     .reduce((sum, { above: from, price }, at, all) => {
@@ -175,9 +175,9 @@ const region = z
 
 export const priceListSchema = z.strictObject({
   asOf: z.iso.date('a date, e.g. "2026-01-19"').meta({ description: 'The date of these prices.' }),
-  regions: z.record(z.string().regex(REGION, 'an AWS region, e.g. "eu-central-1"'), region),
+  regions: z.record(z.string().regex(REGION_PATTERN, 'an AWS region, e.g. "eu-central-1"'), region),
 });
 
 export type PriceList = z.output<typeof priceListSchema>;
-export type Rates = z.output<typeof rates>;
+export type TieredRates = z.output<typeof rates>;
 export type RegionPrices = z.output<typeof region>;

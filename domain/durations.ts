@@ -8,7 +8,7 @@ export const YEAR = 365 * DAY;
  * The maximum duration; longer ones are capped to it. Temporal's timers allow no more, and a date 100 years ahead can
  * still be formatted.
  */
-export const LONGEST_MS = 100 * YEAR;
+export const MAX_DURATION_MS = 100 * YEAR;
 
 /** Formats a duration for display: in seconds below two minutes, in days from two days. */
 export function formatDuration(ms: number): string {

@@ -19,7 +19,10 @@ export type EnvironmentRecord = z.output<typeof environmentRecordSchema>;
 export const ENVIRONMENT_KEY = 'environment.json';
 
 /** Why a zone cannot be destroyed while the environment's DNS records point at it; `undefined` if they do not. */
-export function whyZoneGetsTraffic(zone: string, record: EnvironmentRecord | undefined): string | undefined {
+export function trafficBlockingDestroyReason(
+  zone: string,
+  record: EnvironmentRecord | undefined,
+): string | undefined {
   if (record?.promoted === zone) return "it is the promoted zone: the environment's DNS records point at it";
   const share = record?.shares?.[zone];
   if (share !== undefined) return `the environment's DNS records send ${share} % of traffic to it`;

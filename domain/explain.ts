@@ -5,7 +5,7 @@ import type { OperationState } from './operations/states.ts';
 import { escapeMarkdown } from './text/markdown.ts';
 
 /** Something that an operation is waiting for. Times are ISO 8601, UTC. */
-export interface Wait {
+export interface OperationWait {
   readonly what: string;
   readonly since: string;
   readonly until?: string;
@@ -47,7 +47,7 @@ export interface StepView {
 }
 
 /** An activity that has failed and is being retried automatically. */
-export interface Retry {
+export interface ActivityRetry {
   /** The Temporal activity type, such as `vpc.create`. */
   readonly activity: string;
   /** The number of the current or next attempt. */
@@ -74,11 +74,11 @@ export interface Explanation {
   readonly startedAt: string;
   readonly state: OperationState;
   readonly headline: string;
-  readonly waits: readonly Wait[];
+  readonly waits: readonly OperationWait[];
   /** Progress reported by running activities. The client adds it from Temporal. */
   readonly progress?: readonly string[];
   /** Activities that are being retried. The client adds them from Temporal. */
-  readonly retries?: readonly Retry[];
+  readonly retries?: readonly ActivityRetry[];
   readonly question?: Question;
   readonly paused?: {
     readonly by: string;
@@ -93,7 +93,7 @@ export interface Explanation {
 }
 
 /** The result of the `progress` query. */
-export interface Progress {
+export interface OperationProgress {
   readonly state: OperationState;
   readonly startedAt: string;
   readonly steps: readonly StepView[];
@@ -106,18 +106,18 @@ export interface CarriedStatus {
   readonly questions: number;
 }
 
-export const controlArgs = z.strictObject({
+export const operationControlArgs = z.strictObject({
   actor: z.string().min(1),
   actorName: z.string().min(1).optional(),
   reason: z.string().default(''),
 });
-export const decideArgs = controlArgs.extend({ question: z.string(), choice: z.string() });
+export const decideArgs = operationControlArgs.extend({ question: z.string(), choice: z.string() });
 
 export const pauseActor = ({ by, byName }: NonNullable<Explanation['paused']>) => ({
   actor: by,
   ...(byName === undefined ? {} : { actorName: byName }),
 });
-export const pausedBy = (paused: NonNullable<Explanation['paused']>): string =>
+export const formatPausingActor = (paused: NonNullable<Explanation['paused']>): string =>
   formatActor(pauseActor(paused));
 
 /**
@@ -139,7 +139,7 @@ export function explanationText(
   const { question, paused } = explanation;
   if (paused)
     lines.push(
-      `- paused by ${escape(pausedBy(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
+      `- paused by ${escape(formatPausingActor(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
     );
   if (question) {
     // The Temporal UI shows only the first lines, so do not repeat the question if the headline has it.

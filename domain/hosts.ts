@@ -1,17 +1,17 @@
 /** Hosts: worker nodes outside EC2, in a network connected to the VPC. They join by a script with a one-time token. */
 import { z } from 'zod';
-import { privateRange, proxy, text } from './zone/spec/fields.ts';
+import { privateCidrSchema, httpProxySchema, patternSchema } from './zone/spec/fields.ts';
 
 export const hostsSchema = z
   .strictObject({
-    cidr: privateRange(8, 32, '192.168.10.0/24').meta({
+    cidr: privateCidrSchema(8, 32, '192.168.10.0/24').meta({
       description: 'Private CIDR block of the hosts. It gets the same security group access as worker nodes.',
     }),
-    proxy: proxy.optional().meta({
+    proxy: httpProxySchema.optional().meta({
       description: 'HTTP proxy that hosts use to download packages and container images. Default: none.',
     }),
     packages: z
-      .array(text(/^[a-z0-9][a-z0-9+.-]+$/, 'the name of a Debian package'))
+      .array(patternSchema(/^[a-z0-9][a-z0-9+.-]+$/, 'the name of a Debian package'))
       .max(100)
       .default([])
       .meta({ description: 'Debian packages to install in addition to those of the recipe. Default: none.' }),
@@ -24,17 +24,17 @@ export const hostsSchema = z
 
 /** The format of an external host's id, used in place of an instance id. No EC2 instance id has 16 hex digits. */
 export const HOST_ID = { prefix: 'i-ffff', digits: 12 };
-export const isHost = (id = ''): boolean =>
+export const isExternalHostId = (id = ''): boolean =>
   new RegExp(`^${HOST_ID.prefix}[0-9a-f]{${HOST_ID.digits}}$`).test(id);
 
 /** Placeholders for the instance type and availability zone of a host. */
 export const HOST_PLACEHOLDERS = { instanceType: 'host', availabilityZone: 'outside' } as const;
 
 export const hostSchema = z.strictObject({
-  id: z.string().refine(isHost, { error: 'the id of a host' }),
+  id: z.string().refine(isExternalHostId, { error: 'the id of a host' }),
   address: z.ipv4('an IPv4 address'),
   /** The route target through which the VPC reaches the host and its pods. */
-  via: text(
+  via: patternSchema(
     /^(tgw|vgw|eni)-[0-9a-f]+$/,
     'the id of a transit gateway, a virtual private gateway or a network interface',
   ),
@@ -45,7 +45,7 @@ export const hostSchema = z.strictObject({
 export type Host = z.output<typeof hostSchema>;
 
 /** The stored record that allows an external host to join. `prefix` is the part of the zone store that it can access. */
-export const invitationSchema = hostSchema.omit({ via: true }).extend({ prefix: z.string() });
+export const hostJoinRecordSchema = hostSchema.omit({ via: true }).extend({ prefix: z.string() });
 
 /** Zone store keys of a host. `claim` holds the hash of the secret that the host registered with its token. */
 export function hostKeys(zone: string, id: string) {

@@ -2,14 +2,14 @@ import { z } from 'zod';
 import { AGENTS } from './agents.ts';
 import type { Agents, AgentSettings } from './machines/agent.ts';
 import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
-import { ROLES } from './pki/facts.ts';
+import { MACHINE_ROLES } from './pki/facts.ts';
 import { parseStored, readStored } from './store/formats.ts';
 
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
 
 /** Directories under /srv that can be backed by separate disks. */
-export const DISKS = ['data', 'scratch'] as const;
+export const DISK_DIRECTORIES = ['data', 'scratch'] as const;
 
 /**
  * `machine.json`: the configuration of a machine and its zone, written by user data. It contains no secrets, which are
@@ -20,7 +20,7 @@ const common = z.strictObject({
   environment: z.string().min(1),
   /** Domain of the zone. */
   domain: z.string().min(1),
-  role: z.enum(ROLES),
+  role: z.enum(MACHINE_ROLES),
   slot: z.number().int().min(0),
   region: z.string().min(1),
   /** The S3 bucket of the zone store. `storePrefix` is the key prefix in it: empty, or ending with a slash. */
@@ -29,7 +29,7 @@ const common = z.strictObject({
     .string()
     .regex(/^$|\/$/, 'nothing, or a prefix that ends with a slash')
     .default(''),
-  disks: z.array(z.enum(DISKS)).optional(),
+  disks: z.array(z.enum(DISK_DIRECTORIES)).optional(),
   /** For a host outside EC2: the values that an instance would read from instance metadata. */
   host: z.strictObject({ id: z.string(), address: z.ipv4(), vpcCidrs: z.array(z.cidrv4()) }).optional(),
   cluster: z.strictObject({
@@ -110,10 +110,10 @@ export const readAgentSettings = <S extends z.ZodType>(
   );
 
 /** The S3 metadata key under which a snapshot carries the revision bump for its restore. */
-export const BUMP_METADATA = 'bump-revision';
+export const REVISION_BUMP_METADATA_KEY = 'bump-revision';
 
 /** Name of an etcd member. */
-export const memberName = (slot: number): string => `director-${slot}`;
+export const etcdMemberName = (slot: number): string => `director-${slot}`;
 
 /**
  * A machine's keys in the zone store. Its IAM policy allows only the prefix `${aws:userid}`, which is
@@ -186,14 +186,14 @@ export const JOIN_PHASES = [
 export type JoinPhase = (typeof JOIN_PHASES)[number];
 
 /** What a machine runs, as its join agent reports it. */
-export const softwareSchema = z.object({
+export const machineSoftwareSchema = z.object({
   release: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]*$/),
   /** The names of the agents that the machine starts. */
   agents: z.array(z.string()),
   /** On a border: the activities that its Temporal worker serves. */
   activities: z.array(z.string()).optional(),
 });
-export type Software = z.infer<typeof softwareSchema>;
+export type MachineSoftware = z.infer<typeof machineSoftwareSchema>;
 
 /** A joining machine's progress, in `phase.json`. The machine writes it itself, so it is used only for diagnostics. */
 export const phaseReportSchema = z.object({
@@ -205,6 +205,6 @@ export const phaseReportSchema = z.object({
   /** When each phase of this boot began. */
   history: z.array(z.object({ phase: z.enum(JOIN_PHASES), at: z.iso.datetime() })),
   /** The release and agents that the machine runs. Machines of 0.1.0 and 0.2.0 do not report this field. */
-  software: softwareSchema.optional(),
+  software: machineSoftwareSchema.optional(),
 });
 export type PhaseReport = z.infer<typeof phaseReportSchema>;

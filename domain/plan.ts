@@ -9,7 +9,7 @@ import { resources, type Kind, type RefOf } from './resources/index.ts';
 export type StepName<K extends Kind = Kind> = string & { readonly makes?: K };
 
 /** A reference to an output of an earlier step: `{ $from: 'network/vpc', field: 'id' }`. */
-export interface Output<T = unknown> {
+export interface OutputReference<T = unknown> {
   readonly $from: string;
   readonly field: string;
   /** A template in which `{}` is replaced by the output. */
@@ -20,9 +20,9 @@ export interface Output<T = unknown> {
 
 /** A plan in which any value may be the output of an earlier step. */
 export type Planned<T> = T extends string | number | boolean | null | undefined
-  ? T | Output<T>
+  ? T | OutputReference<T>
   : T extends readonly (infer E)[]
-    ? readonly Planned<E>[] | (E extends string ? Output<readonly E[]> : never)
+    ? readonly Planned<E>[] | (E extends string ? OutputReference<readonly E[]> : never)
     : { readonly [P in keyof T]: Planned<T[P]> };
 
 /** One step of a plan: a resource to create, and the steps that it depends on. */
@@ -48,20 +48,20 @@ export type PlannedStep = {
 }[Kind];
 
 /** Refers to a step's output: the id of its resource, or another field of its ref. */
-export function output<K extends Kind>(step: StepName<K>): Output<string>;
+export function output<K extends Kind>(step: StepName<K>): OutputReference<string>;
 export function output<K extends Kind, F extends keyof RefOf<K> & string>(
   step: StepName<K>,
   field: F,
-): Output<RefOf<K>[F]>;
-export function output(step: string, field = 'id'): Output {
+): OutputReference<RefOf<K>[F]>;
+export function output(step: string, field = 'id'): OutputReference {
   return { $from: step, field };
 }
 
-const isOutput = (value: unknown): value is Output =>
+const isOutput = (value: unknown): value is OutputReference =>
   typeof value === 'object' && value !== null && '$from' in value && 'field' in value;
 
 /** The outputs of other steps that a plan uses. */
-export function outputsUsed(value: unknown): Output[] {
+export function outputsUsed(value: unknown): OutputReference[] {
   if (isOutput(value)) return [value];
   if (Array.isArray(value)) return value.flatMap(outputsUsed);
   if (typeof value === 'object' && value !== null) return Object.values(value).flatMap(outputsUsed);
@@ -74,20 +74,20 @@ export const dependenciesOf = (step: PlannedStep): string[] => [
 ];
 
 /** The outputs of finished steps (each resource's id and attributes), keyed by step id. */
-export type Refs = ReadonlyMap<string, Readonly<Record<string, unknown>> & { readonly id: string }>;
+export type StepOutputs = ReadonlyMap<string, Readonly<Record<string, unknown>> & { readonly id: string }>;
 
 /**
  * Reads a finished step's output: the id of its resource, or another field of its ref.
  *
  * @throws {ZonewrightError} if the step has not finished, or its ref has no such field
  */
-export function requireOutput<K extends Kind>(refs: Refs, step: StepName<K>): string;
+export function requireOutput<K extends Kind>(refs: StepOutputs, step: StepName<K>): string;
 export function requireOutput<K extends Kind, F extends keyof RefOf<K> & string>(
-  refs: Refs,
+  refs: StepOutputs,
   step: StepName<K>,
   field: F,
 ): NonNullable<RefOf<K>[F]>;
-export function requireOutput(refs: Refs, step: string, field = 'id'): unknown {
+export function requireOutput(refs: StepOutputs, step: string, field = 'id'): unknown {
   const found = refs.get(step)?.[field];
   if (found !== undefined) return found;
   throw new ZonewrightError(
@@ -97,7 +97,7 @@ export function requireOutput(refs: Refs, step: string, field = 'id'): unknown {
 }
 
 /** Replaces each output by what the earlier step returned. */
-export function resolveOutputs(value: unknown, refs: Refs): unknown {
+export function resolveOutputs(value: unknown, refs: StepOutputs): unknown {
   if (isOutput(value)) {
     const found: unknown = requireOutput(refs, value.$from, value.field as 'id');
     return value.format === undefined ? found : value.format.replace('{}', String(found));
@@ -114,7 +114,7 @@ export function resolveOutputs(value: unknown, refs: Refs): unknown {
  *
  * @throws {ZonewrightError} for a duplicate step id, an unknown dependency, or a dependency cycle
  */
-export function layersOf(
+export function dependencyLayers(
   steps: readonly PlannedStep[],
   known: ReadonlySet<string> = new Set(),
 ): PlannedStep[][] {
@@ -151,8 +151,8 @@ export function layersOf(
  * @param refs the existing resources that the plan uses
  * @throws {ZonewrightError} if a step refers to an unknown step, or to an output that its kind does not have
  */
-export function validateSteps(steps: readonly PlannedStep[], refs: Refs = new Map()): void {
-  layersOf(steps, new Set(refs.keys()));
+export function validateSteps(steps: readonly PlannedStep[], refs: StepOutputs = new Map()): void {
+  dependencyLayers(steps, new Set(refs.keys()));
   const kindOf = new Map(steps.map(({ step, kind }) => [step as string, kind]));
   for (const { step, plan } of steps) {
     for (const { $from, field } of outputsUsed(plan)) {

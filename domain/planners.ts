@@ -8,7 +8,7 @@ import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
 import { applyOutlineOf, planApply } from './services/plan/apply.ts';
-import { changeRequest, planRequiredChange } from './services/plan/change.ts';
+import { buildChangeRequest, planRequiredChange } from './services/plan/change.ts';
 import { planWithPrintedOptions } from './services/spec/deprecated.ts';
 import type { ZoneState } from './services/plan/zone-state.ts';
 import type { RunningService } from './services/state/record.ts';
@@ -21,13 +21,13 @@ import { zoneOverview, selectEntries, type ZoneManifest } from './zone/state/man
 import { planMigration } from './zone/operations/migrate.ts';
 import { planZone } from './zone/operations/create.ts';
 import { type Route53RecordSet } from './zone/dns/environment-records.ts';
-import { hostedZoneOf, planPromotion } from './zone/operations/promote.ts';
-import { planRemove } from './zone/operations/remove.ts';
-import { planReplace } from './zone/operations/replace.ts';
+import { requireEnvironmentHostedZoneId, planPromotion } from './zone/operations/promote.ts';
+import { planMachineRemoval } from './zone/operations/remove.ts';
+import { planMachineReplacement } from './zone/operations/replace.ts';
 import { planRestore } from './zone/operations/restore.ts';
-import { planUpdate, updateOutline } from './zone/operations/update.ts';
+import { planUpdate, summarizeUpdatePlan } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
-import { hasWaves, splitIntoWaves } from './zone/operations/waves.ts';
+import { needsWorkerBatches, splitIntoWorkerBatches } from './zone/operations/waves.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -98,12 +98,16 @@ export const planners = {
 
   CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlannerDependencies) => {
     const plan = planZone(spec, facts, userData.node);
-    return { ...plan, ...(hasWaves(spec) ? splitIntoWaves(plan) : {}) };
+    return { ...plan, ...(needsWorkerBatches(spec) ? splitIntoWorkerBatches(plan) : {}) };
   },
 
   PromoteZone: async ({ zone, ...request }: InputOf<'PromoteZone'>, { sources }: PlannerDependencies) => {
     const manifest = await sources.manifest(zone);
-    return planPromotion(manifest, request, await sources.recordSets(hostedZoneOf(manifest)));
+    return planPromotion(
+      manifest,
+      request,
+      await sources.recordSets(requireEnvironmentHostedZoneId(manifest)),
+    );
   },
 
   UpdateZone: async (
@@ -111,7 +115,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const plan = planUpdate(await sources.manifest(zone), request, userData.node);
-    return { ...plan, outline: updateOutline(plan) };
+    return { ...plan, outline: summarizeUpdatePlan(plan) };
   },
 
   MigrateZone: async (
@@ -138,13 +142,13 @@ export const planners = {
   ) => {
     const manifest = await sources.manifest(zone);
     const parts = selectEntries(manifest, machineSelector(machine));
-    return planRemove(zoneOverview(manifest), parts, { machine, ...request });
+    return planMachineRemoval(zoneOverview(manifest), parts, { machine, ...request });
   },
 
   NodeReplace: async (
     { zone, ...request }: InputOf<'NodeReplace'>,
     { userData, sources }: PlannerDependencies,
-  ) => planReplace(await sources.manifest(zone), request, userData.node),
+  ) => planMachineReplacement(await sources.manifest(zone), request, userData.node),
 
   LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) =>
     planLabels(await sources.manifest(zone), await sources.ground(zone), request),
@@ -161,7 +165,7 @@ export const planners = {
     const zoneState = await sources.ground(request.zone);
     return planWithPrintedOptions(
       request,
-      (options) => planRequiredChange(changeRequest(zoneState, { ...request, options }, running)),
+      (options) => planRequiredChange(buildChangeRequest(zoneState, { ...request, options }, running)),
       ({ spec }) => [spec],
     );
   },

@@ -1,5 +1,5 @@
 /** The Temporal task queues. Activities are split by the permissions that they need. */
-export const QUEUES = {
+export const TASK_QUEUES = {
   workflows: 'zonewright',
   aws: 'zonewright-aws',
   pki: 'zonewright-pki',

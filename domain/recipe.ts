@@ -1,20 +1,20 @@
 import { z } from 'zod';
 import { rootVolume } from './volume.ts';
-import { proxy, supportedKubernetesVersion, text } from './zone/spec/fields.ts';
+import { httpProxySchema, supportedKubernetesVersion, patternSchema } from './zone/spec/fields.ts';
 
-const absolutePath = text(
+const absolutePath = patternSchema(
   /^\/(?!.*\/\.{1,2}(\/|$))(?!.*\/\/).*[^/]$/,
   'an absolute path without "..", "//" or a last slash',
 );
 
-const folderPath = text(
+const folderPath = patternSchema(
   /^(?!\/)(?!(.*\/)?\.\.(\/|$)).+$/,
   'a path inside the recipe folder, without a leading slash or ".."',
 );
 
-const mode = text(/^0[0-7]{3}$/, 'an octal mode in quotes, e.g. "0755"');
+const mode = patternSchema(/^0[0-7]{3}$/, 'an octal mode in quotes, e.g. "0755"');
 const UNIT = '[\\w@:.-]+\\.(service|timer|socket|path|mount|target)$';
-const unitName = text(new RegExp(`^${UNIT}`), 'the full name of a unit, e.g. "etcd.service"');
+const unitName = patternSchema(new RegExp(`^${UNIT}`), 'the full name of a unit, e.g. "etcd.service"');
 const unitPath = folderPath.regex(
   new RegExp(`(^|/)${UNIT}`),
   'a file named like a systemd unit, e.g. "units/etcd.service"',
@@ -41,10 +41,10 @@ const fileSchema = z
       .url({ protocol: /^https?$/, error: 'an http or https URL' })
       .optional()
       .meta({ description: 'An HTTP or HTTPS URL to download. Requires "sha256".' }),
-    sha256: text(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
+    sha256: patternSchema(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
       .optional()
       .meta({ description: 'The SHA-256 of the file at "url", in lower-case hexadecimal.' }),
-    tool: text(/^[a-z0-9][a-z0-9-]*$/, 'the name of a pinned tool')
+    tool: patternSchema(/^[a-z0-9][a-z0-9-]*$/, 'the name of a pinned tool')
       .optional()
       .meta({
         description:
@@ -79,7 +79,7 @@ const unitSchema = z.strictObject({
  * validated.
  */
 export const recipeSchema = z.strictObject({
-  name: text(
+  name: patternSchema(
     /^[a-z][a-z0-9-]{0,39}$/,
     'lower-case letters, digits and dashes, at most 40, beginning with a letter',
   ).meta({
@@ -100,7 +100,7 @@ export const recipeSchema = z.strictObject({
         'The AMI to start from. Default: "sourceImage" in the context, or else the official Debian 12 image.',
     }),
   architecture,
-  instanceType: text(/^[a-z0-9-]+\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"').meta({
+  instanceType: patternSchema(/^[a-z0-9-]+\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"').meta({
     description:
       'The EC2 instance type of the builder and the boot test. Required unless the recipe has "extends".',
   }),
@@ -121,12 +121,12 @@ export const recipeSchema = z.strictObject({
     })
     .prefault({})
     .meta({ description: 'Security settings of the image.' }),
-  proxy: proxy.optional().meta({
+  proxy: httpProxySchema.optional().meta({
     description:
       'An HTTP proxy for apt and the install script on the builder. It is not stored in the image. Default: none.',
   }),
   packages: z
-    .array(text(/^[a-z0-9][a-z0-9.+-]+$/, 'the name of a Debian package'))
+    .array(patternSchema(/^[a-z0-9][a-z0-9.+-]+$/, 'the name of a Debian package'))
     .default([])
     .meta({ description: 'Debian packages to install if they are missing. Default: none.' }),
   files: z.array(fileSchema).default([]).meta({

@@ -1,7 +1,7 @@
 /** Temporal schedules that start operations: how commands show them, and their copies in the zone store. */
 import { z } from 'zod';
 import { MINUTE } from './durations.ts';
-import { QUEUES } from './queues.ts';
+import { TASK_QUEUES } from './queues.ts';
 
 /** A schedule as commands show it. */
 export interface ScheduleSummary {
@@ -104,7 +104,7 @@ export const scheduleOptions = (kept: StoredSchedule) => {
     action: {
       type: 'startWorkflow' as const,
       workflowType: type,
-      taskQueue: QUEUES.workflows,
+      taskQueue: TASK_QUEUES.workflows,
       workflowId: id,
       // CLI commands read the input from these arguments and not from the memo, which Temporal never updates.
       args: [input],

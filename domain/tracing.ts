@@ -8,7 +8,7 @@ export const TRACE_HEADER = '_tracer-data';
  * Returns the id of a workflow run's span: the last 16 hex digits of the run id. Any process can derive it. A random id
  * would be unsafe, because a query could shift the workflow's sequence of random numbers.
  */
-export const spanOfRun = (runId: string): string => runId.replaceAll('-', '').slice(-16);
+export const spanIdOfRun = (runId: string): string => runId.replaceAll('-', '').slice(-16);
 
 /** The sink through which a workflow reports to its Temporal worker. */
 export type TraceSinks = {

@@ -1,6 +1,6 @@
 import { canonicalJson, sha256Hex } from './hash.ts';
 import { planApply } from './services/plan/apply.ts';
-import { zoneStateOf, specsOf, type ZoneState } from './services/plan/zone-state.ts';
+import { zoneStateOf, recordedServiceSpecs, type ZoneState } from './services/plan/zone-state.ts';
 import { rollOptionsSchema } from './services/plan/roll.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { ZonewrightError } from './errors.ts';
@@ -8,7 +8,7 @@ import type { ZoneFacts } from './zone/layout/facts.ts';
 import type { RenderUserData } from './zone/steps/machine-steps.ts';
 import {
   machineNames,
-  mustBeActive,
+  assertZoneActive,
   newManifest,
   type ManifestEntry,
   type ZoneManifest,
@@ -64,7 +64,7 @@ export function planUpgrade(
   { spec, facts, names, soakMs }: UpgradeRequest,
   userDataOf: RenderUserData,
 ): UpgradePlan {
-  mustBeActive(manifest);
+  assertZoneActive(manifest);
   const { zone } = manifest;
   const next = planZone(spec, facts, userDataOf);
   if (next.zone === zone)
@@ -73,7 +73,7 @@ export function planUpgrade(
       `Cannot upgrade zone "${zone}" to itself: the new zone needs a different number`,
     );
   mustLoseNothing(manifest);
-  const services = specsOf(zoneState);
+  const services = recordedServiceSpecs(zoneState);
   mustRunServices(next, spec, facts, services);
   const plan = {
     zone,

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { text, wholeNumber } from './zone/spec/fields.ts';
+import { patternSchema, wholeNumber } from './zone/spec/fields.ts';
 
 /** EBS volume settings. Omitted fields are filled in when the volume is created. */
 const volume = z
@@ -18,7 +18,7 @@ const volume = z
     throughput: wholeNumber(125, 2_000)
       .optional()
       .meta({ description: 'Throughput in MiB/s. Only for gp3. Default: 125.' }),
-    kmsKey: text(
+    kmsKey: patternSchema(
       /^(arn:aws[a-z-]*:kms:\S+|alias\/\S+|[0-9a-f-]{36})$/,
       'a KMS key: its ARN, id or alias/name',
     )

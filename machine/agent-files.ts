@@ -5,7 +5,7 @@ import { type Agent, type Agents, unitName } from '../domain/machines/agent.ts';
 const NETWORK = 'network-online.target';
 
 /** Renders the systemd unit file of each agent, keyed by unit name. */
-export const agentUnits = (agents: Agents): Readonly<Record<string, string>> =>
+export const renderAgentUnitFiles = (agents: Agents): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(agents).map(([name, agent]) => [unitName(name, agent), unitText(agent)]));
 
 /**
@@ -42,7 +42,7 @@ function unitText(agent: Agent): string {
 }
 
 /** The `sysusers.d` file for the agents' users, except those that packages create. */
-export const agentUsers = (agents: Agents): string =>
+export const renderAgentSysusersFile = (agents: Agents): string =>
   [
     ...new Set(
       Object.values(agents).flatMap(({ user }) =>

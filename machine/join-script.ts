@@ -1,8 +1,8 @@
 import { MACHINE_CONFIG_PATH, type MachineConfigInput } from '../domain/machine-config.ts';
-import { HOST_SECRET, RELAY } from '../domain/machines/host-relay.ts';
+import { HOST_SECRET_PATH, HOST_RELAY_ADDRESS } from '../domain/machines/host-relay.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
-import { CREDENTIALS } from '../domain/services/spec/credentials.ts';
-import { SECRETS } from '../domain/services/spec/secrets.ts';
+import { NODE_CREDENTIALS_DIR } from '../domain/services/spec/credentials.ts';
+import { NODE_SECRETS_DIR } from '../domain/services/spec/secrets.ts';
 import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 import { INSTALL_PY } from './python/install.ts';
 import { JOIN_HOST_PY } from './python/join-host.ts';
@@ -11,7 +11,7 @@ import { SESSION_PY } from './python/session.ts';
 /** File name of the recipe archive, which the join script expects in its own folder. */
 export const RECIPE_ARCHIVE_NAME = 'recipe.tar.gz';
 
-export interface JoinScript {
+export interface JoinScriptParameters {
   readonly config: MachineConfigInput;
   readonly hosts: NonNullable<ZoneSpec['hosts']>;
   /** The zone's Kubernetes CA certificate, as PEM. */
@@ -24,7 +24,7 @@ export interface JoinScript {
 }
 
 /** A script for Debian's python3 that joins a host as a worker node. It contains the join token, so keep it private. */
-export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScript): string {
+export function renderJoinScript({ hosts, architecture, expiresAt, ...given }: JoinScriptParameters): string {
   const { config, authority } = given;
   const { environment, files } = proxySettings(hosts, config);
   const parameters = {
@@ -33,12 +33,12 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
     packages: hosts.packages,
     expiresAt: Date.parse(expiresAt) / 1_000,
     archive: RECIPE_ARCHIVE_NAME,
-    relay: RELAY,
+    relay: HOST_RELAY_ADDRESS,
     configPath: MACHINE_CONFIG_PATH,
-    secretPath: HOST_SECRET,
+    secretPath: HOST_SECRET_PATH,
     processor: architecture === 'arm64' ? 'aarch64' : architecture,
     files: { ...files, [authorityProfile('kubernetes', config.domain).path]: authority },
-    keys: ['/etc/kubernetes/pki', '/etc/zonewright/pki', CREDENTIALS, SECRETS],
+    keys: ['/etc/kubernetes/pki', '/etc/zonewright/pki', NODE_CREDENTIALS_DIR, NODE_SECRETS_DIR],
   };
   return [
     '#!/usr/bin/python3',
@@ -56,7 +56,10 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
  * Returns the HTTP proxy settings for the install script, apt and containerd. The zone's own addresses bypass the
  * proxy, as they do in Airship's Promenade.
  */
-function proxySettings({ cidr, proxy }: JoinScript['hosts'], { cluster, host }: MachineConfigInput) {
+function proxySettings(
+  { cidr, proxy }: JoinScriptParameters['hosts'],
+  { cluster, host }: MachineConfigInput,
+) {
   if (proxy === undefined) return { environment: {}, files: {} };
   const { url, except } = proxy;
   const own = [

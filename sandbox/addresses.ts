@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { SandboxError } from './errors.ts';
-import { namespacesOf } from './network/destroy.ts';
+import { listNetworkNamespaces } from './network/destroy.ts';
 import type { SandboxAddresses } from './network/model.ts';
-import { computerLink } from './network/names.ts';
-import { readState } from './state.ts';
+import { hostLinkName } from './network/names.ts';
+import { readSandboxState } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 const INDEXES = 16;
@@ -28,7 +28,7 @@ export function sandboxAddresses(index: number): SandboxAddresses {
 }
 
 /** Reserves the lowest index that no sandbox, network or route on the host uses. @throws {SandboxError} `no-index` */
-export function reserveIndex(home: string): Promise<number> {
+export function reserveSandboxIndex(home: string): Promise<number> {
   mkdirSync(RESERVATIONS, { recursive: true });
   return withLock(join(RESERVATIONS, 'index.lock'), async () => {
     for (let index = 0; index < INDEXES; index++) {
@@ -44,17 +44,17 @@ export function reserveIndex(home: string): Promise<number> {
 }
 
 /** Whether any sandbox on this host has reserved an index. */
-export const isAnyIndexReserved = (): boolean =>
+export const isAnySandboxIndexReserved = (): boolean =>
   Array.from({ length: INDEXES }, (_, index) => holderOf(index)).some((holder) => holder !== undefined);
 
 /** Frees the sandbox index (which determines addresses and ports) that is reserved for the state folder `home`. */
-export function releaseIndex(home: string): void {
-  const index = reservedIndex(home);
+export function releaseSandboxIndex(home: string): void {
+  const index = reservedSandboxIndex(home);
   if (index !== undefined) rmSync(reservation(index), { force: true });
 }
 
 /** Returns the sandbox index reserved for the state folder `home`. Works even if the state file is lost. */
-export function reservedIndex(home: string): number | undefined {
+export function reservedSandboxIndex(home: string): number | undefined {
   for (let index = 0; index < INDEXES; index++) {
     if (holderOf(index) === home) return index;
   }
@@ -70,9 +70,9 @@ const reservation = (index: number): string => join(RESERVATIONS, `index-${index
 async function isFree(index: number, home: string): Promise<boolean> {
   const holder = holderOf(index);
   // A sandbox without a state file was deleted without `sandbox down`. Check below whether its network remains.
-  if (holder !== undefined && holder !== home && readState(holder)) return false;
-  if (existsSync(`/sys/class/net/${computerLink(index)}`)) return false;
-  return (await namespacesOf(index)).length === 0 && !isRouted(sandboxAddresses(index));
+  if (holder !== undefined && holder !== home && readSandboxState(holder)) return false;
+  if (existsSync(`/sys/class/net/${hostLinkName(index)}`)) return false;
+  return (await listNetworkNamespaces(index)).length === 0 && !isRouted(sandboxAddresses(index));
 }
 
 /** Whether a non-default route on the host already covers the sandbox's addresses. */

@@ -4,13 +4,13 @@
  */
 import { join } from 'node:path';
 import { cacheRoot } from '../toolchain/cache-folder.ts';
-import { obtain } from '../toolchain/index.ts';
+import { obtainToolByName } from '../toolchain/index.ts';
 import { openAwsProxy, type AwsProxyOptions } from './aws/proxy/open.ts';
-import { speedUpProfile, PROFILES } from './aws/proxy/profiles.ts';
+import { speedUpProfile, SIMULATED_AWS_PROFILES } from './aws/proxy/profiles.ts';
 import { startBalancer } from './balancer/start.ts';
 import { openDns } from './dns/open-dns.ts';
 import { openMachines } from './machines/machines.ts';
-import { openMetadata } from './machines/metadata/metadata.ts';
+import { startMetadataService } from './machines/metadata/metadata.ts';
 import type { Machines } from './machines/model.ts';
 import { obtainSourceImage } from './machines/source-image.ts';
 import {
@@ -22,7 +22,7 @@ import {
 import { openNetwork } from './network/network.ts';
 import {
   readSandboxProxySettings,
-  readState,
+  readSandboxState,
   type SandboxProxySettings,
   type SandboxState,
 } from './state.ts';
@@ -53,7 +53,7 @@ try {
 }
 
 async function open(folder: string): Promise<void> {
-  const state = readState(folder);
+  const state = readSandboxState(folder);
   if (state === undefined)
     throw new Error(`Cannot start the AWS API proxy: "${join(folder, 'sandbox.json')}" is missing`);
   const settings = readSandboxProxySettings(folder);
@@ -62,21 +62,21 @@ async function open(folder: string): Promise<void> {
   closers.push(() => machines.destroy());
   const proxy = await openAwsProxy(proxyOptions(folder, state, settings, network, machines));
   closers.push(() => proxy.close());
-  const metadata = await openMetadata({ network, source: proxy.metadata });
+  const metadata = await startMetadataService({ network, source: proxy.metadata });
   closers.push(() => metadata.close());
   const dns = await openDns({
     home: folder,
     namespace: network.internetNamespace(),
     route53: proxy.route53,
-    coredns: await obtain('coredns'),
-    unbound: await obtain('unbound'),
+    coredns: await obtainToolByName('coredns'),
+    unbound: await obtainToolByName('unbound'),
     domains: [state.environmentDomain],
     resolver: state.addresses.resolver,
   });
   closers.push(() => dns.close());
   proxy.onDomain(async (domain) => dns.register(domain));
   const image = await obtainSourceImage({
-    baseRootTar: await obtain('base-root'),
+    baseRootTar: await obtainToolByName('base-root'),
     cache: cacheRoot(),
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
     temporal: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
@@ -118,6 +118,6 @@ function proxyOptions(
     motoUrl,
     admin: { accessKeyId, secretAccessKey },
     s3: { url: s3Url, accessKeyId: s3RootAccessKey, secretAccessKey: s3RootSecretKey },
-    profile: speedUpProfile(PROFILES[aws], speed),
+    profile: speedUpProfile(SIMULATED_AWS_PROFILES[aws], speed),
   };
 }

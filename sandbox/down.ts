@@ -1,15 +1,15 @@
 /** Tears down the sandbox, using its state file and a scan of the host, and verifies that nothing is left. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAnyIndexReserved, releaseIndex, reservedIndex } from './addresses.ts';
+import { isAnySandboxIndexReserved, releaseSandboxIndex, reservedSandboxIndex } from './addresses.ts';
 import { SandboxError } from './errors.ts';
 import { restoreKernelLimits } from './kernel-limits.ts';
 import { findLeftovers } from './leftovers.ts';
 import { loopDevicesBelow } from './machines/loop-devices.ts';
 import { destroySandboxResources } from './machines/cleanup.ts';
 import { machinesFolder } from './machines/disk.ts';
-import { terminateProcesses, markedProcesses } from './processes.ts';
-import { readState, sandboxHome } from './state.ts';
+import { terminateProcesses, findSandboxProcesses } from './processes.ts';
+import { readSandboxState, sandboxHome } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 import { runCommand } from '../toolchain/run.ts';
 
@@ -39,14 +39,14 @@ export async function stopSandbox({ home = sandboxHome(), signal }: DownOptions 
 
 /** Like `stopSandbox`, for a caller that already holds the lock on the state folder. */
 export async function stopSandboxLocked(home: string): Promise<boolean> {
-  const state = readState(home);
-  const index = state?.addresses.index ?? reservedIndex(home);
+  const state = readSandboxState(home);
+  const index = state?.addresses.index ?? reservedSandboxIndex(home);
   const traces = { home, index, instances: instancesOf(home) };
   const found = state !== undefined || (await findLeftovers(traces)).length > 0;
   // Reverse start order: Temporal workers stop before their dependencies, and the proxy before its emulator.
   for (const running of state?.processes.toReversed() ?? []) await terminateProcesses([running], GRACE_MS);
   await removeResources(home, index);
-  const strays = markedProcesses(home);
+  const strays = findSandboxProcesses(home);
   if (strays.length > 0) {
     // Stray processes may have recreated resources in the meantime.
     await terminateProcesses(strays, GRACE_MS);
@@ -62,8 +62,8 @@ export async function stopSandboxLocked(home: string): Promise<boolean> {
   for (const entry of readdirSync(home)) {
     if (!KEPT.includes(entry)) rmSync(join(home, entry), { recursive: true, force: true });
   }
-  releaseIndex(home);
-  if (!isAnyIndexReserved()) restoreKernelLimits();
+  releaseSandboxIndex(home);
+  if (!isAnySandboxIndexReserved()) restoreKernelLimits();
   return found;
 }
 

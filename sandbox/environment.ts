@@ -2,11 +2,11 @@
 import { CreateHostedZoneCommand, Route53Client } from '@aws-sdk/client-route-53';
 import { CreateBucketCommand, PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import type { SandboxState } from './state.ts';
-import { createWorkerRoles, placeOf } from './worker-roles.ts';
+import { createWorkerRoles, sandboxPolicyTarget } from './worker-roles.ts';
 
 const VERSIONING = { Status: 'Enabled' } as const;
 
-export async function createEnvironment(state: SandboxState): Promise<void> {
+export async function createSandboxEnvironment(state: SandboxState): Promise<void> {
   const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey } = state;
   const connection = { region, endpoint, credentials: { accessKeyId, secretAccessKey } };
   const s3 = new S3Client({ ...connection, forcePathStyle: true });
@@ -22,7 +22,7 @@ export async function createEnvironment(state: SandboxState): Promise<void> {
         CallerReference: `environment-${state.id}`,
       }),
     );
-    await createWorkerRoles(connection, placeOf(state));
+    await createWorkerRoles(connection, sandboxPolicyTarget(state));
   } finally {
     s3.destroy();
     route53.destroy();

@@ -6,13 +6,16 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SandboxError } from './errors.ts';
 import { PROCESS_MARKER_VARIABLE, identityOf, isAlive } from './processes.ts';
-import type { Service, ServiceContext } from './services.ts';
+import type { SandboxService, ServiceContext } from './services.ts';
 import { logFolder, type SandboxProcess } from './state.ts';
 
 const POLL_MS = 100;
 const LOG_TAIL_CHARACTERS = 1_500;
 
-export async function launchService(service: Service, context: ServiceContext): Promise<SandboxProcess> {
+export async function launchService(
+  service: SandboxService,
+  context: ServiceContext,
+): Promise<SandboxProcess> {
   const { command, args, env = {}, listens = [] } = service.launch(context);
   const log = join(logFolder(context.home), `${service.name}.log`);
   mkdirSync(logFolder(context.home), { recursive: true });
@@ -40,8 +43,8 @@ export async function launchService(service: Service, context: ServiceContext): 
 }
 
 /** @throws {SandboxError} `start-failed` with the tail of the log, if the service exits or is not ready in time */
-export async function waitUntilReady(
-  service: Service,
+export async function waitForServiceReady(
+  service: SandboxService,
   running: SandboxProcess,
   context: ServiceContext,
   signal?: AbortSignal,
@@ -58,7 +61,7 @@ export async function waitUntilReady(
   }
 }
 
-function startFailed(service: Service, log: string, what: string): SandboxError {
+function startFailed(service: SandboxService, log: string, what: string): SandboxError {
   const tail = readFileSync(log, 'utf8').trim().slice(-LOG_TAIL_CHARACTERS);
   return new SandboxError(
     'start-failed',

@@ -5,9 +5,9 @@ import { machinesFolder } from './machines/disk.ts';
 import { loopDevicesBelow } from './machines/loop-devices.ts';
 import { mountPoints } from './machines/mount-points.ts';
 import { nspawnProcessesBelow, processesRootedBelow } from './machines/processes.ts';
-import { namespacesOf } from './network/destroy.ts';
-import { computerLink } from './network/names.ts';
-import { markedProcesses } from './processes.ts';
+import { listNetworkNamespaces } from './network/destroy.ts';
+import { hostLinkName } from './network/names.ts';
+import { findSandboxProcesses } from './processes.ts';
 
 export interface SandboxTraces {
   readonly home: string;
@@ -32,13 +32,13 @@ export async function findLeftovers({ home, index, instances }: SandboxTraces): 
 /** Finds the sandbox's pids: services by an environment variable, and processes in machines by their root mount. */
 function processesOf(home: string): number[] {
   const machines = machinesFolder(home);
-  const marked = markedProcesses(home).map(({ pid }) => pid);
+  const marked = findSandboxProcesses(home).map(({ pid }) => pid);
   return [...new Set([...marked, ...nspawnProcessesBelow(machines), ...processesRootedBelow(machines)])];
 }
 
 async function networkLeftovers(index: number): Promise<string[]> {
-  const link = computerLink(index);
-  const namespaces = await namespacesOf(index);
+  const link = hostLinkName(index);
+  const namespaces = await listNetworkNamespaces(index);
   return [
     ...namespaces.map((name) => `network namespace ${name}`),
     ...(existsSync(`/sys/class/net/${link}`) ? [`link ${link}`] : []),

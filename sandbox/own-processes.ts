@@ -2,16 +2,16 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { modulePath } from '../bin/installation.ts';
-import { speedUpProfile, PROFILES } from './aws/proxy/profiles.ts';
+import { speedUpProfile, SIMULATED_AWS_PROFILES } from './aws/proxy/profiles.ts';
 import { isTcpReady } from './probes.ts';
-import type { Service } from './services.ts';
+import type { SandboxService } from './services.ts';
 import { logFolder, readSandboxProxySettings } from './state.ts';
 
 const WORKERS = modulePath('workers/main.ts');
 /** Worker timeouts that match the sandbox's AWS profile. Variables set by the user take precedence. */
 const timeoutEnvironment = (home: string) => {
   const { aws, speed } = readSandboxProxySettings(home);
-  const { windowMs } = speedUpProfile(PROFILES[aws], speed);
+  const { windowMs } = speedUpProfile(SIMULATED_AWS_PROFILES[aws], speed);
   return {
     ZONEWRIGHT_CONSISTENCY_WINDOW_MS: process.env['ZONEWRIGHT_CONSISTENCY_WINDOW_MS'] ?? String(windowMs),
     ZONEWRIGHT_REQUEST_TIMEOUT_MS: process.env['ZONEWRIGHT_REQUEST_TIMEOUT_MS'] ?? '8000',
@@ -21,7 +21,7 @@ const timeoutEnvironment = (home: string) => {
 };
 /** Node flag that shrinks V8's young generation. It saves 50 MB, because module loading creates much garbage. */
 const SMALL_HEAP_FLAG = '--max-semi-space-size=4';
-const workers: Service = {
+const workers: SandboxService = {
   name: 'workers',
   tools: [],
   launch: ({ home, state }) => ({
@@ -38,7 +38,7 @@ const workers: Service = {
 
 const ZONE_PROXY = modulePath('workers/zone-proxy.ts');
 /** The zone proxy process, which is the only way for sandbox machines to reach Temporal. */
-export const zoneProxy: Service = {
+export const zoneProxyService: SandboxService = {
   name: 'zone-proxy',
   tools: [],
   launch: ({ home, state }) => ({
@@ -53,4 +53,4 @@ export const zoneProxy: Service = {
 };
 
 /** The Temporal worker processes. They start after the environment's bucket, hosted zone and roles exist. */
-export const WORKER_PROCESSES: readonly Service[] = existsSync(WORKERS) ? [workers] : [];
+export const WORKER_PROCESSES: readonly SandboxService[] = existsSync(WORKERS) ? [workers] : [];

@@ -3,11 +3,11 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxContextFile } from '../domain/context.ts';
-import { boundaryArn } from '../domain/aws/account-names.ts';
+import { permissionsBoundaryArn } from '../domain/aws/account-names.ts';
 import { adminArn } from './aws/iam/identity.ts';
-import { SOURCE_OWNER } from './aws/ec2/images.ts';
-import type { ProfileName } from './aws/proxy/profiles.ts';
-import { sandboxAddresses, choosePorts, reserveIndex } from './addresses.ts';
+import { SOURCE_IMAGE_OWNER } from './aws/ec2/images.ts';
+import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
+import { sandboxAddresses, choosePorts, reserveSandboxIndex } from './addresses.ts';
 import { raiseKernelLimits } from './kernel-limits.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from './network/model.ts';
 import { SANDBOX_ENVIRONMENT } from './settings.ts';
@@ -15,10 +15,10 @@ import {
   type SandboxProxySettings,
   sandboxProxySettingsPath,
   type SandboxState,
-  statePath,
-  writePrivate,
+  sandboxStatePath,
+  writePrivateJson,
 } from './state.ts';
-import { placeOf, workerRoles } from './worker-roles.ts';
+import { sandboxPolicyTarget, workerRoleArns } from './worker-roles.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from './zone-proxy-certificate.ts';
 import { createS3StoreFolders } from '../toolchain/versitygw.ts';
 
@@ -29,7 +29,7 @@ export interface SandboxOptions {
   /** First port of a consecutive range to use. Default: any free ports. */
   readonly basePort?: number;
   /** The AWS profile to simulate. Default: `usual`. */
-  readonly aws?: ProfileName;
+  readonly aws?: SimulatedAwsProfileName;
   /** Speed-up factor for the simulated AWS delays and the Temporal workers' waits. Default: 1. */
   readonly speed?: number;
 }
@@ -39,7 +39,7 @@ export async function prepareSandbox(
   home: string,
   { basePort, aws = 'usual', speed = 1 }: SandboxOptions,
 ): Promise<void> {
-  const index = await reserveIndex(home);
+  const index = await reserveSandboxIndex(home);
   raiseKernelLimits();
   const addresses = sandboxAddresses(index);
   const ports = await choosePorts(
@@ -78,13 +78,13 @@ export async function prepareSandbox(
     processes: [],
   };
   createZoneProxyCertificate(home, TEMPORAL_SERVICE_ADDRESS);
-  writePrivate(sandboxProxySettingsPath(home), proxySettings);
-  writePrivate(statePath(home), state);
-  writePrivate(sandboxContextFile(home), contextOf(home, state));
+  writePrivateJson(sandboxProxySettingsPath(home), proxySettings);
+  writePrivateJson(sandboxStatePath(home), state);
+  writePrivateJson(sandboxContextFile(home), buildSandboxContext(home, state));
 }
 
 /** Builds the context that clients and Temporal workers use to reach this sandbox. */
-export function contextOf(home: string, state: SandboxState): ContextFile {
+export function buildSandboxContext(home: string, state: SandboxState): ContextFile {
   const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey, namespace } = state;
   return {
     temporal: { address: state.temporalAddress, namespace, ui: state.temporalUi },
@@ -98,13 +98,13 @@ export function contextOf(home: string, state: SandboxState): ContextFile {
       region,
       endpoint,
       credentials: { accessKeyId, secretAccessKey },
-      permissionsBoundary: boundaryArn(placeOf(state)),
-      roles: workerRoles(placeOf(state)),
+      permissionsBoundary: permissionsBoundaryArn(sandboxPolicyTarget(state)),
+      roles: workerRoleArns(sandboxPolicyTarget(state)),
     },
     store: { bucket: state.bucket },
     environment: { name: namespace, domain: state.environmentDomain },
     people: { 'sandbox-admin': { aws: adminArn(state.accountId), may: 'cluster-admin' } },
-    sourceImage: `${SOURCE_OWNER}/${state.sourceImageName}`,
+    sourceImage: `${SOURCE_IMAGE_OWNER}/${state.sourceImageName}`,
     dns: { resolvers: [state.addresses.resolver] },
   };
 }

@@ -22,7 +22,7 @@ export function residentBytes(pid: number): number | undefined {
 export const PROCESS_MARKER_VARIABLE = 'ZONEWRIGHT_SANDBOX_PROCESS';
 
 /** Lists the processes of the sandbox in `home`, including those missing from its state file. */
-export function markedProcesses(home: string): ProcessIdentity[] {
+export function findSandboxProcesses(home: string): ProcessIdentity[] {
   const mark = `${PROCESS_MARKER_VARIABLE}=${home}`;
   const found: ProcessIdentity[] = [];
   for (const entry of readdirSync('/proc')) {

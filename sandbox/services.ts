@@ -4,7 +4,7 @@ import { modulePath } from '../bin/installation.ts';
 import { isTcpReady, isHttpReady } from './probes.ts';
 import { readSandboxProxySettings, type SandboxState } from './state.ts';
 import type { ToolName } from '../toolchain/index.ts';
-import { storeArguments } from '../toolchain/versitygw.ts';
+import { versitygwStoreArguments } from '../toolchain/versitygw.ts';
 
 export interface LaunchCommand {
   readonly command: string;
@@ -19,7 +19,7 @@ export interface ServiceContext {
   readonly tools: Readonly<Partial<Record<ToolName, string>>>;
 }
 
-export interface Service {
+export interface SandboxService {
   readonly name: string;
   /** The external programs that the service needs. They are downloaded or built before any service starts. */
   readonly tools: readonly ToolName[];
@@ -38,7 +38,7 @@ const tool = ({ tools }: ServiceContext, name: ToolName): string => {
   return path;
 };
 
-const emulator: Service = {
+const emulator: SandboxService = {
   name: 'moto',
   tools: ['moto'],
   launch: (context) => {
@@ -50,7 +50,7 @@ const emulator: Service = {
   readyTimeoutMs: 120_000,
 };
 
-const s3Server: Service = {
+const s3Server: SandboxService = {
   name: 's3',
   tools: ['versitygw'],
   launch: (context) => {
@@ -58,7 +58,14 @@ const s3Server: Service = {
     const { host } = new URL(front.s3Url);
     return {
       command: tool(context, 'versitygw'),
-      args: ['--port', host, '--region', context.state.region, '--quiet', ...storeArguments(context.home)],
+      args: [
+        '--port',
+        host,
+        '--region',
+        context.state.region,
+        '--quiet',
+        ...versitygwStoreArguments(context.home),
+      ],
       env: { ROOT_ACCESS_KEY: front.s3RootAccessKey, ROOT_SECRET_KEY: front.s3RootSecretKey },
       listens: [host],
     };
@@ -68,7 +75,7 @@ const s3Server: Service = {
   outlived: true,
 };
 
-const front: Service = {
+const front: SandboxService = {
   name: 'front',
   tools: ['debian-packages', 'base-root', 'coredns', 'unbound'],
   launch: ({ home, state }) => ({
@@ -89,7 +96,7 @@ const DYNAMIC_CONFIG = [
   'history.continueAsNewMinInterval="0s"',
 ];
 
-const temporal: Service = {
+const temporal: SandboxService = {
   name: 'temporal',
   tools: ['temporal'],
   launch: (context) => {
@@ -134,4 +141,4 @@ const temporal: Service = {
 };
 
 /** The sandbox's servers. They start before the environment's bucket, hosted zone and roles are created. */
-export const SERVERS: readonly Service[] = [emulator, s3Server, front, temporal];
+export const SANDBOX_SERVERS: readonly SandboxService[] = [emulator, s3Server, front, temporal];

@@ -2,7 +2,7 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxHomeIn } from '../domain/context.ts';
-import type { ProfileName } from './aws/proxy/profiles.ts';
+import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
 import type { SandboxAddresses } from './network/model.ts';
 
 export const sandboxHome = (): string => sandboxHomeIn(process.env);
@@ -49,7 +49,7 @@ export interface SandboxProcess {
 /** Contents of `<home>/front.json`: settings of the AWS API proxy. */
 export interface SandboxProxySettings {
   /** The simulated AWS profile. */
-  readonly aws: ProfileName;
+  readonly aws: SimulatedAwsProfileName;
   /** Speed-up factor for the profile's delays. */
   readonly speed: number;
   readonly motoUrl: string;
@@ -59,15 +59,15 @@ export interface SandboxProxySettings {
   readonly listen: readonly { readonly host: string; readonly port: number }[];
 }
 
-export const statePath = (home: string): string => join(home, 'sandbox.json');
+export const sandboxStatePath = (home: string): string => join(home, 'sandbox.json');
 export const sandboxProxySettingsPath = (home: string): string => join(home, 'front.json');
 export const logFolder = (home: string): string => join(home, 'log');
 /** Returns the folder of the image layers. It survives `sandbox down`; only `sandbox reset` removes it. */
 export const imagesFolder = (home: string): string => join(home, 'images');
 
-export function readState(home: string = sandboxHome()): SandboxState | undefined {
+export function readSandboxState(home: string = sandboxHome()): SandboxState | undefined {
   try {
-    return JSON.parse(readFileSync(statePath(home), 'utf8')) as SandboxState;
+    return JSON.parse(readFileSync(sandboxStatePath(home), 'utf8')) as SandboxState;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;
@@ -78,7 +78,7 @@ export const readSandboxProxySettings = (home: string): SandboxProxySettings =>
   JSON.parse(readFileSync(sandboxProxySettingsPath(home), 'utf8')) as SandboxProxySettings;
 
 /** Atomically writes a file that contains credentials, readable only by its owner. */
-export function writePrivate(
+export function writePrivateJson(
   path: string,
   contents: SandboxState | SandboxProxySettings | ContextFile,
 ): void {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { fetch } from 'undici';
 import { isAlive, residentBytes } from './processes.ts';
-import { readState, sandboxHome, type SandboxProcess, type SandboxState } from './state.ts';
+import { readSandboxState, sandboxHome, type SandboxProcess, type SandboxState } from './state.ts';
 import { runCommand } from '../toolchain/run.ts';
 
 export interface ProcessStatus extends SandboxProcess {
@@ -26,10 +26,10 @@ export interface SandboxStatus {
   readonly diskBytes: number;
 }
 
-export async function status({
+export async function getSandboxStatus({
   home = sandboxHome(),
 }: { readonly home?: string } = {}): Promise<SandboxStatus> {
-  const state = readState(home);
+  const state = readSandboxState(home);
   const diskBytes = await diskUse(home);
   if (!state) return { home, state: 'down', processes: [], diskBytes };
   const { accessKeyId: _id, secretAccessKey: _secret, processes: recorded, ...sandbox } = state;

@@ -2,16 +2,27 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { stopSandboxLocked } from './down.ts';
-import { createEnvironment } from './environment.ts';
+import { createSandboxEnvironment } from './environment.ts';
 import { SandboxError } from './errors.ts';
-import { launchService, waitUntilReady } from './launch.ts';
-import { checkComputer, thisComputer } from './preflight.ts';
+import { launchService, waitForServiceReady } from './launch.ts';
+import { assertHostRequirements, readHostFacts } from './preflight.ts';
 import { prepareSandbox, type SandboxOptions } from './prepare.ts';
 import { isAlive } from './processes.ts';
-import { WORKER_PROCESSES, zoneProxy } from './own-processes.ts';
-import { SERVERS, type Service, type ServiceContext } from './services.ts';
-import { readState, sandboxHome, type SandboxState, statePath, writePrivate } from './state.ts';
-import { obtainAll, createProgressEstimator, type Progress, type ToolName } from '../toolchain/index.ts';
+import { WORKER_PROCESSES, zoneProxyService } from './own-processes.ts';
+import { SANDBOX_SERVERS, type SandboxService, type ServiceContext } from './services.ts';
+import {
+  readSandboxState,
+  sandboxHome,
+  type SandboxState,
+  sandboxStatePath,
+  writePrivateJson,
+} from './state.ts';
+import {
+  obtainAllTools,
+  createProgressEstimator,
+  type ToolProgress,
+  type ToolName,
+} from '../toolchain/index.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 export interface SandboxProgress {
@@ -27,10 +38,10 @@ export interface UpOptions extends SandboxOptions {
   readonly onProgress?: (progress: SandboxProgress) => void;
   readonly signal?: AbortSignal;
   /** Receives tool download and build progress instead of `onProgress`, so it can be merged with other tools'. */
-  readonly onToolProgress?: (progress: Progress) => void;
+  readonly onToolProgress?: (progress: ToolProgress) => void;
   /** Overrides of the services to run, for tests. */
-  readonly servers?: readonly Service[];
-  readonly workers?: readonly Service[];
+  readonly servers?: readonly SandboxService[];
+  readonly workers?: readonly SandboxService[];
   readonly environment?: (state: SandboxState) => Promise<void>;
 }
 
@@ -46,15 +57,15 @@ const DEPENDENCIES: Readonly<Record<string, readonly string[]>> = {
  * taken down again. If the sandbox is already up, only its dead services are restarted.
  * @throws {SandboxError}
  */
-export async function up(options: UpOptions = {}): Promise<SandboxState> {
+export async function bringSandboxUp(options: UpOptions = {}): Promise<SandboxState> {
   const home = options.home ?? sandboxHome();
-  checkComputer(await thisComputer(home), home);
+  assertHostRequirements(await readHostFacts(home), home);
   mkdirSync(home, { recursive: true, mode: 0o700 });
   return withLock(join(home, '.lock'), () => bringUp(home, options), { signal: options.signal });
 }
 
 async function bringUp(home: string, options: UpOptions): Promise<SandboxState> {
-  const servers = options.servers ?? [...SERVERS, zoneProxy];
+  const servers = options.servers ?? [...SANDBOX_SERVERS, zoneProxyService];
   const workers = options.workers ?? WORKER_PROCESSES;
   const run = new Startup(home, options, [...servers, ...workers]);
   const dead = restartableServices(home, [...servers, ...workers]);
@@ -69,7 +80,7 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
   try {
     await prepareSandbox(home, options);
     await run.startTogether(servers, tools);
-    await run.step('environment', () => (options.environment ?? createEnvironment)(stateOf(home)));
+    await run.step('environment', () => (options.environment ?? createSandboxEnvironment)(stateOf(home)));
     for (const service of workers) await run.start(service, tools);
     return stateOf(home);
   } catch (error) {
@@ -82,8 +93,11 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
  * Returns the dead services that can be restarted in a running sandbox, or undefined if no sandbox is running.
  * @throws {SandboxError} `already-up` if all services are running, or if a dead service lost the account's state
  */
-function restartableServices(home: string, services: readonly Service[]): readonly Service[] | undefined {
-  const alive = readState(home)?.processes.filter(isAlive) ?? [];
+function restartableServices(
+  home: string,
+  services: readonly SandboxService[],
+): readonly SandboxService[] | undefined {
+  const alive = readSandboxState(home)?.processes.filter(isAlive) ?? [];
   if (alive.length === 0) return undefined;
   const dead = services.filter(({ name }) => alive.every((process) => process.name !== name));
   const lost = dead.filter(({ outlived }) => outlived !== true);
@@ -97,21 +111,24 @@ function restartableServices(home: string, services: readonly Service[]): readon
 }
 
 function obtainTools(
-  services: readonly Service[],
+  services: readonly SandboxService[],
   { signal, onToolProgress }: UpOptions,
   report: (message: string) => void,
 ): Promise<Partial<Record<ToolName, string>>> {
   const names = [...new Set(services.flatMap((service) => service.tools))];
-  return obtainAll(names, {
+  return obtainAllTools(names, {
     onProgress: onToolProgress ?? createProgressEstimator(report),
     ...(signal && { signal }),
   });
 }
 
 function stateOf(home: string): SandboxState {
-  const state = readState(home);
+  const state = readSandboxState(home);
   if (!state)
-    throw new SandboxError('start-failed', `Cannot read "${statePath(home)}": it vanished during the start`);
+    throw new SandboxError(
+      'start-failed',
+      `Cannot read "${sandboxStatePath(home)}": it vanished during the start`,
+    );
   return state;
 }
 
@@ -122,7 +139,7 @@ class Startup {
   /** The state file lists processes in this order, and `down` stops them in reverse. */
   readonly #order: readonly string[];
 
-  constructor(home: string, options: UpOptions, services: readonly Service[]) {
+  constructor(home: string, options: UpOptions, services: readonly SandboxService[]) {
     this.#order = services.map(({ name }) => name);
     this.#home = home;
     this.#options = options;
@@ -145,7 +162,10 @@ class Startup {
   }
 
   /** Starts services concurrently. On failure, waits for all pending starts so that the caller can clean up. */
-  async startTogether(services: readonly Service[], tools: Partial<Record<ToolName, string>>): Promise<void> {
+  async startTogether(
+    services: readonly SandboxService[],
+    tools: Partial<Record<ToolName, string>>,
+  ): Promise<void> {
     const failed = new AbortController();
     const signal = AbortSignal.any([failed.signal, this.#options.signal ?? []].flat());
     const started = new Map<string, Promise<void>>();
@@ -166,7 +186,7 @@ class Startup {
   }
 
   start(
-    service: Service,
+    service: SandboxService,
     tools: Partial<Record<ToolName, string>>,
     signal = this.#options.signal,
   ): Promise<void> {
@@ -178,8 +198,8 @@ class Startup {
       const processes = [...state.processes.filter(({ name }) => name !== service.name), running].toSorted(
         (a, b) => this.#order.indexOf(a.name) - this.#order.indexOf(b.name),
       );
-      writePrivate(statePath(this.#home), { ...state, processes });
-      await waitUntilReady(service, running, context, signal);
+      writePrivateJson(sandboxStatePath(this.#home), { ...state, processes });
+      await waitForServiceReady(service, running, context, signal);
     });
   }
 }

@@ -7,12 +7,12 @@ import {
   type IAMClientConfig,
 } from '@aws-sdk/client-iam';
 import { ec2Principal } from '../domain/aws/partitions.ts';
-import { POLICY_HOSTS, WORKER_ROLES, type WorkerRole } from '../domain/aws/worker-roles.ts';
+import { IAM_POLICY_NAMES, WORKER_ROLES, type WorkerRole } from '../domain/aws/worker-roles.ts';
 import { managedPolicies, type PolicyTarget } from '../domain/iam/worker-policies.ts';
 import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
 
-export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyTarget => ({
+export const sandboxPolicyTarget = ({ region, accountId, bucket }: SandboxState): PolicyTarget => ({
   region,
   accountId,
   bucket,
@@ -21,7 +21,7 @@ export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyTarg
 const roleName = (role: WorkerRole): string => `zonewright-worker-${role}`;
 
 /** The role ARN that each Temporal worker assumes. */
-export const workerRoles = ({ accountId }: PolicyTarget): Record<WorkerRole, string> =>
+export const workerRoleArns = ({ accountId }: PolicyTarget): Record<WorkerRole, string> =>
   Object.fromEntries(
     WORKER_ROLES.map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
   ) as Record<WorkerRole, string>;
@@ -37,7 +37,7 @@ export async function createWorkerRoles(
   const Statement = principals.map((Principal) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' }));
   const AssumeRolePolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   try {
-    for (const host of POLICY_HOSTS) {
+    for (const host of IAM_POLICY_NAMES) {
       const RoleName = host === 'zone' ? undefined : roleName(host);
       if (RoleName) await iam.send(new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument }));
       for (const [PolicyName, document] of Object.entries(managedPolicies(host, place))) {

@@ -1,10 +1,10 @@
 /** Widens a generated JSON Schema to the other forms that files may use; see domain/input/written-forms.ts. */
 import { z } from 'zod';
-import { schemasAt } from '../domain/input/known-keys.ts';
+import { childSchemas } from '../domain/input/known-keys.ts';
 import {
-  canBeOff,
-  emptySection,
-  isZoneNumber,
+  acceptsFalseAsOmitted,
+  emptySectionValue,
+  isZoneNumberSchema,
   QUOTED_NUMBER,
   ZONE_NAME,
 } from '../domain/input/written-forms.ts';
@@ -22,7 +22,7 @@ export function withWrittenForms(schema: z.core.$ZodType, strict: JsonSchema): J
     inner: JsonSchema | boolean,
     isField = false,
   ): JsonSchema | boolean => {
-    const [field] = schemasAt([schema], key);
+    const [field] = childSchemas([schema], key);
     if (field === undefined || typeof inner === 'boolean') return inner;
     const sections = isField ? sectionForms(field, String(key)) : [];
     return widened(withWrittenForms(field, inner), [...scalarForms(field, inner), ...sections]);
@@ -56,7 +56,7 @@ function scalarForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema[] 
   const forms: JsonSchema[] = [];
   if (types.has('number') || types.has('integer'))
     forms.push({ type: 'string', pattern: QUOTED_NUMBER.source });
-  if (isZoneNumber(schema)) forms.push({ type: 'string', pattern: ZONE_NAME.source });
+  if (isZoneNumberSchema(schema)) forms.push({ type: 'string', pattern: ZONE_NAME.source });
   if (types.has('boolean')) forms.push({ enum: ['true', 'false'] });
   for (const type of ['number', 'boolean'] as const)
     if (types.has('string') && !types.has(type) && UNQUOTED[type].some(accepts)) forms.push({ type });
@@ -64,6 +64,6 @@ function scalarForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema[] 
 }
 
 const sectionForms = (schema: z.core.$ZodType, key: string): JsonSchema[] => [
-  ...(emptySection([schema]) === null ? [] : [{ type: 'null' } as const]),
-  ...(canBeOff([schema], key) ? [{ const: false }] : []),
+  ...(emptySectionValue([schema]) === null ? [] : [{ type: 'null' } as const]),
+  ...(acceptsFalseAsOmitted([schema], key) ? [{ const: false }] : []),
 ];

@@ -1,6 +1,6 @@
 /** `npm run check`: the static checks of a checkout. */
 import { dirname, join } from 'node:path';
-import { add, lastLine, NOTHING } from './runner/report.ts';
+import { addTotals, formatTotals, ZERO_TOTALS } from './runner/report.ts';
 import type { Totals } from './runner/report.ts';
 import { runStep } from './runner/step.ts';
 
@@ -23,12 +23,12 @@ const STEPS: ReadonlyArray<readonly [name: string, command: string, ...args: str
 ];
 
 async function main(): Promise<number> {
-  let totals: Totals = NOTHING;
+  let totals: Totals = ZERO_TOTALS;
   for (const [name, command, ...args] of STEPS) {
     const { good } = await runStep({ name, command, args, cwd: root, print });
-    totals = add(totals, { passed: good ? 1 : 0, failed: good ? 0 : 1, skipped: 0 });
+    totals = addTotals(totals, { passed: good ? 1 : 0, failed: good ? 0 : 1, skipped: 0 });
   }
-  print(lastLine(totals));
+  print(formatTotals(totals));
   return totals.failed === 0 ? 0 : 1;
 }
 

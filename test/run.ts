@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { resetAwsEnvironment } from './aws-environment.ts';
 import { artifactPath, readCheckout, writeResults, type RunRecord } from './runner/artifacts.ts';
 import { findTests, selectTests, STAGES, type Suite, type TestFile } from './runner/files.ts';
-import { add, lastLine, NOTHING, planLines, stepLine, summaryLines } from './runner/report.ts';
+import { addTotals, formatTotals, ZERO_TOTALS, planLines, stepLine, summaryLines } from './runner/report.ts';
 import { obtainTools, skippedWithoutRoot } from './runner/requirements.ts';
 import { skippedFile, type FileResult } from './runner/run-file.ts';
 import { runFiles } from './runner/run-files.ts';
@@ -37,7 +37,7 @@ async function main(): Promise<number> {
   const suite: Suite = values.exhaustive ? 'exhaustive' : values.gate ? 'gate' : values.all ? 'all' : 'test';
   const files = selectTests(findTests(root), suite, filters);
   if (files.length === 0) {
-    print(`No test matches ${JSON.stringify(filters)}\n${lastLine(NOTHING)}`);
+    print(`No test matches ${JSON.stringify(filters)}\n${formatTotals(ZERO_TOTALS)}`);
     return 1;
   }
   if (values.plan) {
@@ -69,21 +69,21 @@ async function main(): Promise<number> {
     for (const [path, reason] of await skippedWithoutRoot(root, files)) onResult(path, skippedFile(reason));
   const runnable = files.filter(({ path }) => !results.has(path));
   if (!(await toolchainStep(runnable, isRoot))) {
-    print(lastLine(FAILURE));
+    print(formatTotals(FAILURE));
     return 1;
   }
   await runStages(runnable, suite, onResult);
 
   writeResults(resultsFile, { ...run, finishedAt: new Date().toISOString() }, results);
-  let totals = [...results.values()].reduce(add, NOTHING);
+  let totals = [...results.values()].reduce(addTotals, ZERO_TOTALS);
   print(summaryLines(results).join('\n'));
   if (isGate && filters.length === 0 && readCheckout(root).commit !== run.commit) {
     print(`FAIL the gate must run on one commit, but the checkout has moved from ${run.commit}`);
-    totals = add(totals, FAILURE);
+    totals = addTotals(totals, FAILURE);
   }
   const minutes = ((Date.now() - Date.parse(startedAt)) / MINUTE).toFixed(1);
   print(`seed ${seed}, ${minutes} minutes, results in ${relative(root, resultsFile)}`);
-  print(lastLine(totals));
+  print(formatTotals(totals));
   return totals.failed > 0 || totals.passed === 0 ? 1 : 0;
 }
 

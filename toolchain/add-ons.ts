@@ -1,11 +1,11 @@
 /** Builds the add-ons in `examples/add-ons.yaml`: their upstream `charts/`, and `images.tar` because tests have no registry. */
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { goPackage, moduleFolder } from './go-module.ts';
-import { debootstrap, SUITE } from './mmdebstrap.ts';
-import { installLocked, ensurePython, readLock } from './python.ts';
+import { goPackage, goModuleCacheFolder } from './go-module.ts';
+import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import { installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
 import { saveImages } from './save-images.ts';
-import type { Package, Tool } from './tool.ts';
+import type { ToolPackage, Tool } from './tool.ts';
 
 const NAME = 'add-ons';
 /** The cloud controller's version, which tracks the Kubernetes version. */
@@ -52,25 +52,33 @@ const CHARTS = [
 const built = (binaries: Record<string, string>) =>
   goPackage({ name: NAME, version: VERSION, seconds: 900, binaries });
 
-const imagesAndCharts: Package = {
+const imagesAndCharts: ToolPackage = {
   ...built(PROGRAMS),
   cacheKey: async (context) => [
     ...(await built(PROGRAMS).cacheKey(context)),
-    SUITE,
+    DEBIAN_SUITE,
     ...PACKAGES,
-    readLock(DASHBOARD),
+    readPipLockFile(DASHBOARD),
     JSON.stringify(IMAGES),
   ],
   make: async (folder, context, finalFolder) => {
     const root = join(folder, 'root');
     await debootstrap('extract', PACKAGES, root, context);
-    await installLocked(DASHBOARD, join(root, 'packages'), await ensurePython(context), context, PYTHON);
+    await installFromPipLockFile(
+      DASHBOARD,
+      join(root, 'packages'),
+      await ensurePython(context),
+      context,
+      PYTHON,
+    );
     // Build one at a time, because Go would name two of the binaries "cmd".
     for (const [name, path] of Object.entries(PROGRAMS))
       await built({ [name]: path }).make(join(root, 'bin'), context, finalFolder);
     await saveImages(folder, root, IMAGES, context);
     for (const chart of CHARTS)
-      cpSync(join(moduleFolder(), chart), join(folder, 'charts', basename(chart)), { recursive: true });
+      cpSync(join(goModuleCacheFolder(), chart), join(folder, 'charts', basename(chart)), {
+        recursive: true,
+      });
   },
 };
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { debootstrap, SUITE } from './mmdebstrap.ts';
-import type { Package, Tool } from './tool.ts';
+import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import type { ToolPackage, Tool } from './tool.ts';
 
 /** Packages of the machines' base system. cloud-init stays unconfigured without python3-cffi-backend. */
 export const BASE_PACKAGES = [
@@ -37,9 +37,9 @@ export const BASE_PACKAGES = [
 
 /** A clean Debian root file system with these packages. apt verifies them against the archive's signature. */
 export function debianRoot(name: string, packages: readonly string[]): Tool {
-  const root: Package = {
+  const root: ToolPackage = {
     name,
-    version: SUITE,
+    version: DEBIAN_SUITE,
     seconds: 110,
     from: 'Debian',
     cacheKey: async () => packages,
@@ -47,7 +47,7 @@ export function debianRoot(name: string, packages: readonly string[]): Tool {
   };
   return {
     name,
-    version: SUITE,
+    version: DEBIAN_SUITE,
     source: { kind: 'packages', packages: [root], file: 'root.tar' },
   };
 }

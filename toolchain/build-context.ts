@@ -2,7 +2,7 @@
 import { createProgressEstimator } from './progress-estimate.ts';
 import { thisPlatform } from './platform.ts';
 import { runCommand } from './run.ts';
-import type { BuildContext, ObtainOptions, Progress, Tool } from './tool.ts';
+import type { BuildContext, ObtainOptions, ToolProgress, Tool } from './tool.ts';
 
 const REPEAT_MS = 5_000;
 const reportToStderr = createProgressEstimator((line) => void process.stderr.write(`tools: ${line}\n`));
@@ -17,7 +17,7 @@ export function openBuildContext(
   const report = options.onProgress ?? reportToStderr;
   // Tools that share a package, such as the Kubernetes programs, are reported once.
   const tool = source.kind === 'packages' ? (source.packages[0]?.name ?? name) : name;
-  let current: Pick<Progress, 'message' | 'seconds'> | undefined;
+  let current: Pick<ToolProgress, 'message' | 'seconds'> | undefined;
   const emitProgress = (): void => {
     if (current) report({ tool, ...current, elapsedMs: performance.now() - began });
   };

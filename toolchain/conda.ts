@@ -5,7 +5,7 @@ import { cacheRoot } from './cache-folder.ts';
 import { withLock } from './lock.ts';
 import { executablesOnPath } from './on-path.ts';
 import { platformName } from './platform.ts';
-import type { Package } from './tool.ts';
+import type { ToolPackage } from './tool.ts';
 
 const SUBDIRS: Readonly<Record<string, string>> = {
   'linux-amd64': 'linux-64',
@@ -25,7 +25,13 @@ export interface CondaOptions {
   readonly keepEnvironment?: boolean;
 }
 
-export function condaPackage({ name, version, packages, programs, keepEnvironment }: CondaOptions): Package {
+export function condaPackage({
+  name,
+  version,
+  packages,
+  programs,
+  keepEnvironment,
+}: CondaOptions): ToolPackage {
   return {
     name,
     version,

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { goPackage } from './go-module.ts';
-import { SUITE } from './mmdebstrap.ts';
+import { DEBIAN_SUITE } from './mmdebstrap.ts';
 import { releasePackage } from './release.ts';
-import type { Package, Tool } from './tool.ts';
+import type { ToolPackage, Tool } from './tool.ts';
 
 /** Debian's containerd version. Debian only patches it for the life of a release. */
 const VERSION = '1.6.20';
 
-const fromBaseRoot: Package = {
+const fromBaseRoot: ToolPackage = {
   name: 'containerd',
   version: VERSION,
   seconds: 5,
   from: 'Debian',
-  cacheKey: async () => [SUITE],
+  cacheKey: async () => [DEBIAN_SUITE],
   make: async (folder, context) => {
     const root = await context.obtainDependency('base-root');
     const out = ['-C', folder, '--strip-components=3'];

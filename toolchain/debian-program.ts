@@ -1,7 +1,7 @@
 import { chmodSync, copyFileSync, cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { debootstrap, SUITE } from './mmdebstrap.ts';
-import type { BuildContext, Package } from './tool.ts';
+import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
+import type { BuildContext, ToolPackage } from './tool.ts';
 
 /** A wrapper script that runs a program from the adjacent `lib` folder, using the loader and libraries copied there. */
 export const wrapperScript = (name: string): string => `#!/bin/sh
@@ -20,12 +20,12 @@ export function debianProgram(
   program: string,
   seconds: number,
   share?: string,
-): Package {
+): ToolPackage {
   const name = basename(program);
   const wrapper = wrapperScript(name);
   return {
     name,
-    version: SUITE,
+    version: DEBIAN_SUITE,
     seconds,
     from: 'Debian',
     cacheKey: async () => [wrapper, ...(share === undefined ? [] : [share])],

@@ -11,11 +11,11 @@ import {
   type BuildContext,
   ChecksumError,
   type ObtainOptions,
-  type Package,
-  READY,
+  type ToolPackage,
+  PROGRESS_READY,
   type Tool,
   ToolUnavailableError,
-  WAITING,
+  PROGRESS_QUEUED,
 } from './tool.ts';
 
 export type ToolOrigin = 'environment' | 'path' | 'cache' | 'system';
@@ -28,7 +28,7 @@ export interface ToolLocation {
 type Lookup = (name: string) => Tool | undefined;
 
 /** The variable that overrides a tool's path: `ZONEWRIGHT_ETCD`, or `ZONEWRIGHT_ETCD_LINUX_ARM64` for another platform. */
-export function environmentVariable(tool: string, platform: Platform = thisPlatform()): string {
+export function toolPathVariable(tool: string, platform: Platform = thisPlatform()): string {
   const name = isThisPlatform(platform) ? tool : `${tool}-${platformName(platform)}`;
   return `ZONEWRIGHT_${name.toUpperCase().replaceAll('-', '_')}`;
 }
@@ -80,7 +80,7 @@ async function locate(tool: Tool, context: BuildContext, pinned = false): Promis
 }
 
 function fromEnvironment(tool: Tool, platform: Platform): string | undefined {
-  const variable = environmentVariable(tool.name, platform);
+  const variable = toolPathVariable(tool.name, platform);
   const path = process.env[variable];
   if (!path) return undefined;
   if (existsSync(path)) return path;
@@ -118,7 +118,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
   for (const { from, run } of attempts) {
     try {
       const folder = await run();
-      context.report(READY);
+      context.report(PROGRESS_READY);
       return folder;
     } catch (error) {
       if (context.signal?.aborted || error instanceof CacheError) throw error;
@@ -132,7 +132,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
 
 async function install(packages: readonly string[], seconds: number, context: BuildContext): Promise<void> {
   mustRunHere(context.platform);
-  context.report(WAITING, seconds);
+  context.report(PROGRESS_QUEUED, seconds);
   await installPackages(packages, context);
 }
 
@@ -144,12 +144,12 @@ function mustRunHere(platform: Platform): void {
 }
 
 /** Downloads or builds a package unless it is cached. @returns the package's folder in the cache */
-async function makePackage(candidate: Package, context: BuildContext): Promise<string> {
+async function makePackage(candidate: ToolPackage, context: BuildContext): Promise<string> {
   if (candidate.crossPlatform !== true) mustRunHere(context.platform);
   await candidate.prepare?.(context);
   const folder = await folderOf(candidate, context);
   writableCacheFolder(dirname(folder));
-  context.report(WAITING, candidate.seconds);
+  context.report(PROGRESS_QUEUED, candidate.seconds);
   await ensureCacheFolder(folder, {
     make: (partial) => candidate.make(partial, context, folder),
     onWait: (pid) => context.report(`waiting for process ${pid}, which is already obtaining it`),
@@ -158,7 +158,7 @@ async function makePackage(candidate: Package, context: BuildContext): Promise<s
   return folder;
 }
 
-const folderOf = async (candidate: Package, context: BuildContext): Promise<string> =>
+const folderOf = async (candidate: ToolPackage, context: BuildContext): Promise<string> =>
   packageFolder(candidate.name, candidate.version, [
     platformName(context.platform),
     candidate.from,
@@ -175,7 +175,7 @@ function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
   const isOnConda = source.kind === 'packages' && source.packages.some(({ from }) => from === 'conda-forge');
   if (isOnConda && executablesOnPath('micromamba').length === 0) ways.push('install micromamba');
   if (onPath && runsHere && !pinned) ways.push(`put ${onPath.command} ${tool.version} on PATH`);
-  ways.push(`set ${environmentVariable(tool.name, platform)} to the path of your own copy`);
+  ways.push(`set ${toolPathVariable(tool.name, platform)} to the path of your own copy`);
   return ways.join(', or ');
 }
 

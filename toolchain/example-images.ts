@@ -5,9 +5,9 @@
 import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { wrapperScript, copyProgramWithLibraries } from './debian-program.ts';
-import { debootstrap, SUITE } from './mmdebstrap.ts';
+import { debootstrap, DEBIAN_SUITE } from './mmdebstrap.ts';
 import { saveImages } from './save-images.ts';
-import type { BuildContext, Package, Tool } from './tool.ts';
+import type { BuildContext, ToolPackage, Tool } from './tool.ts';
 
 const PACKAGES = ['busybox-static', 'caddy', 'docker-registry', 'redis-server'];
 const PROGRAMS = ['usr/bin/caddy', 'usr/bin/docker-registry', 'usr/bin/redis-server'];
@@ -47,9 +47,9 @@ async function makeRoot(folder: string, context: BuildContext): Promise<string> 
   return root;
 }
 
-const archive: Package = {
+const archive: ToolPackage = {
   name: 'example-images',
-  version: SUITE,
+  version: DEBIAN_SUITE,
   seconds: 25,
   from: 'Debian',
   cacheKey: async () => [...PACKAGES, ...PROGRAMS, ...APPLETS, REGISTRY, JSON.stringify(IMAGES)],
@@ -58,6 +58,6 @@ const archive: Package = {
 
 export const exampleImages: Tool = {
   name: 'example-images',
-  version: SUITE,
+  version: DEBIAN_SUITE,
   source: { kind: 'packages', packages: [archive], file: 'images.tar' },
 };

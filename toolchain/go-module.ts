@@ -3,7 +3,7 @@ import { readFileSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import pLimit from 'p-limit';
 import { cacheRoot } from './cache-folder.ts';
-import { type BuildContext, type Package, WAITING } from './tool.ts';
+import { type BuildContext, type ToolPackage, PROGRESS_QUEUED } from './tool.ts';
 
 /** Allows two Go builds at a time. Linking and the largest packages use one CPU, which leaves one for another. */
 const limitBuilds = pLimit(2);
@@ -27,7 +27,7 @@ export interface GoOptions extends GoBuild {
   readonly seconds: number;
 }
 
-export interface GoPackage extends Package {
+export interface GoPackage extends ToolPackage {
   readonly goModule: string;
 }
 
@@ -70,7 +70,7 @@ export async function buildGo(
   const linker = ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)];
   // Debug information takes a tenth of the compile time, and the linker drops it anyway.
   const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags', linker.join(' '), '-o', `${folder}/`];
-  context.report(WAITING);
+  context.report(PROGRESS_QUEUED);
   await limitBuilds(() =>
     runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),
   );
@@ -82,7 +82,7 @@ export async function buildGo(
 }
 
 /** The Go module cache. Each module is in `<path>@<version>`. */
-export const moduleFolder = (): string => join(cacheRoot(), 'go', 'mod');
+export const goModuleCacheFolder = (): string => join(cacheRoot(), 'go', 'mod');
 
 /** Runs `go` for the context's platform. The user's GOPROXY and GOSUMDB still apply. */
 export async function runGo(
@@ -101,7 +101,7 @@ export async function runGo(
     GOFLAGS: '-modcacherw',
     GOWORK: 'off',
     GOTOOLCHAIN: 'local',
-    GOMODCACHE: moduleFolder(),
+    GOMODCACHE: goModuleCacheFolder(),
     GOCACHE: join(cacheRoot(), 'go', 'build'),
   };
   return context.run(await context.obtainDependency('go'), args, { cwd, env, message });

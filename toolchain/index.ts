@@ -39,7 +39,7 @@ import { unbound } from './unbound.ts';
 import { versitygw } from './versitygw.ts';
 import { zlint } from './zlint.ts';
 
-export type { ObtainOptions, Progress, Tool } from './tool.ts';
+export type { ObtainOptions, ToolProgress, Tool } from './tool.ts';
 export { SANDBOX_KUBERNETES } from './kubernetes.ts';
 export { createProgressEstimator } from './progress-estimate.ts';
 export { ToolUnavailableError } from './tool.ts';
@@ -123,7 +123,7 @@ const obtained = new Map<string, Promise<string>>();
  *
  * @throws {ToolUnavailableError} with the cause for each source, and what the user can do
  */
-export function obtain(name: ToolName, options: ToolOptions = {}): Promise<string> {
+export function obtainToolByName(name: ToolName, options: ToolOptions = {}): Promise<string> {
   const { pinned, platform, kubernetes = SANDBOX_KUBERNETES } = options;
   const tool: Tool = { ...TOOLS, ...kubernetesTools(kubernetes) }[name];
   const key = JSON.stringify([name, tool.version, pinned, platform]);
@@ -136,12 +136,12 @@ export function obtain(name: ToolName, options: ToolOptions = {}): Promise<strin
 }
 
 /** Like `obtain`, but returns a one-line reason instead of throwing if the tool is unavailable. */
-export async function obtainOptional(
+export async function obtainOptionalTool(
   name: ToolName,
   options: ToolOptions = {},
 ): Promise<{ readonly path: string } | { readonly unavailable: string }> {
   try {
-    return { path: await obtain(name, options) };
+    return { path: await obtainToolByName(name, options) };
   } catch (error) {
     if (!(error instanceof ToolUnavailableError)) throw error;
     const lines = error.message.split('\n').filter((line) => !line.includes('go: downloading'));
@@ -150,13 +150,15 @@ export async function obtainOptional(
 }
 
 /** Obtains tools concurrently. The first failure cancels the other downloads and builds, and is then thrown. */
-export async function obtainAll<Name extends ToolName>(
+export async function obtainAllTools<Name extends ToolName>(
   names: readonly Name[],
   options: ToolOptions = {},
 ): Promise<Record<Name, string>> {
   const failed = new AbortController();
   const signal = options.signal ? AbortSignal.any([options.signal, failed.signal]) : failed.signal;
-  const pending = names.map(async (name) => [name, await obtain(name, { ...options, signal })] as const);
+  const pending = names.map(
+    async (name) => [name, await obtainToolByName(name, { ...options, signal })] as const,
+  );
   try {
     return Object.fromEntries(await Promise.all(pending)) as Record<Name, string>;
   } catch (error) {
@@ -167,7 +169,7 @@ export async function obtainAll<Name extends ToolName>(
 }
 
 /** Reports where each tool is, without obtaining any. */
-export function status(): Promise<ToolStatus[]> {
+export function getToolStatuses(): Promise<ToolStatus[]> {
   const names = Object.keys(TOOLS) as ToolName[];
   return Promise.all(
     names.map(async (name) => {

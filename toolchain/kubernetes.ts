@@ -2,10 +2,17 @@
 import { readFileSync, rmSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { condaPackage } from './conda.ts';
-import { buildGo, type GoBuild, goPackage, moduleFolder, runGo, SANDBOX_GO_MODULE } from './go-module.ts';
+import {
+  buildGo,
+  type GoBuild,
+  goPackage,
+  goModuleCacheFolder,
+  runGo,
+  SANDBOX_GO_MODULE,
+} from './go-module.ts';
 import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
-import type { BuildContext, Package, Tool } from './tool.ts';
+import type { BuildContext, ToolPackage, Tool } from './tool.ts';
 
 /** The version that the sandbox and the tests run: the newest that conda-forge has prebuilt. */
 export const SANDBOX_KUBERNETES = '1.34.3';
@@ -44,7 +51,7 @@ const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
 const BUILD_SECONDS = 520;
 
 /** The official Kubernetes release binaries. Only kubectl is released for platforms other than Linux. */
-const release = (version: string): Package =>
+const release = (version: string): ToolPackage =>
   releasePackage('kubernetes', version, (platform) =>
     NAMES.filter((name) => platform.os === 'linux' || name === 'kubectl').map((name) => {
       const url = `https://dl.k8s.io/release/v${version}/bin/${platform.os}/${platform.arch}/${name}`;
@@ -53,7 +60,7 @@ const release = (version: string): Package =>
     }),
   );
 
-const conda = (version: string): Package =>
+const conda = (version: string): ToolPackage =>
   condaPackage({
     name: 'kubernetes',
     version,
@@ -62,7 +69,7 @@ const conda = (version: string): Package =>
   });
 
 /** Builds all Kubernetes binaries from source in one run, because they share nearly all their dependencies. */
-function build(version: string): Package {
+function build(version: string): ToolPackage {
   const [major = '', minor = ''] = version.split('.');
   const prefix = 'k8s.io/component-base/version';
   const programs: GoBuild = {
@@ -91,7 +98,7 @@ function build(version: string): Package {
     cacheKey: async () => [JSON.stringify(programs)],
     make: async (folder, context) => {
       const module = join(folder, 'module');
-      await writeModule(version, Object.values(programs.binaries), module, context);
+      await writeKubernetesGoModule(version, Object.values(programs.binaries), module, context);
       await buildGo(programs, module, folder, context);
       rmSync(module, { recursive: true });
     },
@@ -102,7 +109,7 @@ function build(version: string): Package {
  * Writes a Go module that can build Kubernetes. `go install` cannot, because the upstream go.mod points at staging
  * folders that the published module lacks. This module uses their published copies, verified by Go's checksum database.
  */
-export async function writeModule(
+export async function writeKubernetesGoModule(
   version: string,
   packages: readonly string[],
   module: string,
@@ -111,7 +118,10 @@ export async function writeModule(
   const message = 'downloading Go modules';
   mkdirSync(module, { recursive: true });
   await runGo(['mod', 'download', `k8s.io/kubernetes@v${version}`], module, context, message);
-  const upstream = readFileSync(join(moduleFolder(), `k8s.io/kubernetes@v${version}`, 'go.mod'), 'utf8');
+  const upstream = readFileSync(
+    join(goModuleCacheFolder(), `k8s.io/kubernetes@v${version}`, 'go.mod'),
+    'utf8',
+  );
   const staged = Array.from(upstream.matchAll(/^\s*(\S+) => \.\/staging\//gm), ([, name]) => name);
   const lines = [
     'module zonewright.local/kubernetes',

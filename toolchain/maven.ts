@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import { atLeast } from './on-path.ts';
+import { versionAtLeast } from './on-path.ts';
 import { ChecksumError, type BuildContext, type Tool } from './tool.ts';
 
 const MINIMUM = '3.6.1';
@@ -16,7 +16,7 @@ export const maven: Tool = {
     command: 'mvn',
     args: ['-version'],
     pattern: /Apache Maven (\d+\.\d+\.\d+)/,
-    accepts: atLeast(MINIMUM),
+    accepts: versionAtLeast(MINIMUM),
   },
   source: { kind: 'apt', packages: ['maven'], file: '/usr/bin/mvn', seconds: 30 },
 };

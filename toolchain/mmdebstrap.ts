@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import type { BuildContext } from './tool.ts';
 
-export const SUITE = 'bookworm';
+export const DEBIAN_SUITE = 'bookworm';
 
 /** Puts the packages and their dependencies into `to`: installed on a minimal system (`minbase`) or only unpacked. */
 export async function debootstrap(
@@ -12,10 +12,10 @@ export async function debootstrap(
   context: BuildContext,
 ): Promise<void> {
   await context.obtainDependency('debian-packages');
-  const args = [`--variant=${variant}`, `--include=${packages.join(',')}`, SUITE, to, ...archives()];
+  const args = [`--variant=${variant}`, `--include=${packages.join(',')}`, DEBIAN_SUITE, to, ...archives()];
   const message =
     variant === 'minbase'
-      ? `building a Debian ${SUITE} root file system`
+      ? `building a Debian ${DEBIAN_SUITE} root file system`
       : `unpacking ${packages.join(', ')}`;
   await context.run('mmdebstrap', args, { message });
 }
@@ -23,6 +23,6 @@ export async function debootstrap(
 /** Uses the host's apt sources if it runs the same Debian suite, or else mmdebstrap's default mirror. */
 function archives(): string[] {
   const sources = '/etc/apt/sources.list.d/debian.sources';
-  const same = readFileSync('/etc/os-release', 'utf8').includes(`VERSION_CODENAME=${SUITE}`);
+  const same = readFileSync('/etc/os-release', 'utf8').includes(`VERSION_CODENAME=${DEBIAN_SUITE}`);
   return same && existsSync(sources) ? [sources] : [];
 }

@@ -1,9 +1,9 @@
 import { debianProgram } from './debian-program.ts';
 import { goPackage } from './go-module.ts';
-import type { Package, Tool } from './tool.ts';
+import type { ToolPackage, Tool } from './tool.ts';
 
 /** A monitoring program from Debian, as a bare binary. Zone machines already have the libraries that it needs. */
-const monitor = (name: string, version: string, program: Package): Tool => ({
+const monitor = (name: string, version: string, program: ToolPackage): Tool => ({
   name,
   version,
   source: { kind: 'packages', packages: [program], file: `lib/${program.name}` },

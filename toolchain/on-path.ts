@@ -25,7 +25,7 @@ export async function probePath(probe: PathProbe): Promise<{ path: string; versi
 }
 
 /** Returns a predicate that accepts versions equal to or newer than `minimum`. */
-export const atLeast =
+export const versionAtLeast =
   (minimum: string) =>
   (version: string): boolean =>
     version.localeCompare(minimum, 'en', { numeric: true }) >= 0;

@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { findPython, installLocked, ensurePython, readLock } from './python.ts';
+import { findPython, installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
 import type { Tool } from './tool.ts';
 
 export interface PythonServer {
@@ -37,14 +37,14 @@ export function pythonServer({ name, version, command, main }: PythonServer): To
           cacheKey: async (context) => {
             const python = await findPython(context);
             return [
-              readLock(name),
+              readPipLockFile(name),
               wrapperScript(python?.executable ?? '', main),
               python?.version ?? 'no python',
             ];
           },
           make: async (folder, context) => {
             const python = await ensurePython(context);
-            await installLocked(name, join(folder, 'packages'), python, context);
+            await installFromPipLockFile(name, join(folder, 'packages'), python, context);
             mkdirSync(join(folder, 'bin'));
             const file = join(folder, 'bin', command);
             writeFileSync(file, wrapperScript(python.executable, main));

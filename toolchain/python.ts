@@ -6,8 +6,8 @@ import type { BuildContext } from './tool.ts';
 
 const MINIMUM = [3, 10] as const;
 
-export const lockFile = (name: string): string => join(import.meta.dirname, 'python', `${name}.txt`);
-export const readLock = (name: string): string => readFileSync(lockFile(name), 'utf8');
+export const pipLockFilePath = (name: string): string => join(import.meta.dirname, 'python', `${name}.txt`);
+export const readPipLockFile = (name: string): string => readFileSync(pipLockFilePath(name), 'utf8');
 
 export interface Python {
   readonly executable: string;
@@ -43,7 +43,7 @@ export async function ensurePython(context: BuildContext): Promise<Python> {
  *
  * @param runBy version of the Python that will run them
  */
-export async function installLocked(
+export async function installFromPipLockFile(
   lock: string,
   folder: string,
   python: Python,
@@ -66,7 +66,7 @@ export async function installLocked(
         '--target',
         folder,
         '-r',
-        lockFile(lock),
+        pipLockFilePath(lock),
       ],
       { message },
     );

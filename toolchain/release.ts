@@ -6,7 +6,7 @@ import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { proxyFor } from '../domain/network/proxy.ts';
 import type { Platform } from './platform.ts';
-import { type BuildContext, ChecksumError, type Package } from './tool.ts';
+import { type BuildContext, ChecksumError, type ToolPackage } from './tool.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 
@@ -19,7 +19,7 @@ export interface Download {
   readonly to: string | { readonly members: Readonly<Record<string, string>> };
 }
 
-export interface ReleasePackage extends Package {
+export interface ReleasePackage extends ToolPackage {
   readonly downloads: (platform: Platform) => readonly Download[];
 }
 

@@ -2,7 +2,7 @@
 import { condaPackage } from './conda.ts';
 import { obtainTool } from './engine.ts';
 import { node, nodeFromNpm, nodeRelease } from './node.ts';
-import { atLeast } from './on-path.ts';
+import { versionAtLeast } from './on-path.ts';
 import type { Tool } from './tool.ts';
 
 const FILE = 'bin/node';
@@ -18,7 +18,7 @@ const conda = condaPackage({
 const runtime: Tool = {
   name: 'node',
   version: node.version,
-  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: atLeast('24.2') },
+  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: versionAtLeast('24.2') },
   source: { kind: 'packages', packages: [nodeRelease, conda, nodeFromNpm], file: FILE },
 };
 

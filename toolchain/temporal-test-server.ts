@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fetchJars, parseJarList, readJarList } from './maven.ts';
-import type { Package, Tool } from './tool.ts';
+import type { ToolPackage, Tool } from './tool.ts';
 
 const VERSION = '1.38.0';
 
@@ -10,7 +10,7 @@ here=$(dirname "$(readlink -f "$0")")
 exec ${java} -XX:TieredStopAtLevel=1 -Xmx512m -cp "$here/jars/*" io.temporal.testserver.TestServer "$@"
 `;
 
-const jars: Package = {
+const jars: ToolPackage = {
   name: 'temporal-test-server',
   version: VERSION,
   seconds: 20,

@@ -1,6 +1,6 @@
 import { condaPackage } from './conda.ts';
 import { goPackage } from './go-module.ts';
-import { atLeast } from './on-path.ts';
+import { versionAtLeast } from './on-path.ts';
 import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { Tool } from './tool.ts';
@@ -46,7 +46,7 @@ export const temporal: Tool = {
     command: 'temporal',
     args: ['--version'],
     pattern: /\(Server (\d+\.\d+\.\d+)/,
-    accepts: atLeast('1.29.1'),
+    accepts: versionAtLeast('1.29.1'),
   },
   source: { kind: 'packages', packages: [release, conda, build], file: 'temporal' },
 };

@@ -1,7 +1,7 @@
 /** Types that describe a tool, its sources, and the progress reported while it is obtained. */
 import type { Platform } from './platform.ts';
 
-export interface Progress {
+export interface ToolProgress {
   readonly tool: string;
   /** The current step, such as `building with Go`. */
   readonly message: string;
@@ -12,16 +12,16 @@ export interface Progress {
 }
 
 /** Progress message of a tool that is missing and has not started yet. */
-export const WAITING = 'queued';
+export const PROGRESS_QUEUED = 'queued';
 /** The last progress message of a tool. */
-export const READY = 'ready';
+export const PROGRESS_READY = 'ready';
 
 export interface ObtainOptions {
   /** Ignore PATH. An image must not depend on what happens to be installed on the computer that bakes it. */
   readonly pinned?: boolean;
   /** Where the tool will run. Default: on this computer. */
   readonly platform?: Platform;
-  readonly onProgress?: (progress: Progress) => void;
+  readonly onProgress?: (progress: ToolProgress) => void;
   readonly signal?: AbortSignal;
 }
 
@@ -56,13 +56,21 @@ export interface RunOptions {
 }
 
 /** Sources of tools, in order of preference. PyPI and npm come last, as they hold mostly third-party repackagings. */
-export const SUPPLIERS = ['release', 'Debian', 'conda-forge', 'Go build', 'Maven', 'PyPI', 'npm'] as const;
+export const TOOL_SUPPLIERS = [
+  'release',
+  'Debian',
+  'conda-forge',
+  'Go build',
+  'Maven',
+  'PyPI',
+  'npm',
+] as const;
 
 /** One way to download or build a tool's files. The result is cached under a hash of all its inputs. */
-export interface Package {
+export interface ToolPackage {
   readonly name: string;
   readonly version: string;
-  readonly from: (typeof SUPPLIERS)[number];
+  readonly from: (typeof TOOL_SUPPLIERS)[number];
   /** Typical CPU time to download or build it. */
   readonly seconds: number;
   /** True if it can be built for a platform other than the host's. */
@@ -75,9 +83,9 @@ export interface Package {
   make(folder: string, context: BuildContext, finalFolder: string): Promise<void>;
 }
 
-export type Source =
+export type ToolSource =
   /** The tool is `file` in the first of these packages that is cached or can be built. */
-  | { readonly kind: 'packages'; readonly packages: readonly Package[]; readonly file: string }
+  | { readonly kind: 'packages'; readonly packages: readonly ToolPackage[]; readonly file: string }
   /** Debian packages that are installed on the host and provide `file`. */
   | {
       readonly kind: 'apt';
@@ -91,7 +99,7 @@ export interface Tool {
   /** The preferred version. A fallback package can have another one. */
   readonly version: string;
   readonly onPath?: PathProbe;
-  readonly source: Source;
+  readonly source: ToolSource;
 }
 
 /** A tool that cannot be obtained. The message has the cause for each source, and what the user can do. */

@@ -62,7 +62,7 @@ export function createS3StoreFolders(home: string, largeObjects = false): void {
 const SIDECAR_FOLDER = 'objects-about';
 
 /** The backend arguments that follow versitygw's global options, for the store in `home`. */
-export function storeArguments(home: string): readonly string[] {
+export function versitygwStoreArguments(home: string): readonly string[] {
   const sidecar = join(home, SIDECAR_FOLDER);
   return [
     'posix',

@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../bin/installation.ts';
+import { CODE_ROOT, installedDependencies, modulePath, listModulesIn } from '../bin/installation.ts';
 import { cacheRoot, writableCacheFolder } from '../toolchain/cache-folder.ts';
 import { withPortableModuleNames } from './module-names.ts';
 
 /** Path of the workflow interceptor that every bundle needs. Without it, a query can leave an operation stuck for good. */
-export const QUERY_GUARD = modulePath('workflows/runtime/query-guard.ts');
+export const QUERY_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/query-guard.ts');
 const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
@@ -17,7 +17,7 @@ const cacheFolder = (): string => join(cacheRoot(), 'bundles');
 
 function contentHash(interceptors: readonly string[]): string {
   const hash = createHash('sha256').update(installedDependencies().join());
-  const files = [...modulesIn(['workflows', 'domain', 'machine']), ...BUNDLERS, ...interceptors];
+  const files = [...listModulesIn(['workflows', 'domain', 'machine']), ...BUNDLERS, ...interceptors];
   for (const file of files.toSorted()) {
     hash.update(file).update(readFileSync(modulePath(file)));
   }
@@ -53,7 +53,7 @@ async function build(interceptors: readonly string[]): Promise<string> {
   const { bundleWorkflowCode } = await import('@temporalio/worker');
   const { code } = await bundleWorkflowCode({
     workflowsPath: modulePath('workflows/index.ts'),
-    workflowInterceptorModules: [QUERY_GUARD, TRACING, ...interceptors.map(modulePath)],
+    workflowInterceptorModules: [QUERY_GUARD_INTERCEPTOR_PATH, TRACING, ...interceptors.map(modulePath)],
     webpackConfigHook: withPortableModuleNames,
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });

@@ -4,7 +4,7 @@
  */
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { noteDeprecated } from '../connections/deprecation.ts';
-import type { Host } from './host.ts';
+import type { WorkerHost } from './host.ts';
 
 /**
  * Adds `keeper` (the lock manager's task queue) to the hosts of an `aws` worker that was set up for release 0.1.0. Such a
@@ -12,9 +12,9 @@ import type { Host } from './host.ts';
  * `keeper` on purpose, because their `aws` role is not allowed to write locks.
  */
 export function withImpliedKeeper(
-  hosts: readonly Host[],
+  hosts: readonly WorkerHost[],
   context: Pick<ZonewrightContext, 'temporal'>,
-): readonly Host[] {
+): readonly WorkerHost[] {
   if (!hosts.includes('aws') || hosts.includes('keeper')) return hosts;
   if (context.temporal.fromMachines !== undefined) {
     noteDeprecated(

@@ -3,12 +3,12 @@
  * writes a public key to its machine's folder in the zone store, and the signer (`renewals.ts`) writes back the values,
  * encrypted for that key.
  */
-import { generateKey, signingRequest } from '../agents/host/key-pairs.ts';
-import { openSealed } from '../agents/host/open-sealed.ts';
+import { generateKey, createSigningRequest } from '../agents/host/key-pairs.ts';
+import { decryptForMachine } from '../agents/host/open-sealed.ts';
 import type { MachineStore } from '../agents/host/store.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { sealedForMachineSchema } from '../domain/machine-config.ts';
-import { GATE_SECRETS } from '../domain/services/state/gate-secrets.ts';
+import { GATE_SECRETS_REQUEST_ID } from '../domain/services/state/gate-secrets.ts';
 import { secretsRequestId, secretValuesSchema, type SecretValues } from '../domain/services/spec/secrets.ts';
 import { readStored } from '../domain/store/formats.ts';
 
@@ -36,7 +36,7 @@ export class GateSecrets {
   #request: Request | undefined;
 
   /** @param id which secrets to ask the signer for */
-  constructor(openStore: () => Promise<Store>, id: string = GATE_SECRETS) {
+  constructor(openStore: () => Promise<Store>, id: string = GATE_SECRETS_REQUEST_ID) {
     this.#id = id;
     this.#openStore = openStore;
   }
@@ -53,7 +53,7 @@ export class GateSecrets {
       request.answeredAt ??= now;
     } else if (now - request.askedAt >= ASK_AGAIN_MS) {
       const purpose = secretsRequestId(this.#id);
-      await store.put(store.keys.request(purpose), signingRequest(key, purpose));
+      await store.put(store.keys.request(purpose), createSigningRequest(key, purpose));
       request.askedAt = now;
     }
     return found?.value;
@@ -65,7 +65,7 @@ async function answerFor(store: Store, id: string, key: string): Promise<SecretV
   if (answer === undefined) return [];
   const sealed = readStored(sealedForMachineSchema, answer, `the sealed secrets "${id}"`);
   try {
-    return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequestId(id), key)));
+    return secretValuesSchema.parse(JSON.parse(decryptForMachine(sealed, secretsRequestId(id), key)));
   } catch {
     // The stored reply cannot be decrypted with this key, so it belongs to an earlier request.
     return [];

@@ -4,10 +4,10 @@
  * certificate that has not expired.
  */
 import { hostname } from 'node:os';
-import { QUEUES } from '../domain/queues.ts';
+import { TASK_QUEUES } from '../domain/queues.ts';
 import { loadContext } from '../connections/contexts.ts';
 import { TASK_QUEUE_TYPES } from '../connections/pollers.ts';
-import { servedCertificate } from '../connections/served-certificate.ts';
+import { fetchServerCertificate } from '../connections/served-certificate.ts';
 import { connectTemporal } from '../connections/temporal.ts';
 
 const RECENT_MS = 120_000;
@@ -15,12 +15,12 @@ const HANDSHAKE_MS = 3_000;
 const PROXY = 'zone-proxy';
 
 /** True if a worker on this host recently polled the task queue. Workers are matched by their identity, `<pid>@<host>`. */
-async function isPolling(host: keyof typeof QUEUES): Promise<boolean> {
+async function isPolling(host: keyof typeof TASK_QUEUES): Promise<boolean> {
   const client = await connectTemporal(loadContext());
   try {
     const { pollers } = await client.workflowService.describeTaskQueue({
       namespace: client.options.namespace,
-      taskQueue: { name: QUEUES[host] },
+      taskQueue: { name: TASK_QUEUES[host] },
       taskQueueType: host === 'workflows' ? TASK_QUEUE_TYPES.workflows : TASK_QUEUE_TYPES.activities,
     });
     return (pollers ?? []).some(
@@ -36,19 +36,19 @@ async function isPolling(host: keyof typeof QUEUES): Promise<boolean> {
 async function isProxyServing(): Promise<true> {
   const { name, zoneProxy } = loadContext();
   if (zoneProxy === undefined) throw new Error(`context "${name}" has no "zoneProxy"`);
-  const { valid_to: validTo } = await servedCertificate(zoneProxy.listen, HANDSHAKE_MS);
+  const { valid_to: validTo } = await fetchServerCertificate(zoneProxy.listen, HANDSHAKE_MS);
   if (Date.parse(validTo) < Date.now())
     throw new Error(`the zone proxy's certificate expired on ${validTo}: replace "${zoneProxy.certFile}"`);
   return true;
 }
 
 const [host = ''] = process.argv.slice(2);
-const known = [...Object.keys(QUEUES), PROXY];
+const known = [...Object.keys(TASK_QUEUES), PROXY];
 if (!known.includes(host)) {
   process.stderr.write(`error: cannot check "${host}": expected one of ${known.join(', ')}\n`);
   process.exit(2);
 }
-const check = host === PROXY ? isProxyServing() : isPolling(host as keyof typeof QUEUES);
+const check = host === PROXY ? isProxyServing() : isPolling(host as keyof typeof TASK_QUEUES);
 const healthy = await check.catch((error: unknown) => {
   process.stderr.write(`error: ${error instanceof Error ? error.message : String(error)}\n`);
   return false;

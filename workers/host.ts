@@ -9,22 +9,31 @@ import { lockManagerMutations } from '../activities/lock/lock-mutations.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
 import { awsConnectionOf } from '../connections/roles.ts';
-import { connectionOptions, connectTemporal, unreachableTemporal } from '../connections/temporal.ts';
-import { QUEUES } from '../domain/queues.ts';
-import { ZONES } from '../domain/zone/layout/addresses.ts';
+import {
+  temporalConnectionOptions,
+  connectTemporal,
+  temporalUnreachableError,
+} from '../connections/temporal.ts';
+import { TASK_QUEUES } from '../domain/queues.ts';
+import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
 import { writeLog, stepLogInterceptor } from './log.ts';
-import { runOAuthCleanupLoop, runRenewalLoop } from './renewals.ts';
-import { installRuntime } from './runtime.ts';
+import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
+import { installTemporalRuntime } from './runtime.ts';
 import type { WorkerTracing } from './spans.ts';
-import { tracingOfWorker } from './tracing.ts';
-import { deploymentOptions, registerVersion, keepVersionRegistered, versionOf } from './version.ts';
+import { createWorkerTracing } from './tracing.ts';
+import {
+  pinnedDeploymentOptions,
+  registerVersion,
+  keepVersionRegistered,
+  workflowBundleVersion,
+} from './version.ts';
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
  */
-export const HOSTS = ['workflows', 'aws', 'pki', 'keeper'] as const;
-export type Host = (typeof HOSTS)[number];
+export const WORKER_HOSTS = ['workflows', 'aws', 'pki', 'keeper'] as const;
+export type WorkerHost = (typeof WORKER_HOSTS)[number];
 
 /** Settings of a worker, from its environment. */
 export const workerSettings = {
@@ -43,9 +52,9 @@ export const workerSettings = {
 
 export type AnyActivities = Record<string, (...args: never[]) => Promise<unknown>>;
 
-export interface WorkerProcess {
+export interface WorkerProcessOptions {
   readonly context: ZonewrightContext;
-  readonly hosts: readonly Host[];
+  readonly hosts: readonly WorkerHost[];
   /** Wraps the activities before they are registered. Tests use it to run each activity twice. */
   readonly wrap?: (activities: AnyActivities) => AnyActivities;
   /** Overrides of the worker options. Tests use them to detect dead workers sooner. */
@@ -61,7 +70,7 @@ export interface WorkerProcess {
 /** Creates the AWS clients for one task queue's worker, using a separate IAM role if the context names one for it. */
 const clientsOf = (
   context: ZonewrightContext,
-  host: Exclude<Host, 'workflows'>,
+  host: Exclude<WorkerHost, 'workflows'>,
   listeners: readonly RequestListener[] = [],
 ): Clients =>
   createAwsClients({
@@ -71,7 +80,7 @@ const clientsOf = (
   });
 
 async function activitiesOf(
-  host: Host,
+  host: WorkerHost,
   context: ZonewrightContext,
   { listeners }: WorkerTracing,
 ): Promise<AnyActivities> {
@@ -100,13 +109,13 @@ async function activitiesOf(
 }
 
 async function optionsOf(
-  host: Host,
-  { context, wrap, options = {} }: WorkerProcess,
+  host: WorkerHost,
+  { context, wrap, options = {} }: WorkerProcessOptions,
   bundle: { readonly codePath: string },
   tracing: WorkerTracing,
 ): Promise<Partial<WorkerOptions>> {
   if (host === 'workflows') {
-    const workerDeploymentOptions = deploymentOptions(versionOf(bundle));
+    const workerDeploymentOptions = pinnedDeploymentOptions(workflowBundleVersion(bundle));
     return { ...options, workflowBundle: bundle, workerDeploymentOptions, sinks: tracing.sinks };
   }
   const activities = await activitiesOf(host, context, tracing);
@@ -115,24 +124,24 @@ async function optionsOf(
     activities: wrap ? wrap(activities) : activities,
     interceptors: { activity: [stepLogInterceptor, ...tracing.activity] },
     // Each zone's ZoneWatch workflow can permanently occupy one activity slot with its long poll.
-    maxConcurrentActivityTaskExecutions: 20 + ZONES,
+    maxConcurrentActivityTaskExecutions: 20 + MAX_ZONES,
   };
 }
 
 async function connectNatively(context: ZonewrightContext): Promise<NativeConnection> {
   try {
-    return await NativeConnection.connect(connectionOptions(context));
+    return await NativeConnection.connect(temporalConnectionOptions(context));
   } catch (error) {
     // The native error is a dump of Rust structures, so connect with the JavaScript client to get a readable one.
     await (await connectTemporal(context)).connection.close();
-    throw unreachableTemporal(context, error);
+    throw temporalUnreachableError(context, error);
   }
 }
 
 /** Runs workers until the process is signalled to stop. Running activities then have ten seconds to finish. */
-export async function runWorkers(config: WorkerProcess): Promise<void> {
-  installRuntime(config.metrics);
-  const tracing = await tracingOfWorker();
+export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
+  installTemporalRuntime(config.metrics);
+  const tracing = await createWorkerTracing();
   const connection = await connectNatively(config.context);
   const common = {
     connection,
@@ -146,17 +155,18 @@ export async function runWorkers(config: WorkerProcess): Promise<void> {
   const workers = await Promise.all(
     config.hosts.map(async (host) => {
       const options = await optionsOf(host, config, bundle, tracing);
-      return Worker.create({ ...common, ...options, taskQueue: QUEUES[host] });
+      return Worker.create({ ...common, ...options, taskQueue: TASK_QUEUES[host] });
     }),
   );
   const running = Promise.all(workers.map((worker) => worker.run()));
   const ended = new AbortController();
   if (config.hosts.includes('pki'))
-    for (const loop of [runRenewalLoop, runOAuthCleanupLoop])
+    for (const loop of [runCertificateRenewalLoop, runOAuthCleanupLoop])
       void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
   if (config.hosts.includes('workflows'))
     await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
-  for (const host of config.hosts) writeLog({ level: 'INFO', message: 'worker ready', queue: QUEUES[host] });
+  for (const host of config.hosts)
+    writeLog({ level: 'INFO', message: 'worker ready', queue: TASK_QUEUES[host] });
   await running;
   ended.abort();
   await connection.close();
@@ -165,13 +175,13 @@ export async function runWorkers(config: WorkerProcess): Promise<void> {
 
 /** Registers this version with Temporal, and returns once operations can start on it. */
 async function registerWorkerVersion(
-  { context, takesOver = false }: WorkerProcess,
+  { context, takesOver = false }: WorkerProcessOptions,
   bundle: { readonly codePath: string },
   ended: AbortSignal,
 ): Promise<void> {
   const client = await connectTemporal(context);
   ended.addEventListener('abort', () => void client.connection.close());
-  const version = versionOf(bundle);
+  const version = workflowBundleVersion(bundle);
   await registerVersion(client, version, takesOver);
   void keepVersionRegistered(client, version, takesOver, ended);
 }

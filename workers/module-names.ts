@@ -1,5 +1,5 @@
 import type { BundleOptions } from '@temporalio/worker';
-import { portableName } from '../bin/installation.ts';
+import { portableModuleName } from '../bin/installation.ts';
 
 type WebpackConfig = Parameters<NonNullable<BundleOptions['webpackConfigHook']>>[0];
 
@@ -25,7 +25,7 @@ export function withPortableModuleNames(config: WebpackConfig): WebpackConfig {
                 // A module without a file is one that the Temporal SDK replaces by an empty one: `ignored|<folder>|<request>`.
                 const file = module.nameForCondition();
                 const id = module.identifier().replace(/^ignored\|.*\|/, 'ignored:');
-                compilation.chunkGraph.setModuleId(module, file === null ? id : portableName(file));
+                compilation.chunkGraph.setModuleId(module, file === null ? id : portableModuleName(file));
               }
             });
           });

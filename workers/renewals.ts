@@ -16,7 +16,7 @@ import {
   serviceCertificateProfiles,
   secretsForMachine,
 } from '../activities/pki/placed-services.ts';
-import { deleteUnusedClients } from '../activities/pki/oauth2-clients.ts';
+import { deleteUnusedOAuth2Clients } from '../activities/pki/oauth2-clients.ts';
 import { deliverResourceSecrets } from '../activities/pki/resource-secrets.ts';
 import { deliverSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
@@ -38,7 +38,7 @@ const BUSY_PAUSE_MS = 2_000;
 const BUSY_MS = 60_000;
 const CLEANUP_PAUSE_MS = 60_000;
 
-export interface Renewals {
+export interface RenewalResult {
   /** How many machines got certificates. */
   readonly signed: number;
   /** The refused requests, with reasons. */
@@ -46,14 +46,20 @@ export interface Renewals {
 }
 
 /** Signs machines' certificate requests until `signal` aborts. A refused request is logged once and blocks no others. */
-export async function runRenewalLoop(clients: Signer, bucket: string, signal: AbortSignal): Promise<void> {
+export async function runCertificateRenewalLoop(
+  clients: Signer,
+  bucket: string,
+  signal: AbortSignal,
+): Promise<void> {
   const logRefused = problemLogger('cannot renew certificates');
   let busyUntil = 0;
   while (!signal.aborted) {
-    const { signed, problems } = await signRenewals(clients, bucket, signal).catch((error: unknown) => ({
-      signed: 0,
-      problems: [String(error)],
-    }));
+    const { signed, problems } = await signRenewalRequests(clients, bucket, signal).catch(
+      (error: unknown) => ({
+        signed: 0,
+        problems: [String(error)],
+      }),
+    );
     if (signal.aborted) return;
     logRefused(problems);
     if (signed > 0) busyUntil = Date.now() + BUSY_MS;
@@ -72,7 +78,7 @@ export async function runOAuthCleanupLoop(
 ): Promise<void> {
   const logProblems = problemLogger('cannot remove an OAuth 2.0 client');
   while (!signal.aborted) {
-    const problems = await deleteUnusedClients(clients, bucket, signal).catch((error: unknown) => [
+    const problems = await deleteUnusedOAuth2Clients(clients, bucket, signal).catch((error: unknown) => [
       String(error),
     ]);
     if (!signal.aborted) logProblems(problems);
@@ -90,7 +96,11 @@ function problemLogger(message: string): (problems: readonly string[]) => void {
 }
 
 /** Signs the requests that are newer than their machine's certificates. */
-export async function signRenewals(clients: Signer, bucket: string, signal: AbortSignal): Promise<Renewals> {
+export async function signRenewalRequests(
+  clients: Signer,
+  bucket: string,
+  signal: AbortSignal,
+): Promise<RenewalResult> {
   const objects = await listObjects(clients, bucket, 'machines/');
   const askedAt = new Map<string, Date>();
   for (const { key, modifiedAt } of objects) {

@@ -2,9 +2,9 @@ import { parseArgs } from 'node:util';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
 import { withImpliedKeeper } from './deprecated-hosts.ts';
-import { HOSTS, runWorkers, type Host } from './host.ts';
+import { WORKER_HOSTS, runWorkers, type WorkerHost } from './host.ts';
 
-const isHost = (name: string): name is Host => (HOSTS as readonly string[]).includes(name);
+const isHost = (name: string): name is WorkerHost => (WORKER_HOSTS as readonly string[]).includes(name);
 
 /**
  * Runs a Temporal worker process until it is signalled to stop: `zonewright worker` and `node workers/main.ts`. Its connections
@@ -16,7 +16,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      host: { type: 'string', default: HOSTS.join(',') },
+      host: { type: 'string', default: WORKER_HOSTS.join(',') },
       'take-over': { type: 'boolean', default: false },
       metrics: { type: 'string' },
       record: { type: 'string' },
@@ -26,7 +26,7 @@ export async function run(args: readonly string[]): Promise<void> {
   if (!hosts.every(isHost)) {
     throw new ClientError(
       EXIT.usage,
-      `invalid --host "${values.host}": expected one or more of ${HOSTS.join(', ')}`,
+      `invalid --host "${values.host}": expected one or more of ${WORKER_HOSTS.join(', ')}`,
     );
   }
   if (values.record !== undefined) process.env['ZONEWRIGHT_RECORD'] = values.record;

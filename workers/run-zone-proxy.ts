@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
 import { awsConnectionOf } from '../connections/roles.ts';
-import { connectionOptions, connectTemporal } from '../connections/temporal.ts';
+import { temporalConnectionOptions, connectTemporal } from '../connections/temporal.ts';
 import { writeLog } from './log.ts';
 import { ZoneCaCache } from './zone-proxy/authorities.ts';
-import { readIdentity } from './zone-proxy/identity.ts';
+import { readServerIdentity } from './zone-proxy/identity.ts';
 import { openZoneProxy } from './zone-proxy/server.ts';
 
 /** How often the proxy reloads its certificate and the zones' CAs. A new zone's border takes longer than this to boot. */
@@ -31,20 +31,20 @@ export async function run(): Promise<never> {
     forcePathStyle: context.aws.endpoint !== undefined,
   });
   const authorities = new ZoneCaCache(s3, store.bucket);
-  let identity = readIdentity(zoneProxy);
+  let identity = readServerIdentity(zoneProxy);
   const proxy = await openZoneProxy({
     listen: zoneProxy.listen,
     identity,
     // The gRPC client is protected only in the SDK's types.
     temporal: (connection as unknown as { readonly client: Client }).client,
     namespace: temporal.namespace,
-    apiKey: connectionOptions(context).apiKey,
+    apiKey: temporalConnectionOptions(context).apiKey,
   });
 
   // After a failure the proxy keeps its current CAs and certificate.
   const tasks = [
     warningOnce('cannot reload the certificate of the zone proxy', async () => {
-      const read = readIdentity(zoneProxy);
+      const read = readServerIdentity(zoneProxy);
       if (read.certificate.equals(identity.certificate)) return;
       proxy.present(read);
       identity = read;

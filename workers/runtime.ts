@@ -1,6 +1,6 @@
 /** The Temporal runtime that all workers of a process share: logging, metrics and shutdown signals. */
 import { DefaultLogger, Runtime, type RuntimeOptions } from '@temporalio/worker';
-import { REQUEST_SECONDS } from '../activities/cloud/aws/request-metrics.ts';
+import { AWS_REQUEST_SECONDS_METRIC } from '../activities/cloud/aws/request-metrics.ts';
 import { writeSdkLog } from './log.ts';
 
 /** Histogram buckets in seconds. Most AWS requests take under a second, and they time out after thirty. */
@@ -12,7 +12,7 @@ const BUCKETS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
  * @param metrics `address:port` for the SDK's and zonewright's Prometheus metrics (default: no metrics)
  * @throws {Error} if that address cannot be bound
  */
-export function installRuntime(metrics?: string): void {
+export function installTemporalRuntime(metrics?: string): void {
   const level = process.env['ZONEWRIGHT_DEBUG'] === '1' ? 'DEBUG' : 'INFO';
   const logging = { filter: { core: 'WARN', other: 'ERROR' }, forward: {} } as const;
   const options: RuntimeOptions = {
@@ -24,7 +24,10 @@ export function installRuntime(metrics?: string): void {
     Runtime.install({ ...options, telemetryOptions: { logging } });
     return;
   }
-  const prometheus = { bindAddress: metrics, histogramBucketOverrides: { [REQUEST_SECONDS]: BUCKETS } };
+  const prometheus = {
+    bindAddress: metrics,
+    histogramBucketOverrides: { [AWS_REQUEST_SECONDS_METRIC]: BUCKETS },
+  };
   try {
     Runtime.install({ ...options, telemetryOptions: { logging, metrics: { prometheus } } });
   } catch (error) {

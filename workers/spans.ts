@@ -10,7 +10,7 @@ import {
   inSpan,
   startTracing,
 } from '../connections/tracing.ts';
-import { spanOfRun, type TraceSinks } from '../domain/tracing.ts';
+import { spanIdOfRun, type TraceSinks } from '../domain/tracing.ts';
 
 export interface WorkerTracing {
   readonly sinks: InjectedSinks<TraceSinks>;
@@ -37,7 +37,7 @@ const sinks: InjectedSinks<TraceSinks> = {
         const place = {
           startTime,
           attributes,
-          id: spanOfRun(runId),
+          id: spanIdOfRun(runId),
           ...parentOption(extractTraceContext(headers)),
         };
         const span = beginSpan(`RunWorkflow:${workflowType}`, place);
@@ -74,7 +74,7 @@ const isFailure = (error: unknown): boolean =>
 function runContext(headers: Headers, runId = ''): Context | undefined {
   const parent = extractTraceContext(headers);
   const spanContext = parent && trace.getSpanContext(parent);
-  return spanContext && trace.setSpanContext(parent, { ...spanContext, spanId: spanOfRun(runId) });
+  return spanContext && trace.setSpanContext(parent, { ...spanContext, spanId: spanIdOfRun(runId) });
 }
 
 /** Records an AWS request, following OpenTelemetry's conventions for the AWS SDK. */

@@ -10,5 +10,5 @@ const UNTRACED: WorkerTracing = {
   stop: () => Promise.resolve(),
 };
 
-export const tracingOfWorker = async (): Promise<WorkerTracing> =>
+export const createWorkerTracing = async (): Promise<WorkerTracing> =>
   isTracingEnabled() ? (await import('./spans.ts')).traceWorker() : UNTRACED;

@@ -4,21 +4,21 @@ import type { WorkerDeploymentOptions } from '@temporalio/worker';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEPLOYMENT, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
+import { WORKER_DEPLOYMENT_NAME, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
 import { deleteOldVersions, promoteVersion } from '../connections/version-changes.ts';
 
 /**
  * The version of a workflow bundle: a hash of its code, which is the same wherever it was built. The source map is left
  * out, because it contains the build directory.
  */
-export function versionOf({ codePath }: { readonly codePath: string }): string {
+export function workflowBundleVersion({ codePath }: { readonly codePath: string }): string {
   const [code = ''] = readFileSync(codePath, 'utf8').split('\n//# sourceMappingURL=', 1);
   return createHash('sha256').update(code).digest('hex').slice(0, 12);
 }
 
 /** Pins operations to the version that they started on. Workflows that never end opt out with `AUTO_UPGRADE`. */
-export const deploymentOptions = (version: string): WorkerDeploymentOptions => ({
-  version: { deploymentName: DEPLOYMENT, buildId: version },
+export const pinnedDeploymentOptions = (version: string): WorkerDeploymentOptions => ({
+  version: { deploymentName: WORKER_DEPLOYMENT_NAME, buildId: version },
   useWorkerVersioning: true,
   defaultVersioningBehavior: 'PINNED',
 });

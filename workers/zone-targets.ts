@@ -13,7 +13,7 @@ const TIMEOUT_MS = 10_000;
  *
  * @param address e.g. `127.0.0.1:9467`
  */
-export function serveTargets(access: ServicesAccess, zone: string, address: string): Server {
+export function serveScrapeTargets(access: ServicesAccess, zone: string, address: string): Server {
   const [host, port] = address.split(':');
   return createServer((_, response) => {
     listScrapeTargets(access, zone, AbortSignal.timeout(TIMEOUT_MS)).then(

@@ -12,18 +12,18 @@ import { enforceCoordinationQuota } from '../activities/service/coordination-quo
 import { syncHostGroups } from '../activities/service/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
 import { openMachineStore } from '../agents/host/store.ts';
-import { isMonitored, LOCAL_METRICS } from '../domain/machines/monitoring.ts';
+import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
 import { ZONE_WORKER_SETTINGS } from '../domain/machines/zone-worker.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, readAgentSettings } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
-import { RESOURCE_SECRETS } from '../domain/zone/kubernetes/resource-secrets.ts';
+import { RESOURCE_SECRETS_ID } from '../domain/zone/kubernetes/resource-secrets.ts';
 import { GateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
 import { runQuotaLoop } from './keep-limited.ts';
 import { writeLog, stepLogInterceptor } from './log.ts';
-import { installRuntime } from './runtime.ts';
-import { serveTargets } from './zone-targets.ts';
+import { installTemporalRuntime } from './runtime.ts';
+import { serveScrapeTargets } from './zone-targets.ts';
 
 const PKI = '/etc/zonewright/pki';
 const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PKI}/${name}.key` });
@@ -52,7 +52,7 @@ const scratch = {
   etcdutl: '/usr/local/bin/etcdutl',
 };
 const gateSecrets = new GateSecrets(() => openMachineStore(config));
-const resourceSecrets = new GateSecrets(() => openMachineStore(config), RESOURCE_SECRETS);
+const resourceSecrets = new GateSecrets(() => openMachineStore(config), RESOURCE_SECRETS_ID);
 const access = {
   kubernetes: { server: cluster.apiEndpoint, caFile: caFile('kubernetes'), ...pair('operator') },
   etcd: { endpoints: cluster.etcd.endpoints, caFile: caFile('etcd'), ...pair('etcd-client') },
@@ -71,7 +71,7 @@ const settings = {
   permits: cachedLeaseChecks(fenceReader(s3, config.bucket)),
 };
 
-export interface ZoneWorkerProcess {
+export interface ZoneWorkerOptions {
   /** Wraps the activities before they are registered. Tests use it to run each activity twice. */
   readonly wrap?: (activities: AnyActivities) => AnyActivities;
   /** Overrides of the worker options. Tests use them to detect dead workers sooner. */
@@ -79,10 +79,10 @@ export interface ZoneWorkerProcess {
 }
 
 /** Runs the worker until the process is signalled to stop. */
-export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): Promise<void> {
+export async function runZoneWorker({ wrap, options }: ZoneWorkerOptions = {}): Promise<void> {
   const { temporalAddress: address, namespace, taskQueue, authority } = workSource;
   const { certFile, keyFile } = pair('operator');
-  installRuntime(isMonitored(config) ? LOCAL_METRICS.worker : undefined);
+  installTemporalRuntime(isMonitored(config) ? LOCAL_METRICS_ADDRESSES.worker : undefined);
   const connection = await NativeConnection.connect({
     address,
     tls: {
@@ -90,7 +90,7 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
       clientCertPair: { crt: readFileSync(certFile), key: readFileSync(keyFile) },
     },
   });
-  if (isMonitored(config)) serveTargets(access, config.zone, LOCAL_METRICS.targets);
+  if (isMonitored(config)) serveScrapeTargets(access, config.zone, LOCAL_METRICS_ADDRESSES.targets);
   const activities = createZoneActivities(access, settings);
   const worker = await Worker.create({
     connection,

@@ -18,14 +18,14 @@ export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-
 export { labelNode as LabelNode } from './node/label-node.ts';
 export { grantAccess as LetIn } from './zone/grant-access.ts';
 export {
-  lookAtClusterMade as LookAtClusterMade,
-  lookAtDiscovery as LookAtDiscovery,
-  lookAtFoundZone as LookAtFoundZone,
-  lookAtHealth as LookAtHealth,
-  lookAtLostZone as LookAtLostZone,
-  lookAtNode as LookAtNode,
-  lookAtService as LookAtService,
-  lookAtZone as LookAtZone,
+  inspectClusterAwsResources as LookAtClusterMade,
+  inspectDiscovery as LookAtDiscovery,
+  inspectZoneForAdoption as LookAtFoundZone,
+  inspectZoneHealth as LookAtHealth,
+  inspectZoneForWipe as LookAtLostZone,
+  inspectNode as LookAtNode,
+  inspectService as LookAtService,
+  inspectZone as LookAtZone,
 } from './zone/inspect.ts';
 export { updateZone as UpdateZone } from './zone/update-zone.ts';
 export { upgradeZone as UpgradeZone } from './zone/upgrade-zone.ts';

@@ -4,7 +4,7 @@ import {
   closestServedDomain,
   parentDomain,
   normalizeDnsName,
-  valuesOfType,
+  dnsRecordValues,
   type Dns,
   type RecordType,
 } from '../../domain/network/dns.ts';
@@ -12,7 +12,7 @@ import { NotYet } from '../../domain/errors.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
-import { findLiveRecords, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
@@ -98,7 +98,7 @@ async function wrongAnswer(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { answers } = await dns.askAuthority([server], name.replace('*', 'any-name'), type, signal);
-  const now = textOf(valuesOfType(answers, type));
+  const now = textOf(dnsRecordValues(answers, type));
   const expected = [values, ...or].map(textOf);
   if (expected.includes(now)) return undefined;
   return `${server} answers ${now || 'nothing'} for "${name}", expected ${expected.join(' or ') || 'nothing'}`;
@@ -120,7 +120,7 @@ export const environmentDnsQueries = (
   /** Finds the environment's DNS records that currently point at the zone. */
   'names.led': asActivity(
     'find the DNS records that point at the zone',
-    async ({ bucket, zone, names }: ZoneRecordsQuery): Promise<LiveRecords> => {
+    async ({ bucket, zone, names }: ZoneRecordsQuery): Promise<LiveDnsRecords> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
       return findLiveRecords(manifest, dnsRecordSources(route53, dns, signal), names);

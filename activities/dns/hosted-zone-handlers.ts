@@ -19,8 +19,8 @@ import type { Owner } from '../../domain/resources/resource.ts';
 import type { TagChanges } from '../../domain/zone/spec/tags.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { deleteAllRecords } from '../cloud/aws/record-sets.ts';
-import { describeDifferences, isInSweepScope, leftoverOf, requiredField } from '../cloud/aws/tags.ts';
+import { emptyHostedZone } from '../cloud/aws/record-sets.ts';
+import { describeDifferences, isInSweepScope, toLeftoverResource, requiredField } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Ref = RefOf<'hosted-zone'>;
@@ -77,7 +77,7 @@ export function hostedZoneHandler({
 
     /** Deletes all records first, because Route 53 only deletes empty hosted zones. */
     async remove(ref, _plan, { signal }) {
-      await ignoreNotFound(deleteAllRecords(route53, ref.id, signal));
+      await ignoreNotFound(emptyHostedZone(route53, ref.id, signal));
       await ignoreNotFound(
         route53.send(new DeleteHostedZoneCommand({ Id: ref.id }), { abortSignal: signal }),
       );
@@ -89,7 +89,7 @@ export function hostedZoneHandler({
       return zones
         .map((zone) => ({ zone, tags: tagsInComment(zone.Config?.Comment) }))
         .filter(({ tags }) => isInSweepScope(scope, tags))
-        .map(({ zone, tags }) => leftoverOf({ id: idOf(zone), nameServers: [] }, tags));
+        .map(({ zone, tags }) => toLeftoverResource({ id: idOf(zone), nameServers: [] }, tags));
     },
   };
 }

@@ -15,18 +15,18 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
-  changeRecords,
+  changeDnsRecords,
   listHostedZoneRecords,
   pendingChangeReason,
-  recordKey,
+  dnsRecordKey,
   sortedRecordValues,
   toRecordSet,
 } from '../cloud/aws/record-sets.ts';
 import {
   describeDifferences,
   isInSweepScope,
-  lacksField,
-  leftoverOf,
+  missingComponentsField,
+  toLeftoverResource,
   requiredField,
   tagList,
   tagsOf,
@@ -52,7 +52,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
       ...obsolete.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set })),
       ...plan.records.map((record): Change => ({ Action, ResourceRecordSet: toRecordSet(record) })),
     ];
-    const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
+    const changeId = await changeDnsRecords(route53, plan.hostedZoneId, changes, signal);
     return { id: refId(plan), ...(changeId === undefined ? {} : { changeId }) };
   };
   return {
@@ -64,7 +64,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
       if (existing.length === 0) return [];
       const mismatch = existing.flatMap(({ set, wanted }) =>
         describeDifferences({
-          [recordKey(set.Name, set.Type)]: [sortedRecordValues(set), sortedRecordValues(wanted)],
+          [dnsRecordKey(set.Name, set.Type)]: [sortedRecordValues(set), sortedRecordValues(wanted)],
         }),
       );
       const keys = new Set(sets.map(setKey));
@@ -77,7 +77,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
           owned: mismatch.length === 0,
           attempt: 0,
           mismatch,
-          ...lacksField(lacks),
+          ...missingComponentsField(lacks),
         },
       ];
     },
@@ -110,9 +110,9 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
         ? planned(plan, sets)
             .filter(({ set, wanted }) => sortedRecordValues(set).join() === sortedRecordValues(wanted).join())
             .map(({ set }) => set)
-        : sets.filter(({ Name, Type }) => names.split(',').includes(recordKey(Name, Type)));
+        : sets.filter(({ Name, Type }) => names.split(',').includes(dnsRecordKey(Name, Type)));
       const changes = mine.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set }));
-      await ignoreNotFound(changeRecords(route53, zoneId, changes, signal));
+      await ignoreNotFound(changeDnsRecords(route53, zoneId, changes, signal));
     },
 
     /**
@@ -132,7 +132,7 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
           const zoneId = requiredField(Id, 'Id').split('/').at(-1) ?? '';
           const sets = (await undefinedIfNotFound(listHostedZoneRecords(route53, zoneId, signal))) ?? [];
           const below = sets.filter(({ Name = '' }) => `.${Name}`.endsWith(`.${domain}.`));
-          return below.map(({ Name, Type }) => `${zoneId}/${recordKey(Name, Type)}`);
+          return below.map(({ Name, Type }) => `${zoneId}/${dnsRecordKey(Name, Type)}`);
         }),
       );
       return found.flat().map((id) => ({ id, ref: { id } }));
@@ -144,10 +144,10 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
 
 /** Identifies a record set by name, type and set identifier, because weighted record sets share a name and type. */
 const setKey = ({ Name, Type, SetIdentifier = '' }: ResourceRecordSet): string =>
-  `${recordKey(Name, Type)} ${SetIdentifier}`;
+  `${dnsRecordKey(Name, Type)} ${SetIdentifier}`;
 
 const refId = (plan: Plan): string =>
-  `${plan.hostedZoneId}/${plan.records.map(({ name, type }) => recordKey(name, type)).join(',')}`;
+  `${plan.hostedZoneId}/${plan.records.map(({ name, type }) => dnsRecordKey(name, type)).join(',')}`;
 
 /** Pairs each existing record set with its counterpart in the plan. */
 function planned(plan: Plan, sets: readonly ResourceRecordSet[]) {
@@ -172,9 +172,9 @@ export function environmentNamesHandler({
     { hostedZoneId, records, before }: EnvironmentNamesPlan,
     signal: AbortSignal,
   ) => {
-    const keys = [...records, ...before].map(({ name, type }) => recordKey(name, type));
+    const keys = [...records, ...before].map(({ name, type }) => dnsRecordKey(name, type));
     const sets = (await undefinedIfNotFound(listHostedZoneRecords(route53, hostedZoneId, signal))) ?? [];
-    return textOf(sets.filter(({ Name, Type }) => keys.includes(recordKey(Name, Type))));
+    return textOf(sets.filter(({ Name, Type }) => keys.includes(dnsRecordKey(Name, Type))));
   };
   const replace = async (
     plan: EnvironmentNamesPlan,
@@ -183,7 +183,7 @@ export function environmentNamesHandler({
     signal: AbortSignal,
   ): Promise<EnvironmentNamesRef> => {
     const changes = [...changesOf('DELETE', old), ...changesOf('CREATE', by)];
-    const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
+    const changeId = await changeDnsRecords(route53, plan.hostedZoneId, changes, signal);
     return { id: plan.hostedZoneId, ...(changeId === undefined ? {} : { changeId }) };
   };
   return {
@@ -226,7 +226,7 @@ const textOf = (sets: readonly ResourceRecordSet[]): string =>
   sets
     .map((set) =>
       [
-        recordKey(set.Name, set.Type),
+        dnsRecordKey(set.Name, set.Type),
         set.TTL,
         ...sortedRecordValues(set),
         set.SetIdentifier,
@@ -305,7 +305,7 @@ export function healthCheckHandler({
       };
       return (await pMap(await all(signal), tagged, BOUNDED_CONCURRENCY))
         .filter(({ tags }) => isInSweepScope(scope, tags))
-        .map(({ id, tags }) => leftoverOf({ id }, tags));
+        .map(({ id, tags }) => toLeftoverResource({ id }, tags));
     },
   };
 }

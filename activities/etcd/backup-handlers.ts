@@ -3,14 +3,14 @@ import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { readRetention } from '../../domain/etcd/retention-record.ts';
-import { BUMP_METADATA, machineKeys } from '../../domain/machine-config.ts';
+import { REVISION_BUMP_METADATA_KEY, machineKeys } from '../../domain/machine-config.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { COPY_PART_BYTES, copyVersion } from '../cloud/store/multipart-copy.ts';
 import {
-  attemptOfObject,
+  attemptThatWroteObject,
   deleteVersion,
   tagsToMetadata,
   ownsObject,
@@ -20,7 +20,7 @@ import {
   listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
-import { describeDifferences, leftoverOf } from '../cloud/aws/tags.ts';
+import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
@@ -41,7 +41,7 @@ export const etcdBackupHandler = (
       {
         ref: { id: folder },
         owned: ownsObject(owner, object),
-        attempt: attemptOfObject(object),
+        attempt: attemptThatWroteObject(object),
         mismatch: isClaim ? [] : ['its claim object differs from the plan'],
       },
     ];
@@ -113,11 +113,11 @@ export const snapshotCopyHandler = (
       {
         ref: { id: Key, versionId: head.VersionId ?? 'null' },
         owned: ownsObject(owner, { tags }),
-        attempt: attemptOfObject({ tags }),
+        attempt: attemptThatWroteObject({ tags }),
         mismatch: describeDifferences({
           ...(plan.bytes > partBytes ? {} : { 'SHA-256': [hex(head.ChecksumSHA256), plan.sha256] }),
           bytes: [String(head.ContentLength), String(plan.bytes)],
-          bump: [head.Metadata?.[BUMP_METADATA], String(plan.bumpRevision)],
+          bump: [head.Metadata?.[REVISION_BUMP_METADATA_KEY], String(plan.bumpRevision)],
         }),
       },
     ];
@@ -127,7 +127,7 @@ export const snapshotCopyHandler = (
     const { bucket, from, sha256, bytes, bumpRevision } = plan;
     const to = { bucket, key: keyOf(plan) };
     if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
-    const metadata = { ...tagsToMetadata(tags), [BUMP_METADATA]: String(bumpRevision) };
+    const metadata = { ...tagsToMetadata(tags), [REVISION_BUMP_METADATA_KEY]: String(bumpRevision) };
     const source = { ...from, bucket, bytes };
     const { versionId, ...copy } = await copyVersion(s3, source, to, { metadata, signal, partBytes });
     const copied = hex(copy.sha256);
@@ -148,7 +148,7 @@ export const snapshotCopyHandler = (
   async leftovers(scope, { signal }) {
     const isCopy = (key: string) => key.endsWith('/restore.db');
     const mine = await objectsInScope(s3, store, 'machines/', isCopy, scope, signal);
-    return mine.map(({ key, versionId, tags }) => leftoverOf({ id: key, versionId }, tags));
+    return mine.map(({ key, versionId, tags }) => toLeftoverResource({ id: key, versionId }, tags));
   },
 });
 

@@ -25,7 +25,7 @@ import {
   SnapshotRejected,
   withRestoredEtcd,
   withScratchFolder,
-  type ScratchSettings,
+  type ScratchEtcdSettings,
 } from './scratch.ts';
 import {
   writeSnapshotMarker,
@@ -33,7 +33,7 @@ import {
   readStateAtRevision,
   withSourceMember,
   type SnapshotMarker,
-  type SourceMember,
+  type SnapshotSourceMember,
 } from './snapshot.ts';
 import { hashAtRevision, countKeysAtRevision } from './state.ts';
 import { downloadSnapshot, readSnapshotRecord } from './stored-snapshot.ts';
@@ -47,7 +47,7 @@ export interface SnapshotInput {
   readonly backup: string;
 }
 
-export interface ProveInput extends SnapshotInput {
+export interface ProveBackupInput extends SnapshotInput {
   /** Id of the operation that proves the backup. */
   readonly operation: string;
 }
@@ -67,7 +67,7 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
    * Downloads the recorded snapshot version, restores it into a scratch etcd and compares the result with the record.
    * A mismatch is returned as a verdict, not thrown. `backup.proven` stores the verdict next to the snapshot.
    */
-  'etcd.prove': asActivity('prove the backup', async (input: ProveInput): Promise<ProofRecord> => {
+  'etcd.prove': asActivity('prove the backup', async (input: ProveBackupInput): Promise<ProofRecord> => {
     const signal = Context.current().cancellationSignal;
     const startedAt = new Date().toISOString();
     const name = { bucket: input.bucket, key: backupKeys(input.folder).record };
@@ -98,7 +98,7 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
 async function takeSnapshot(
   s3: S3Client,
   { bucket, folder, backup }: SnapshotInput,
-  member: SourceMember,
+  member: SnapshotSourceMember,
   mark: SnapshotMarker,
   signal: AbortSignal,
 ): Promise<SnapshotRecord> {
@@ -141,7 +141,7 @@ const WAL_BYTES = 128 * 1024 * 1024;
 /** Downloads and restores the recorded snapshot. Returns its size and hash, and the state of the restored etcd. */
 async function gatherEvidence(
   s3: S3Client,
-  scratch: ScratchSettings,
+  scratch: ScratchEtcdSettings,
   bucket: string,
   record: SnapshotRecord,
   signal: AbortSignal,

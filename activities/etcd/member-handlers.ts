@@ -11,7 +11,7 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { ensureDiscoveryUser, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { ensureDiscoveryUser, removeDiscoveryUser, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import {
   listMembersWithHealth,
   listMembers,
@@ -162,7 +162,7 @@ export function discoveryMemberHandler(
   return {
     async describe(plan) {
       const { key, value } = memberOf(plan);
-      const stored = await withDiscovery(access, (client) => client.get(key).string());
+      const stored = await withDiscoveryEtcd(access, (client) => client.get(key).string());
       if (stored === null) return [];
       const mismatch = describeDifferences({ value: [stored, value] });
       return [{ ref: { id: key }, owned: true, attempt: 0, mismatch }];
@@ -170,19 +170,19 @@ export function discoveryMemberHandler(
 
     async create(plan) {
       const { key, value } = memberOf(plan);
-      await withDiscovery(access, (client) => client.put(key).value(value).exec());
+      await withDiscoveryEtcd(access, (client) => client.put(key).value(value).exec());
       return { id: key };
     },
 
     async complete(ref, plan) {
-      await withDiscovery(access, async (client) => {
+      await withDiscoveryEtcd(access, async (client) => {
         for (const user of memberOf(plan).users) await ensureDiscoveryUser(client, user);
       });
       return ref;
     },
 
     async remove(ref, plan) {
-      await withDiscovery(access, async (client) => {
+      await withDiscoveryEtcd(access, async (client) => {
         if (plan !== undefined) await removeUsersAndKeys(client, plan);
         // Deleted last, because a retry uses this key to detect unfinished work.
         await client.delete().key(ref.id).exec();

@@ -3,8 +3,8 @@ import type { QuorumProjection } from '../../domain/etcd/quorum.ts';
 import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import {
   requireSafeMembershipChange,
-  requireRemovable,
-  requireQuorumWithout,
+  requireMemberRemovable,
+  requireQuorumWithoutMember,
 } from '../cloud/etcd/members.ts';
 import { withEtcdVoters, type EtcdAccessLookup } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -36,11 +36,11 @@ export const etcdMemberQueries = (etcdFor: EtcdAccessLookup) => ({
 
   /** Checks that a director can be removed without losing quorum. Returns `undefined` if it is no longer a member. */
   'etcd.releases': asActivity('check whether an etcd member can be removed', (member: EtcdMembership) =>
-    requireRemovable(etcdFor(member.cluster), member, signalOf()),
+    requireMemberRemovable(etcdFor(member.cluster), member, signalOf()),
   ),
 
   /** Checks that etcd keeps quorum while a director's machine is replaced. */
   'etcd.spares': asActivity('check whether etcd tolerates a member being down', (member: EtcdMembership) =>
-    requireQuorumWithout(etcdFor(member.cluster), member, signalOf()),
+    requireQuorumWithoutMember(etcdFor(member.cluster), member, signalOf()),
   ),
 });

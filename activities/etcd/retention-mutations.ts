@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
 import { changeRetention } from '../../domain/etcd/retention-record.ts';
-import { combinedRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
+import { mergeRetentionRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { s3BackupStore, type ZoneBackupsRef } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { deleteVersion, putObject, putOnce, listObjectVersions } from '../cloud/store/objects.ts';
@@ -77,7 +77,7 @@ async function removeOldBackups(
   await changeRetention(store, zone, async (record) => {
     // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
     const backups = await readBackups(store, zone, earliestNow());
-    const rules = alsoKeep === undefined ? record.rules : combinedRules(record.rules, alsoKeep);
+    const rules = alsoKeep === undefined ? record.rules : mergeRetentionRules(record.rules, alsoKeep);
     const { remove } = planRetention(backups, { ...record, rules }, Math.max(Date.now(), temporalNow()));
     expired = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
     if (remove.length === 0) return record;

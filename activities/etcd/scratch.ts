@@ -8,7 +8,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { connectEtcdSocket, fullReadTimeoutMs } from './state.ts';
 
 /** Working directory and binaries for the temporary etcd that a backup is restored into, in order to verify it. */
-export interface ScratchSettings {
+export interface ScratchEtcdSettings {
   /** The working directory. Its path must be short, because Unix socket paths are limited to 107 characters. */
   readonly folder: string;
   readonly etcd: string;
@@ -26,7 +26,7 @@ const EXIT_WAIT_MS = 15_000;
  * First deletes any directories left behind by killed processes.
  */
 export async function withScratchFolder<T>(
-  { folder }: Pick<ScratchSettings, 'folder'>,
+  { folder }: Pick<ScratchEtcdSettings, 'folder'>,
   body: (workDir: string) => Promise<T>,
 ): Promise<T> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -80,7 +80,7 @@ export async function requireDiskSpace(folder: string, bytes: number): Promise<v
  * @throws {SnapshotRejected} if etcdutl rejects the snapshot or etcd does not start on it
  */
 export async function withRestoredEtcd<T>(
-  tools: ScratchSettings,
+  tools: ScratchEtcdSettings,
   workDir: string,
   snapshot: string,
   signal: AbortSignal,

@@ -20,7 +20,7 @@ const DELAY_MS = 2_000;
 const STALL_MS = 60_000;
 
 /** A member that a snapshot can be taken from. */
-export interface SourceMember {
+export interface SnapshotSourceMember {
   readonly access: EtcdAccess;
   readonly client: Etcd3;
   readonly endpoint: string;
@@ -61,13 +61,14 @@ export const writeSnapshotMarker = (access: EtcdAccess): Promise<SnapshotMarker>
 export async function withSourceMember<T>(
   access: EtcdAccess,
   { revision, alarms }: SnapshotMarker,
-  body: (member: SourceMember) => Promise<T>,
+  body: (member: SnapshotSourceMember) => Promise<T>,
 ): Promise<T> {
   const candidates = await Promise.all(
     access.endpoints.map((endpoint) => inspect(access, endpoint, revision)),
   );
-  const isCorrupt = ({ source }: SourceMember) => alarms.includes(`CORRUPT on member ${source.memberId}`);
-  const rank = (one: SourceMember & Leading) => 2 * Number(isCorrupt(one)) + Number(one.leads);
+  const isCorrupt = ({ source }: SnapshotSourceMember) =>
+    alarms.includes(`CORRUPT on member ${source.memberId}`);
+  const rank = (one: SnapshotSourceMember & Leading) => 2 * Number(isCorrupt(one)) + Number(one.leads);
   const fit = candidates.filter((one) => 'client' in one).toSorted((a, b) => rank(a) - rank(b));
   try {
     const [member] = fit;
@@ -82,7 +83,7 @@ export async function withSourceMember<T>(
 interface Leading {
   readonly leads: boolean;
 }
-type Candidate = (SourceMember & Leading) | { readonly endpoint: string; readonly because: string };
+type Candidate = (SnapshotSourceMember & Leading) | { readonly endpoint: string; readonly because: string };
 
 async function inspect(access: EtcdAccess, endpoint: string, revision: string): Promise<Candidate> {
   const status = await getMemberStatus(access, endpoint);
@@ -111,7 +112,7 @@ async function inspect(access: EtcdAccess, endpoint: string, revision: string): 
  * @throws {NotYet} if the revision has been compacted; the next attempt uses a later one
  */
 export async function readStateAtRevision(
-  { client, endpoint }: SourceMember,
+  { client, endpoint }: SnapshotSourceMember,
   revision: string,
 ): Promise<Pick<SnapshotRecord, 'keys' | 'hash' | 'lastRevision'>> {
   try {
@@ -131,7 +132,7 @@ export async function readStateAtRevision(
  * Each chunk is only valid until the next one is requested.
  */
 export async function* streamSnapshot(
-  { access, endpoint }: Pick<SourceMember, 'access' | 'endpoint'>,
+  { access, endpoint }: Pick<SnapshotSourceMember, 'access' | 'endpoint'>,
   signal: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
   const stalled = new AbortController();

@@ -12,13 +12,13 @@ import {
 } from '../../domain/etcd/backup.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { readObject, type ObjectName } from '../cloud/store/objects.ts';
+import { readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
 
 /** Reads the metadata record of an etcd snapshot. Returns `undefined` if the record does not exist. */
 export async function readSnapshotRecord(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   signal: AbortSignal,
 ): Promise<SnapshotRecord | undefined> {
   const object = await orUnlisted(s3, name, readObject(s3, name, signal), signal);
@@ -62,7 +62,7 @@ export async function downloadSnapshot(s3: S3Client, { bucket, record, file }: F
  */
 async function orUnlisted<T>(
   s3: S3Client,
-  { bucket, key }: ObjectName,
+  { bucket, key }: S3ObjectLocation,
   call: Promise<T>,
   signal: AbortSignal,
 ): Promise<T | undefined> {

@@ -24,10 +24,10 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { ignoreIamNotFound, ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
-  foundByTags,
+  toFoundResource,
   isInSweepScope,
-  lacksField,
-  leftoverOf,
+  missingComponentsField,
+  toLeftoverResource,
   requiredField,
   tagList,
   tagsOf,
@@ -71,13 +71,16 @@ export function roleHandler(
       const policy = await getPolicy(plan.roleName, signal);
       const trust = trustPolicy(await iam.config.region());
       const planned = plain(policyOf(plan));
-      const found = foundByTags(owner, role.Tags, roleRefOf(role), {
+      const found = toFoundResource(owner, role.Tags, roleRefOf(role), {
         path: [role.Path, IAM_PATH],
         'trust policy': [isDeepStrictEqual(parseDocument(role.AssumeRolePolicyDocument), trust), true],
         policy: policy === undefined || isDeepStrictEqual(policy, planned) ? [1, 1] : [policy, planned],
       });
       return [
-        { ...found, ...lacksField(policy === undefined && plan.statements.length > 0 ? ['its policy'] : []) },
+        {
+          ...found,
+          ...missingComponentsField(policy === undefined && plan.statements.length > 0 ? ['its policy'] : []),
+        },
       ];
     },
 
@@ -129,7 +132,7 @@ export function roleHandler(
       );
       return tagged
         .filter(({ tags }) => isInSweepScope(scope, tags))
-        .map(({ role, tags }) => leftoverOf(roleRefOf(role), tags));
+        .map(({ role, tags }) => toLeftoverResource(roleRefOf(role), tags));
     },
   };
 }
@@ -161,11 +164,11 @@ export function instanceProfileHandler({
       const profile = await get(plan.profileName, signal);
       if (!profile) return [];
       const role = profile.Roles?.[0]?.RoleName;
-      const found = foundByTags(owner, profile.Tags, profileRefOf(profile), {
+      const found = toFoundResource(owner, profile.Tags, profileRefOf(profile), {
         path: [profile.Path, IAM_PATH],
         role: [role ?? plan.roleName, plan.roleName],
       });
-      return [{ ...found, ...lacksField(role === undefined ? [`role ${plan.roleName}`] : []) }];
+      return [{ ...found, ...missingComponentsField(role === undefined ? [`role ${plan.roleName}`] : []) }];
     },
 
     async create(plan, { tags, signal }) {
@@ -220,7 +223,7 @@ export function instanceProfileHandler({
       );
       return tagged
         .filter(({ tags }) => isInSweepScope(scope, tags))
-        .map(({ profile, tags }) => leftoverOf(profileRefOf(profile), tags));
+        .map(({ profile, tags }) => toLeftoverResource(profileRefOf(profile), tags));
     },
   };
 }

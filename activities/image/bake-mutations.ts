@@ -6,7 +6,7 @@ import { programExitText, lastOutputLines } from '../../domain/failures/exit-rea
 import { readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
-import { putObject, readObject, type ObjectName } from '../cloud/store/objects.ts';
+import { putObject, readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface BakeResultInput {
@@ -60,7 +60,7 @@ const TAIL_BYTES = 2_048;
 export async function saveConsoleOutput(
   { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
   instanceId: string,
-  store: ObjectName,
+  store: S3ObjectLocation,
   signal: AbortSignal,
 ): Promise<string> {
   const getOutput = (Latest: boolean) =>

@@ -24,12 +24,12 @@ import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import type { FoundResource } from '../cloud/aws/found.ts';
 import {
   describeDifferences,
-  foundByTags,
+  toFoundResource,
   requiredField,
-  leftoverOf,
-  ownerFilters,
-  scopeFilters,
-  tagAtCreation,
+  toLeftoverResource,
+  ownerTagFilters,
+  sweepScopeFilters,
+  tagSpecificationsFor,
   tagsOf,
 } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
@@ -48,16 +48,16 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
   async describe(plan, { owner, signal }) {
     const byName = [{ Name: 'name', Values: [plan.imageName] }];
     const lists = await Promise.all(
-      [ownerFilters(owner), byName].map((Filters) => imagesOf(ec2, { Filters }, signal)),
+      [ownerTagFilters(owner), byName].map((Filters) => imagesOf(ec2, { Filters }, signal)),
     );
     const images = new Map(lists.flat().map((image) => [requiredField(image.ImageId, 'ImageId'), image]));
     const found = [...images.values()].map((image): FoundResource<Ref> =>
-      foundByTags(owner, image.Tags, refOf(image), {
+      toFoundResource(owner, image.Tags, refOf(image), {
         name: [image.Name, plan.imageName],
         'source instance': [tagsOf(image.Tags)[SOURCE_TAG], plan.instanceId],
       }),
     );
-    const orphans = orphansAmong(await snapshotsOf(ec2, ownerFilters(owner), signal), lists.flat());
+    const orphans = orphansAmong(await snapshotsOf(ec2, ownerTagFilters(owner), signal), lists.flat());
     return [
       ...found,
       ...orphans.map((ref) => ({ ref, owned: true, attempt: 0, mismatch: [], leaving: true, stalled: true })),
@@ -70,7 +70,7 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       InstanceId: plan.instanceId,
       Name: plan.imageName,
       Description: plan.description,
-      TagSpecifications: tagAtCreation(tags, 'image', 'snapshot'),
+      TagSpecifications: tagSpecificationsFor(tags, 'image', 'snapshot'),
     });
     const { ImageId } = await ec2.send(command, { abortSignal: context.signal });
     return { id: requiredField(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
@@ -95,11 +95,11 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
   },
 
   async leftovers(scope, { signal }) {
-    const images = await imagesOf(ec2, { Filters: scopeFilters(scope) }, signal);
-    const orphans = orphansAmong(await snapshotsOf(ec2, scopeFilters(scope), signal), images);
+    const images = await imagesOf(ec2, { Filters: sweepScopeFilters(scope) }, signal);
+    const orphans = orphansAmong(await snapshotsOf(ec2, sweepScopeFilters(scope), signal), images);
     return [
-      ...images.map((image) => leftoverOf(refOf(image), tagsOf(image.Tags))),
-      ...orphans.map((ref) => leftoverOf(ref, {})),
+      ...images.map((image) => toLeftoverResource(refOf(image), tagsOf(image.Tags))),
+      ...orphans.map((ref) => toLeftoverResource(ref, {})),
     ];
   },
 

@@ -4,17 +4,17 @@ import { NotYet } from '../../domain/errors.ts';
 import { isAdoption, owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
   fenceOf,
-  isHeld,
-  isHolder,
-  isTurnOver,
+  isLockHeld,
+  holdsLock,
+  isServiceLockRevoked,
   nextLockState,
-  type AdmissionRequest,
+  type LockRequest,
   type LockObservations,
-  type Holder,
+  type LockHolder,
   type LockState,
   type Liveness,
 } from '../../domain/lock/leases.ts';
-import type { SettleLockInput, SettleLockResult } from '../../domain/lock/messages.ts';
+import type { ReconcileLockInput, ReconcileLockResult } from '../../domain/lock/messages.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readLockRecord, writeLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -41,10 +41,7 @@ export const lockManagerMutations = (
 ) => {
   const signalOf = () => Context.current().cancellationSignal;
   const staleCheck = staleOperationDetector({ s3 }, temporal, bucket);
-  const currentLiveness = async (
-    holders: readonly Holder[],
-    requesters: readonly AdmissionRequest[] = [],
-  ) => {
+  const currentLiveness = async (holders: readonly LockHolder[], requesters: readonly LockRequest[] = []) => {
     const lives = await getOperationLiveness(temporal, [...holders, ...requesters]);
     return staleCheck.withEnded(lives, { holders, closingMs: quietMs }, signalOf());
   };
@@ -56,25 +53,31 @@ export const lockManagerMutations = (
      */
     'keeper.settle': asActivity(
       'update the zone lock',
-      async ({ zone, requests, ending, quiet, last = false }: SettleLockInput): Promise<SettleLockResult> => {
+      async ({
+        zone,
+        requests,
+        ending,
+        quiet,
+        last = false,
+      }: ReconcileLockInput): Promise<ReconcileLockResult> => {
         const namespace = await getNamespaceId(temporal);
         for (let stored = await readLockRecord(s3, bucket, zone, signalOf()); ;) {
           const { holding } = stored;
           const { holders } = holding;
           const present = requests.filter(
-            (one) => isHolder(holding, one) || !staleEpochReason(holding, one, namespace),
+            (one) => holdsLock(holding, one) || !staleEpochReason(holding, one, namespace),
           );
           if (isForeign(holding, namespace) && !present.some(isAdoption))
             return managedElsewhere(holding, requests);
           const found = await currentLiveness(holders, present);
           awaitEnd(ending, found);
-          const over = isHeld(holding) ? holders.filter(isTurnOver) : holders;
+          const over = isLockHeld(holding) ? holders.filter(isServiceLockRevoked) : holders;
           const lives = over.length === 0 ? found : await markAbandonedAsLost(temporal, over, found, quietMs);
           const updated = nextLockState(holding, present, { lives, quiet, at: new Date().toISOString() });
           if (updated === holding) return settledOf(holding, requests, lives, quietMs);
           const { namespace: _, ...withoutNamespace } = updated;
           const kept = { ...updated, namespace: owningNamespace(holding, updated, namespace) };
-          const written = last && !isHeld(updated) ? withoutNamespace : kept;
+          const written = last && !isLockHeld(updated) ? withoutNamespace : kept;
           stored = await writeLockRecord(s3, bucket, written, stored, signalOf());
         }
       },
@@ -83,12 +86,12 @@ export const lockManagerMutations = (
     /** Waits until an operation that holds the zone lock, or a shared lock, is no longer running. */
     'keeper.watch': asActivity('watch the lock holders', async ({ zone }: { readonly zone: string }) => {
       const { holding } = await readLockRecord(s3, bucket, zone, signalOf());
-      const open = { ...holding, holders: holding.holders.filter((one) => !isTurnOver(one)) };
+      const open = { ...holding, holders: holding.holders.filter((one) => !isServiceLockRevoked(one)) };
       const isOurs = !isForeign(holding, await getNamespaceId(temporal));
       const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, Liveness>();
       const hasChanged =
         isOurs && open.holders.length > 0 && nextLockState(open, [], { lives, at: '' }) !== open;
-      if (!isHeld(holding) || hasChanged) return;
+      if (!isLockHeld(holding) || hasChanged) return;
       throw new NotYet(
         `"${holding.operation}" holds the lock on zone "${zone}"`,
         HOLDER_CHECK_POLLS * pollMs,
@@ -109,29 +112,29 @@ function awaitEnd(ending: readonly string[], lives: LockObservations['lives']): 
 
 function settledOf(
   holding: LockState,
-  requests: readonly AdmissionRequest[],
+  requests: readonly LockRequest[],
   lives: LockObservations['lives'],
   quietMs: number,
-): SettleLockResult {
+): ReconcileLockResult {
   const { holders, since } = holding;
   const [first] = holders;
   const turns = holders.filter(({ turn }) => turn !== undefined);
-  const over = holders.find(isTurnOver)?.over;
+  const over = holders.find(isServiceLockRevoked)?.over;
   const present = requests.filter(({ operation }) => lives.get(operation) === 'at work');
   return {
     fence: fenceOf(holding),
     ...(first ? { heldBy: { workflowId: first.workflowId, type: first.type, since } } : {}),
     ...(turns.length > 0 ? { turns } : {}),
     holders: holders.length,
-    admitted: operationsOf(present.filter((request) => isHolder(holding, request))),
+    admitted: operationsOf(present.filter((request) => holdsLock(holding, request))),
     gone: operationsOf(requests.filter((request) => !present.includes(request))),
-    ...(first && !isHeld(holding) ? { quietMs } : {}),
-    ...(over !== undefined && isHeld(holding) ? { over: { since: over, quietMs } } : {}),
+    ...(first && !isLockHeld(holding) ? { quietMs } : {}),
+    ...(over !== undefined && isLockHeld(holding) ? { over: { since: over, quietMs } } : {}),
   };
 }
 
 /** Builds the lock result for a zone that another Temporal namespace manages: every lock request is dropped. */
-const managedElsewhere = (holding: LockState, requests: readonly AdmissionRequest[]): SettleLockResult => {
+const managedElsewhere = (holding: LockState, requests: readonly LockRequest[]): ReconcileLockResult => {
   const { holders, since } = holding;
   const [first] = holders;
   return {
@@ -143,5 +146,5 @@ const managedElsewhere = (holding: LockState, requests: readonly AdmissionReques
   };
 };
 
-const operationsOf = (requests: readonly AdmissionRequest[]): string[] =>
+const operationsOf = (requests: readonly LockRequest[]): string[] =>
   requests.map(({ operation }) => operation);

@@ -1,15 +1,15 @@
 import { Context } from '@temporalio/activity';
 import { WorkflowNotFoundError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { isHolder, keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
+import { holdsLock, lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
 import {
-  KEEPER_MESSAGES,
-  KEEPER_TYPE,
+  LOCK_MANAGER_MESSAGES,
+  LOCK_MANAGER_WORKFLOW_TYPE,
   type LockReply,
-  type Release,
+  type LockRelease,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -26,20 +26,20 @@ export const lockRequestMutations = (
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
 ) => ({
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
-  'keeper.ask': asActivity('request the zone lock', async (request: AdmissionRequest): Promise<never> => {
+  'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {
     await rejectStaleOperation({ s3 }, temporal, bucket, request);
     const requestStatus =
       Context.current().info.attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
     if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
-    else await signalLockManager(temporal, request.zone, KEEPER_MESSAGES.ask, request);
+    else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
     throw new NotYet(`waiting for the lock on zone "${request.zone}"`, QUEUE_CHECK_POLLS * pollMs);
   }),
 
   /** Tells the lock manager that the operation is about to end and no longer needs its lease. */
   'keeper.release': asActivity(
     'release a lease',
-    ({ zone, ...release }: Release & { readonly zone: string }) =>
-      signalLockManager(temporal, zone, KEEPER_MESSAGES.release, release),
+    ({ zone, ...release }: LockRelease & { readonly zone: string }) =>
+      signalLockManager(temporal, zone, LOCK_MANAGER_MESSAGES.release, release),
   ),
 });
 
@@ -48,11 +48,11 @@ async function rejectStaleOperation(
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   bucket: string,
-  request: AdmissionRequest,
+  request: LockRequest,
 ): Promise<void> {
   const signal = Context.current().cancellationSignal;
   const { holding } = await readLockRecord(s3, bucket, request.zone, signal);
-  if (isHolder(holding, request)) return;
+  if (holdsLock(holding, request)) return;
   const why = await staleOperationDetector({ s3 }, temporal, bucket).whyNever(holding, request, signal);
   if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot lock zone "${request.zone}": ${why}`);
 }
@@ -64,9 +64,9 @@ async function signalLockManager(
   signal: string,
   message: object,
 ): Promise<void> {
-  await temporal.workflow.signalWithStart(KEEPER_TYPE, {
-    workflowId: keeperId(zone),
-    taskQueue: QUEUES.workflows,
+  await temporal.workflow.signalWithStart(LOCK_MANAGER_WORKFLOW_TYPE, {
+    workflowId: lockManagerWorkflowId(zone),
+    taskQueue: TASK_QUEUES.workflows,
     args: [{ zone }],
     staticSummary: `lock manager for zone ${zone}`,
     signal,
@@ -77,17 +77,20 @@ async function signalLockManager(
 /** Queries the lock manager for the request's status. Returns `undefined` if no lock manager is running. */
 async function queryRequestStatus(
   temporal: Client,
-  { zone, operation }: AdmissionRequest,
+  { zone, operation }: LockRequest,
 ): Promise<QueuePosition | undefined> {
-  const handle = temporal.workflow.getHandle(keeperId(zone));
+  const handle = temporal.workflow.getHandle(lockManagerWorkflowId(zone));
   try {
     // Check the status first, because a terminated workflow still answers queries.
     const { status, runId, raw } = await handle.describe();
     if (status.name !== 'RUNNING') return undefined;
     const isFailing = (raw.pendingWorkflowTask?.attempt ?? 0) > 1;
-    if (isFailing && (await terminateIfFromFirstRelease(temporal.workflow.getHandle(keeperId(zone), runId))))
+    if (
+      isFailing &&
+      (await terminateIfFromFirstRelease(temporal.workflow.getHandle(lockManagerWorkflowId(zone), runId)))
+    )
       return undefined;
-    return await handle.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation);
+    return await handle.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, operation);
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;
@@ -101,7 +104,7 @@ async function queryRequestStatus(
 async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise<boolean> {
   const { events } = await lockManager.fetchHistory();
   const isOld = events?.some(
-    (event) => event.activityTaskScheduledEventAttributes?.taskQueue?.name === QUEUES.aws,
+    (event) => event.activityTaskScheduledEventAttributes?.taskQueue?.name === TASK_QUEUES.aws,
   );
   if (isOld) await lockManager.terminate('started by zonewright 0.1.0; replaced by a new lock manager');
   return isOld === true;
@@ -110,13 +113,13 @@ async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise
 /** Tells a queued operation about a new lock holder. The lock manager only notifies the front of the queue. */
 async function notifyHolderChange(
   temporal: Client,
-  { operation, workflowId }: AdmissionRequest,
+  { operation, workflowId }: LockRequest,
   { by }: QueuePosition,
 ): Promise<void> {
   const { heartbeatDetails } = Context.current().info;
   const holder = JSON.stringify(by);
   if (by === undefined || (heartbeatDetails as { by?: string } | undefined)?.by === holder) return;
   const answer: LockReply = { operation, kind: 'in line', by };
-  await temporal.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
+  await temporal.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
   sendHeartbeat({ by: holder });
 }

@@ -5,14 +5,14 @@ import {
   type WorkflowHandle,
 } from '@temporalio/client';
 import proto from '@temporalio/proto';
-import type { AdmissionRequest, Holder, Liveness } from '../../domain/lock/leases.ts';
+import type { LockRequest, LockHolder, Liveness } from '../../domain/lock/leases.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 
 /** Workflow statuses that mean an operation waited for its activities to finish before it closed. */
 const ORDERLY_ENDINGS: readonly string[] = ['COMPLETED', 'FAILED', 'CANCELLED'];
 
-type Known = Holder & Partial<Pick<AdmissionRequest, 'under'>>;
+type Known = LockHolder & Partial<Pick<LockRequest, 'under'>>;
 
 /**
  * Asks Temporal whether each operation is running, has ended, or was lost (closed without waiting for its activities).
@@ -59,7 +59,7 @@ const wasReset = ({ raw }: WorkflowExecutionDescription): boolean =>
 /** Marks operations as lost if they ended normally but abandoned an activity whose requests may still take effect. */
 export async function markAbandonedAsLost(
   temporal: Client,
-  holders: readonly Holder[],
+  holders: readonly LockHolder[],
   lives: ReadonlyMap<string, Liveness>,
   quietMs: number,
 ): Promise<ReadonlyMap<string, Liveness>> {
@@ -101,7 +101,7 @@ function hasUnfinishedActivity(events: readonly Event[], sinceMs: number): boole
   for (const event of events) {
     const scheduled = event.activityTaskScheduledEventAttributes;
     // Lock requests change nothing in the zone.
-    if (scheduled && scheduled.taskQueue?.name !== QUEUES.keeper)
+    if (scheduled && scheduled.taskQueue?.name !== TASK_QUEUES.keeper)
       open.set(String(event.eventId), msOf(scheduled.startToCloseTimeout));
     const started = event.activityTaskStartedEventAttributes;
     const timedOut = event.activityTaskTimedOutEventAttributes;

@@ -1,7 +1,7 @@
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
 import { staleEpochReason } from '../../domain/lock/epoch.ts';
-import type { AdmissionRequest, Holder, LockState, Liveness } from '../../domain/lock/leases.ts';
+import type { LockRequest, LockHolder, LockState, Liveness } from '../../domain/lock/leases.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
@@ -16,7 +16,7 @@ export async function getNamespaceId({ workflowService, options }: Client): Prom
 }
 
 interface Closing {
-  readonly holders: readonly Holder[];
+  readonly holders: readonly LockHolder[];
   /** Maximum time between an operation writing its record and its workflow closing. */
   readonly closingMs: number;
 }
@@ -30,7 +30,7 @@ export const staleOperationDetector = ({ s3 }: Pick<Clients, 's3'>, temporal: Cl
   };
   return {
     /** Returns why the operation can never get the lock, or `undefined` if it can. */
-    async whyNever(holding: LockState, request: AdmissionRequest, signal: AbortSignal) {
+    async whyNever(holding: LockState, request: LockRequest, signal: AbortSignal) {
       const why = staleEpochReason(holding, request, await getNamespaceId(temporal));
       if (why !== undefined || !(await endOf(request.operation, signal))) return why;
       return `this operation has already ended; its workflow was reset, or Temporal was restored from a backup`;

@@ -4,14 +4,14 @@ import { formatTime } from '../../domain/text/time.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import {
-  attemptOfObject,
+  attemptThatWroteObject,
   deletePrefixes,
   ownsObject,
   putObject,
   readObject,
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
-import { leftoverOf } from '../cloud/aws/tags.ts';
+import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
@@ -31,7 +31,7 @@ export const hostHandler = (
       {
         ref: { id, zone, privateIp: address },
         owned: ownsObject(owner, object),
-        attempt: attemptOfObject(object),
+        attempt: attemptThatWroteObject(object),
         mismatch: [],
       },
     ];
@@ -67,7 +67,7 @@ export const hostHandler = (
     );
     return mine.map(({ key, tags }) => {
       const [, zone = '', , id = ''] = key.split('/');
-      return leftoverOf({ id, zone, privateIp: '' }, tags);
+      return toLeftoverResource({ id, zone, privateIp: '' }, tags);
     });
   },
 

@@ -28,9 +28,9 @@ import {
   ignoreNotFound,
 } from '../cloud/aws/errors.ts';
 import { readPlannedText } from '../cloud/store/plans.ts';
-import { requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
+import { requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
 import { attachVolume, ebsSettingsOf, launchBlockDevices } from '../cloud/aws/volumes.ts';
-import { findByTags } from '../runtime/by-tags.ts';
+import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { retryWithinAttempt } from '../runtime/polling.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
 
@@ -52,7 +52,7 @@ export function instanceHandler({
     return (reservations ?? []).flatMap(({ Instances = [] }) => Instances);
   };
   return {
-    ...findByTags({
+    ...tagLookupMethods({
       list: (filters, signal) => list({ Filters: [...filters, NOT_TERMINATED] }, signal),
       refOf,
       // A terminating instance gradually loses its profile, security groups and interface, so it is not compared.
@@ -142,7 +142,7 @@ const runRequest = (plan: Plan, userData: string, { tags, token }: HandlerContex
     HttpPutResponseHopLimit: plan.metadataHopLimit,
   },
   NetworkInterfaces: [interfaceOf(plan)],
-  TagSpecifications: tagAtCreation(
+  TagSpecifications: tagSpecificationsFor(
     tags,
     'instance',
     'volume',
@@ -191,7 +191,7 @@ const STOPPED_STATES = new Set(['stopping', 'stopped']);
 const GONE = new Set(['shutting-down', 'terminated']);
 
 /** Handler that stops the instance named in the plan. It writes no owner tags. The undo starts the instance. */
-export const instanceHaltHandler = ({
+export const instanceStopHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
   async describe({ instanceId }, { signal }) {
@@ -246,7 +246,7 @@ export function dataVolumeHandler({
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.Volumes))) ?? [];
   };
   return {
-    ...findByTags({
+    ...tagLookupMethods({
       // Skip volumes created by a launch: they have the instance's tags and are deleted with it.
       list: async (Filters, signal) =>
         (await list({ Filters }, signal)).filter(
@@ -267,7 +267,7 @@ export function dataVolumeHandler({
         ClientToken: token,
         Size: volume.sizeGib,
         ...ebsSettingsOf(encrypted, volume),
-        TagSpecifications: tagAtCreation(tags, 'volume'),
+        TagSpecifications: tagSpecificationsFor(tags, 'volume'),
       });
       return { id: requiredField((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
     },

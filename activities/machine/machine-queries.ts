@@ -8,15 +8,15 @@ import {
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { isHost } from '../../domain/hosts.ts';
+import { isExternalHostId } from '../../domain/hosts.ts';
 import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
-import { approvalOf, type StandingApproval } from '../../domain/zone/operations/watch.ts';
+import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
 import { capDownMachines } from '../../domain/zone/state/health.ts';
-import { machineNames, manifestKey, refsOf } from '../../domain/zone/state/manifest.ts';
+import { machineNames, manifestKey, resourceRefsByStep } from '../../domain/zone/state/manifest.ts';
 import {
   directorsOf,
   knownProblemKeys,
-  NO_MACHINE,
+  NO_INSTANCE_STATE,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
@@ -24,7 +24,7 @@ import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-ste
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
-import { readWatch } from '../cloud/store/schedules.ts';
+import { readWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';
 
@@ -38,7 +38,7 @@ export interface MachineWatchInput {
   /**
    * The advance approval that the ZoneWatch workflow started with. If it has changed, the result is `active: false`.
    */
-  readonly approval?: StandingApproval;
+  readonly approval?: AutoReplaceApproval;
 }
 
 /** Time between checks, in poll intervals: 20 s by default. */
@@ -58,15 +58,15 @@ export const machineQueries = (
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
     if (stored === undefined) return { active: false, machines: 0, off: [] };
     const { manifest } = stored;
-    const refs = refsOf(manifest.made);
+    const refs = resourceRefsByStep(manifest.made);
     const machines = machineNames(manifest).flatMap((machine) => {
       const id = refs.get(instanceStep(machine))?.id;
       // Skip hosts (non-EC2 machines): zonewright can neither stop nor replace them.
-      if (isHost(id)) return [];
+      if (isExternalHostId(id)) return [];
       if (id !== undefined) return [{ machine, instanceId: id }];
       // A machine's data volume outlives its instance, so a volume alone means the machine is awaiting a replacement.
       return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
-        ? [{ machine, instanceId: machine, state: NO_MACHINE }]
+        ? [{ machine, instanceId: machine, state: NO_INSTANCE_STATE }]
         : [];
     });
     const states = await statesOf(
@@ -92,15 +92,15 @@ export const machineQueries = (
    */
   const isApproved = async ({ bucket, zone, approval }: MachineWatchInput, signal: AbortSignal) => {
     if (approval === undefined) return true;
-    const kept = await readWatch(s3, bucket, zone, signal);
-    return kept !== undefined && isEqualJson(approvalOf(kept), approval);
+    const kept = await readWatchSettings(s3, bucket, zone, signal);
+    return kept !== undefined && isEqualJson(pickAutoReplaceApproval(kept), approval);
   };
   return {
     /** Returns which of these instances are terminated and which are stopped. Skips hosts, whose state is unknown. */
     'instances.off': asActivity(
       'check instance states',
       async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
-        const ids = instanceIds.filter((id) => !isHost(id));
+        const ids = instanceIds.filter((id) => !isExternalHostId(id));
         const states = await statesOf(ec2, ids, Context.current().cancellationSignal);
         const within = (...some: string[]) =>
           ids.filter((id) => some.includes(states.get(id) ?? 'terminated'));
@@ -201,7 +201,7 @@ export const instanceQueries = (
     'describe the instance',
     async ({ instanceId }: { readonly instanceId: string }) => {
       // A host's power state cannot be determined, so assume that it is running.
-      if (isHost(instanceId)) return { state: 'running' as const };
+      if (isExternalHostId(instanceId)) return { state: 'running' as const };
       const abortSignal = Context.current().cancellationSignal;
       const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
       const answer = await undefinedIfNotFound(ec2.send(command, { abortSignal }));

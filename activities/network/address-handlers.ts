@@ -13,8 +13,8 @@ import { collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { describeDifferences, requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
-import { findByTags } from '../runtime/by-tags.ts';
+import { describeDifferences, requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 export function elasticIpHandler({
@@ -25,7 +25,7 @@ export function elasticIpHandler({
     publicIp: requiredField(address.PublicIp, 'PublicIp'),
   });
   return {
-    ...findByTags<Address, PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>>({
+    ...tagLookupMethods<Address, PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>>({
       list: async (Filters, abortSignal) =>
         (await ec2.send(new DescribeAddressesCommand({ Filters }), { abortSignal })).Addresses ?? [],
       refOf,
@@ -35,7 +35,7 @@ export function elasticIpHandler({
     async create(_plan, { tags, signal }) {
       const command = new AllocateAddressCommand({
         Domain: 'vpc',
-        TagSpecifications: tagAtCreation(tags, 'elastic-ip'),
+        TagSpecifications: tagSpecificationsFor(tags, 'elastic-ip'),
       });
       return refOf(await ec2.send(command, { abortSignal: signal }));
     },
@@ -90,7 +90,7 @@ type Plan = PlanOf<'network-interface'>;
 export const networkInterfaceHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-interface'>> => ({
-  ...findByTags({
+  ...tagLookupMethods({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal });
       const all = await collectPages(pages, (page) => page.NetworkInterfaces);
@@ -116,7 +116,7 @@ export const networkInterfaceHandler = ({
       PrivateIpAddress: privateIp,
       Groups: securityGroupIds,
       ClientToken: token,
-      TagSpecifications: tagAtCreation(tags, 'network-interface'),
+      TagSpecifications: tagSpecificationsFor(tags, 'network-interface'),
     });
     const { NetworkInterface } = await ec2.send(command, { abortSignal: signal });
     return { id: requiredField(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };

@@ -19,11 +19,11 @@ import {
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import {
-  foundByTags,
+  toFoundResource,
   requiredField,
   isInSweepScope,
-  lacksField,
-  leftoverOf,
+  missingComponentsField,
+  toLeftoverResource,
   tagList,
   tagsOf,
 } from '../cloud/aws/tags.ts';
@@ -41,7 +41,7 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
     const [balancer] = await list(elb, signal, plan.name);
     const tags = balancer && (await tagsAt(elb, refOf(balancer), signal));
     if (balancer === undefined || tags === undefined) return [];
-    const found = foundByTags(owner, tags, refOf(balancer), {
+    const found = toFoundResource(owner, tags, refOf(balancer), {
       subnets: [
         balancer.AvailabilityZones?.map(({ SubnetId = '' }) => SubnetId).toSorted(),
         plan.subnetIds.toSorted(),
@@ -49,7 +49,10 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       'security groups': [balancer.SecurityGroups, [plan.securityGroupId]],
     });
     return [
-      { ...found, ...lacksField(lacks(plan, await new LoadBalancerPorts(elb, found.ref.id, signal).list())) },
+      {
+        ...found,
+        ...missingComponentsField(lacks(plan, await new LoadBalancerPorts(elb, found.ref.id, signal).list())),
+      },
     ];
   },
 
@@ -104,7 +107,7 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       .map(async (ref) => ({ ref, tags: tagsOf(await tagsAt(elb, ref, signal)) }));
     return (await Promise.all(found))
       .filter(({ tags }) => isInSweepScope(scope, tags))
-      .map(({ ref, tags }) => leftoverOf(ref, tags));
+      .map(({ ref, tags }) => toLeftoverResource(ref, tags));
   },
 
   /**

@@ -15,8 +15,8 @@ import { collectPages } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
-import { findByTags } from '../runtime/by-tags.ts';
+import { requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'network-acl'>;
@@ -25,7 +25,7 @@ type Plan = PlanOf<'network-acl'>;
 export const networkAclHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-acl'>> => ({
-  ...findByTags({
+  ...tagLookupMethods({
     list: (Filters, signal) => list(ec2, { Filters }, signal),
     refOf: ({ NetworkAclId }) => ({ id: requiredField(NetworkAclId, 'NetworkAclId') }),
     compare: (acl, plan: Plan) => ({
@@ -41,7 +41,7 @@ export const networkAclHandler = ({
   async create(plan, { tags, signal }) {
     const command = new CreateNetworkAclCommand({
       VpcId: plan.vpcId,
-      TagSpecifications: tagAtCreation(tags, 'network-acl'),
+      TagSpecifications: tagSpecificationsFor(tags, 'network-acl'),
     });
     const { NetworkAcl: created } = await ec2.send(command, { abortSignal: signal });
     return { id: requiredField(created?.NetworkAclId, 'NetworkAclId') };

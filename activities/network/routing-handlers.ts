@@ -21,8 +21,8 @@ import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { describeDifferences, requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
-import { findByTags } from '../runtime/by-tags.ts';
+import { describeDifferences, requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { cachedRead } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
@@ -35,7 +35,7 @@ export function routeTableHandler({
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.RouteTables))) ?? [];
   };
   return {
-    ...findByTags({
+    ...tagLookupMethods({
       list: (Filters, signal) => list({ Filters }, signal),
       refOf: ({ RouteTableId }) => ({ id: requiredField(RouteTableId, 'RouteTableId') }),
       compare: (table, plan: PlanOf<'route-table'>) => ({
@@ -49,7 +49,7 @@ export function routeTableHandler({
       const command = new CreateRouteTableCommand({
         VpcId: plan.vpcId,
         ClientToken: token,
-        TagSpecifications: tagAtCreation(tags, 'route-table'),
+        TagSpecifications: tagSpecificationsFor(tags, 'route-table'),
       });
       const { RouteTable } = await ec2.send(command, { abortSignal: signal });
       return { id: requiredField(RouteTable?.RouteTableId, 'RouteTableId') };
@@ -146,7 +146,7 @@ export function natGatewayHandler({
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.NatGateways))) ?? [];
   };
   return {
-    ...findByTags({
+    ...tagLookupMethods({
       list: (filters, signal) => list({ Filter: [...filters, NOT_DELETED] }, signal),
       refOf: ({ NatGatewayId }) => ({ id: requiredField(NatGatewayId, 'NatGatewayId') }),
       compare: (gateway, plan: PlanOf<'nat-gateway'>) => ({
@@ -162,7 +162,7 @@ export function natGatewayHandler({
         AllocationId: plan.allocationId,
         PrivateIpAddress: plan.privateIp,
         ClientToken: token,
-        TagSpecifications: tagAtCreation(tags, 'natgateway'),
+        TagSpecifications: tagSpecificationsFor(tags, 'natgateway'),
       });
       const { NatGateway } = await ec2.send(command, { abortSignal: signal });
       return { id: requiredField(NatGateway?.NatGatewayId, 'NatGatewayId') };

@@ -16,12 +16,12 @@ import {
   authorizeRules,
   DEFAULT_EGRESS,
   revokeRules,
-  ruleKey,
+  securityGroupRuleKey,
   securityGroupRulesOf,
   type SecurityGroupRule,
 } from '../cloud/aws/security-rules.ts';
-import { requiredField, lacksField, tagAtCreation } from '../cloud/aws/tags.ts';
-import { findByTags } from '../runtime/by-tags.ts';
+import { requiredField, missingComponentsField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Handler for security groups. Names are unique per VPC, so a group is also found by name if its tags differ. */
@@ -33,7 +33,7 @@ export function securityGroupHandler({
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.SecurityGroups))) ?? [];
   };
   return {
-    ...findByTags({
+    ...tagLookupMethods({
       list: (Filters, signal) => list({ Filters }, signal),
       name: ({ vpcId, groupName }) => [
         { Name: 'vpc-id', Values: [vpcId] },
@@ -52,7 +52,7 @@ export function securityGroupHandler({
         VpcId: plan.vpcId,
         GroupName: plan.groupName,
         Description: plan.description,
-        TagSpecifications: tagAtCreation(tags, 'security-group'),
+        TagSpecifications: tagSpecificationsFor(tags, 'security-group'),
       });
       const { GroupId } = await ec2.send(command, { abortSignal: signal });
       return { id: requiredField(GroupId, 'GroupId') };
@@ -101,8 +101,8 @@ export function securityGroupRulesHandler({
     return group ? securityGroupRulesOf(group).filter((rule) => !isCloudControllerRule(group, rule)) : [];
   };
   const authorizeMissing = async (plan: Plan, signal: AbortSignal) => {
-    const existing = new Set((await currentRules(plan.groupId, signal)).map(ruleKey));
-    const missing = plannedRules(plan).filter((rule) => !existing.has(ruleKey(rule)));
+    const existing = new Set((await currentRules(plan.groupId, signal)).map(securityGroupRuleKey));
+    const missing = plannedRules(plan).filter((rule) => !existing.has(securityGroupRuleKey(rule)));
     await authorizeRules(ec2, plan.groupId, missing, signal);
     return { id: plan.groupId };
   };
@@ -110,10 +110,10 @@ export function securityGroupRulesHandler({
     async describe(plan, { signal }) {
       const rules = await currentRules(plan.groupId, signal);
       if (rules.length === 0) return [];
-      const planned = new Set(plannedRules(plan).map(ruleKey));
-      const unplanned = rules.map(ruleKey).filter((key) => !planned.has(key));
+      const planned = new Set(plannedRules(plan).map(securityGroupRuleKey));
+      const unplanned = rules.map(securityGroupRuleKey).filter((key) => !planned.has(key));
       const mismatch = unplanned.map((key) => `rule "${key}" is not planned`);
-      const existing = new Set(rules.map(ruleKey));
+      const existing = new Set(rules.map(securityGroupRuleKey));
       const lacks = [...planned].filter((key) => !existing.has(key)).map((key) => `rule "${key}"`);
       return [
         {
@@ -121,7 +121,7 @@ export function securityGroupRulesHandler({
           owned: mismatch.length === 0,
           attempt: 0,
           mismatch,
-          ...lacksField(lacks),
+          ...missingComponentsField(lacks),
         },
       ];
     },
@@ -137,17 +137,19 @@ export function securityGroupRulesHandler({
     /** Adds new rules before revoking old ones, so a peer whose rule is rewritten never loses access. */
     async amend(ref, plan, former, { signal }) {
       await authorizeMissing(plan, signal);
-      const obsolete = new Set(former.flatMap(plannedRules).map(ruleKey));
-      for (const rule of plannedRules(plan)) obsolete.delete(ruleKey(rule));
-      const rules = (await currentRules(ref.id, signal)).filter((rule) => obsolete.has(ruleKey(rule)));
+      const obsolete = new Set(former.flatMap(plannedRules).map(securityGroupRuleKey));
+      for (const rule of plannedRules(plan)) obsolete.delete(securityGroupRuleKey(rule));
+      const rules = (await currentRules(ref.id, signal)).filter((rule) =>
+        obsolete.has(securityGroupRuleKey(rule)),
+      );
       await ignoreNotFound(revokeRules(ec2, ref.id, rules, signal));
       return ref;
     },
 
     async remove(ref, plan, { signal }) {
-      const planned = plan && new Set(plannedRules(plan).map(ruleKey));
+      const planned = plan && new Set(plannedRules(plan).map(securityGroupRuleKey));
       const rules = (await currentRules(ref.id, signal)).filter(
-        (rule) => planned?.has(ruleKey(rule)) ?? true,
+        (rule) => planned?.has(securityGroupRuleKey(rule)) ?? true,
       );
       await ignoreNotFound(revokeRules(ec2, ref.id, rules, signal));
     },

@@ -25,12 +25,12 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { requiredField, tagAtCreation } from '../cloud/aws/tags.ts';
-import { findByTags } from '../runtime/by-tags.ts';
+import { requiredField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import { tagLookupMethods } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
-  ...findByTags({
+  ...tagLookupMethods({
     list: (Filters, abortSignal) =>
       collectPages(paginateDescribeVpcs({ client: ec2 }, { Filters }, { abortSignal }), (page) => page.Vpcs),
     refOf: ({ VpcId }) => ({ id: requiredField(VpcId, 'VpcId') }),
@@ -40,7 +40,7 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
   async create(plan, { tags, signal }) {
     const command = new CreateVpcCommand({
       CidrBlock: plan.cidr,
-      TagSpecifications: tagAtCreation(tags, 'vpc'),
+      TagSpecifications: tagSpecificationsFor(tags, 'vpc'),
     });
     const { Vpc } = await ec2.send(command, { abortSignal: signal });
     return { id: requiredField(Vpc?.VpcId, 'VpcId') };
@@ -63,7 +63,7 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
 export const subnetHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
-  ...findByTags({
+  ...tagLookupMethods({
     list: (Filters, abortSignal) =>
       collectPages(
         paginateDescribeSubnets({ client: ec2 }, { Filters }, { abortSignal }),
@@ -82,7 +82,7 @@ export const subnetHandler = ({
       VpcId: plan.vpcId,
       CidrBlock: plan.cidr,
       AvailabilityZone: plan.availabilityZone,
-      TagSpecifications: tagAtCreation(tags, 'subnet'),
+      TagSpecifications: tagSpecificationsFor(tags, 'subnet'),
     });
     const { Subnet } = await ec2.send(command, { abortSignal: signal });
     return { id: requiredField(Subnet?.SubnetId, 'SubnetId') };
@@ -122,7 +122,7 @@ export function internetGatewayHandler({
     return (await undefinedIfNotFound(collectPages(pages, (page) => page.InternetGateways))) ?? [];
   };
   return {
-    ...findByTags({
+    ...tagLookupMethods({
       list: (Filters, signal) => list({ Filters }, signal),
       refOf: ({ InternetGatewayId }) => ({ id: requiredField(InternetGatewayId, 'InternetGatewayId') }),
       compare: (gateway, plan: PlanOf<'internet-gateway'>) => ({
@@ -133,7 +133,7 @@ export function internetGatewayHandler({
 
     async create(_plan, { tags, signal }) {
       const command = new CreateInternetGatewayCommand({
-        TagSpecifications: tagAtCreation(tags, 'internet-gateway'),
+        TagSpecifications: tagSpecificationsFor(tags, 'internet-gateway'),
       });
       const { InternetGateway } = await ec2.send(command, { abortSignal: signal });
       return { id: requiredField(InternetGateway?.InternetGatewayId, 'InternetGatewayId') };
@@ -168,7 +168,7 @@ const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.
 export const s3EndpointHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
-  ...findByTags({
+  ...tagLookupMethods({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeVpcEndpoints({ client: ec2 }, { Filters }, { abortSignal });
       const endpoints = await collectPages(pages, ({ VpcEndpoints }) => VpcEndpoints);
@@ -190,7 +190,7 @@ export const s3EndpointHandler = ({
       ServiceName: serviceOf(plan),
       RouteTableIds: plan.routeTableIds,
       ClientToken: token,
-      TagSpecifications: tagAtCreation(tags, 'vpc-endpoint'),
+      TagSpecifications: tagSpecificationsFor(tags, 'vpc-endpoint'),
     });
     const { VpcEndpoint } = await ec2.send(command, { abortSignal: signal });
     return { id: requiredField(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };

@@ -13,12 +13,12 @@ export interface ApiServerCheck {
   readonly address?: string;
 }
 
-export interface ComponentsCheck {
+export interface ControlPlaneLeadersCheck {
   /** The director that must hold the leader election leases. A restored etcd still has those of former leaders. */
   readonly instanceId?: string;
 }
 
-export interface NodeCheck {
+export interface NodeReadyCheck {
   /** Name of the Node object. If omitted, the node is found by its provider id. */
   readonly node?: string;
   readonly instanceId: string;
@@ -46,23 +46,26 @@ export const controlPlaneQueries = (access: KubernetesAccess) => ({
   }),
 
   /** Waits until the controller manager and the scheduler each have a live leader. */
-  'components.ready': asActivity('check the control plane', async ({ instanceId = '' }: ComponentsCheck) => {
-    const { coordination } = connectKubernetes(access, Context.current().cancellationSignal);
-    const leaders = await Promise.all(
-      ['kube-controller-manager', 'kube-scheduler'].map(async (name) => {
-        const read = () =>
-          undefinedIf404(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
-        return { name, holder: await findLiveLeader(read) };
-      }),
-    );
-    // The holder identity starts with the leader's hostname, which starts with its instance id.
-    const dead = leaders.filter(({ holder }) => !holder?.startsWith(instanceId)).map(({ name }) => name);
-    if (dead.length > 0) throw new NotYet(`waiting for a leader of ${dead.join(', ')}`, DELAY_MS, { dead });
-    return Object.fromEntries(leaders.map(({ name, holder }) => [name, holder]));
-  }),
+  'components.ready': asActivity(
+    'check the control plane',
+    async ({ instanceId = '' }: ControlPlaneLeadersCheck) => {
+      const { coordination } = connectKubernetes(access, Context.current().cancellationSignal);
+      const leaders = await Promise.all(
+        ['kube-controller-manager', 'kube-scheduler'].map(async (name) => {
+          const read = () =>
+            undefinedIf404(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
+          return { name, holder: await findLiveLeader(read) };
+        }),
+      );
+      // The holder identity starts with the leader's hostname, which starts with its instance id.
+      const dead = leaders.filter(({ holder }) => !holder?.startsWith(instanceId)).map(({ name }) => name);
+      if (dead.length > 0) throw new NotYet(`waiting for a leader of ${dead.join(', ')}`, DELAY_MS, { dead });
+      return Object.fromEntries(leaders.map(({ name, holder }) => [name, holder]));
+    },
+  ),
 
   /** Waits until the instance's node is ready. Fails if the node name belongs to a different instance. */
-  'node.ready': asActivity('check node', async ({ node: name, instanceId }: NodeCheck) => {
+  'node.ready': asActivity('check node', async ({ node: name, instanceId }: NodeReadyCheck) => {
     const { core } = connectKubernetes(access, Context.current().cancellationSignal);
     const node =
       name === undefined

@@ -1,17 +1,17 @@
 import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { truncate } from '../../domain/text/truncate.ts';
-import { NUMBER_LABEL } from '../../domain/discovery/values.ts';
+import { INSTANCE_NUMBER_LABEL } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import {
-  budgetsOf,
+  budgetsMatchingPod,
   evictionRefusal,
-  type BudgetView,
+  type DisruptionBudgetView,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import {
-  blockedKey,
-  blockedText,
+  blockedPodsKey,
+  blockedPodsText,
   terminationDeadline,
   stuckTerminating,
   planDeregistrations,
@@ -19,7 +19,7 @@ import {
 } from '../../domain/zone/kubernetes/drain.ts';
 import {
   createdAfterCordon,
-  hasEnded,
+  isPodFinished,
   needsEviction,
   type PodView,
 } from '../../domain/zone/kubernetes/pods.ts';
@@ -41,7 +41,7 @@ import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { checkDrainProgress } from '../service/draining.ts';
-import type { Routing } from '../service/routing.ts';
+import type { ServiceRouting } from '../service/routing.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
 
 export interface DrainInput extends NodePlan, EvictionOptions {
@@ -79,7 +79,9 @@ const isDue = (): boolean => activityAgeMs() >= REPORT_INTERVAL_MS;
  *   does not show which pod uses a volume.
  */
 function requireUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod[]): void {
-  const volumes = staying.filter((pod) => !hasEnded(podView(pod))).flatMap(({ spec }) => spec?.volumes ?? []);
+  const volumes = staying
+    .filter((pod) => !isPodFinished(podView(pod)))
+    .flatMap(({ spec }) => spec?.volumes ?? []);
   const used = status?.volumesInUse ?? [];
   if (used.length === 0 || volumes.some((one) => one.persistentVolumeClaim ?? one.ephemeral)) return;
   throw new NotYet(
@@ -115,12 +117,12 @@ export const drainMutations = (access: ServicesAccess) => ({
       .toSorted()
       .at(-1);
     const { known } = drain;
-    const hasChanged = known === undefined || (blockedKey(blocked) !== known.blocked && isDue());
+    const hasChanged = known === undefined || (blockedPodsKey(blocked) !== known.blocked && isDue());
     if (hasChanged || ready !== known.ready)
       return { state: 'left', ready, blocked, ...(until === undefined ? {} : { until }) };
     const why = [
       ...(until === undefined ? [] : [`some may take until ${formatTime(until)}`]),
-      ...(blocked.length > 0 ? [blockedText(blocked)] : []),
+      ...(blocked.length > 0 ? [blockedPodsText(blocked)] : []),
     ];
     throw new NotYet(
       [
@@ -202,10 +204,14 @@ async function evict(
 }
 
 /** Converts a failed eviction to a blocked status. It is always retried, since budgets and webhooks can change. */
-function refusedStatus(view: PodView, budgets: readonly BudgetView[], error: unknown): EvictionStatus {
+function refusedStatus(
+  view: PodView,
+  budgets: readonly DisruptionBudgetView[],
+  error: unknown,
+): EvictionStatus {
   if (kubernetesStatus(error) === 404) return {};
   // The API server does not name the budgets if several match, and version 1.34 does not report a failed budget sync.
-  const own = budgetsOf(view, budgets);
+  const own = budgetsMatchingPod(view, budgets);
   const hasFailedSync = kubernetesStatus(error) === 429 && own[0]?.failure !== undefined;
   const because = own.length > 1 || hasFailedSync ? evictionRefusal(view, budgets) : undefined;
   const blocked = {
@@ -224,7 +230,7 @@ async function prepareDeregistration(
   cluster: KubernetesApis,
   access: ServicesAccess,
   pods: readonly V1Pod[],
-  budgets: readonly BudgetView[],
+  budgets: readonly DisruptionBudgetView[],
   { operation, skipBudgets }: EvictionOptions,
 ): Promise<(pod: V1Pod, view: PodView) => Promise<EvictionStatus | undefined>> {
   const registered = pods
@@ -232,8 +238,8 @@ async function prepareDeregistration(
     .filter(({ service, withdrawn, endsBy }) => service !== undefined && !withdrawn && endsBy === undefined);
   const instances = registered.length === 0 ? [] : (await listServicePods(cluster)).map(podView);
   const steps = planDeregistrations(registered, instances, budgets, skipBudgets === true);
-  const routings = new Map<string, Promise<Routing>>();
-  const readOnce = (service: string): Promise<Routing> => {
+  const routings = new Map<string, Promise<ServiceRouting>>();
+  const readOnce = (service: string): Promise<ServiceRouting> => {
     const routing = routings.get(service) ?? readEffectiveRouting(access, service);
     routings.set(service, routing);
     return routing;
@@ -252,13 +258,13 @@ async function prepareDeregistration(
 async function drainStatus(
   cluster: KubernetesApis,
   pod: V1Pod,
-  routing: Routing,
+  routing: ServiceRouting,
 ): Promise<EvictionStatus | undefined> {
   // A service without a definition is not routed.
   if (routing.definition === undefined) return undefined;
   const { labels = {}, annotations = {} } = pod.metadata ?? {};
   const known = annotations[UNROUTED_ANNOTATION];
-  const number = Number(labels[NUMBER_LABEL]);
+  const number = Number(labels[INSTANCE_NUMBER_LABEL]);
   const { because, note, until } = checkDrainProgress(
     routing,
     [number],

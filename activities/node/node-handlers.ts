@@ -1,18 +1,18 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { V1Node, V1Taint } from '@kubernetes/client-node';
-import { WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
+import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
-import { CORDONED_BY } from '../../domain/resources/node-cordon.ts';
-import { OUT_OF_SERVICE } from '../../domain/resources/node-out-of-service.ts';
-import { runsPods, NO_PODS } from '../../domain/zone/spec/node-labels.ts';
+import { CORDONED_BY_ANNOTATION } from '../../domain/resources/node-cordon.ts';
+import { OUT_OF_SERVICE_TAINT } from '../../domain/resources/node-out-of-service.ts';
+import { runsPods, NO_PODS_LABEL } from '../../domain/zone/spec/node-labels.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
-  foundNode,
+  toFoundNode,
   instanceIdOfNode,
-  labelsOn,
+  nodeLabelValues,
   patchNode,
   readNode,
   readNodeOfInstance,
@@ -37,7 +37,7 @@ export const nodeHandler = (
 ): ResourceHandler<Plan, RefOf<'node'>> => ({
   async describe(plan, { signal }) {
     const node = await readNode(access, plan.node, signal);
-    return node ? [foundNode(node, plan)] : [];
+    return node ? [toFoundNode(node, plan)] : [];
   },
 
   async create(plan, { signal }) {
@@ -68,7 +68,7 @@ export function nodeAdmissionHandler(
   return {
     async describe(plan, { signal }) {
       const node = await readNode(access, plan.node, signal);
-      const found = node && foundNode(node, plan);
+      const found = node && toFoundNode(node, plan);
       if (!found || (found.owned && !isAdmitted(plan, node))) return [];
       return [found];
     },
@@ -79,7 +79,7 @@ export function nodeAdmissionHandler(
       const because = nodeNotReadyReason(node);
       if (because !== undefined)
         throw new NotYet(`waiting for node "${plan.node}" to be ready: ${because}`, pollMs);
-      const own = runsPods(plan.labels) ? [] : [{ key: NO_PODS, effect: 'NoSchedule' }];
+      const own = runsPods(plan.labels) ? [] : [{ key: NO_PODS_LABEL, effect: 'NoSchedule' }];
       await patchNode(access, node, { labels: plan.labels, taints: [...otherTaints(node), ...own] }, signal);
       return { id: nodeUid(node) };
     },
@@ -103,7 +103,7 @@ export function nodeAdmissionHandler(
 }
 
 const otherTaints = (node: V1Node): V1Taint[] =>
-  (node.spec?.taints ?? []).filter(({ key }) => key !== JOINING_TAINT && key !== NO_PODS);
+  (node.spec?.taints ?? []).filter(({ key }) => key !== JOINING_TAINT && key !== NO_PODS_LABEL);
 
 const isAdmitted = (plan: AdmissionPlan, node: V1Node): boolean =>
   !node.spec?.taints?.some(({ key }) => key === JOINING_TAINT) &&
@@ -129,7 +129,7 @@ export const nodeCordonHandler = (
 ): ResourceHandler<CordonPlan, RefOf<'node-cordon'>> => ({
   async describe(plan, { owner, signal }) {
     const node = await readNodeOfInstance(access, plan, signal);
-    const by = node?.metadata?.annotations?.[CORDONED_BY];
+    const by = node?.metadata?.annotations?.[CORDONED_BY_ANNOTATION];
     if (!node || by?.replace(ALREADY_CORDONED, '') !== owner.operation) return [];
     return [{ ref: { id: nodeUid(node) }, owned: true, attempt: 0, mismatch: [] }];
   },
@@ -138,11 +138,11 @@ export const nodeCordonHandler = (
     const node = await readNodeOfInstance(access, plan, signal);
     if (!node) throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, pollMs);
     // A cordon left behind by a terminated operation does not count as a user's cordon.
-    const left = node.metadata?.annotations?.[CORDONED_BY];
+    const left = node.metadata?.annotations?.[CORDONED_BY_ANNOTATION];
     const before =
       node.spec?.unschedulable === true && (left === undefined || left.endsWith(ALREADY_CORDONED));
     const annotations = {
-      [CORDONED_BY]: `${owner.operation}${before ? ALREADY_CORDONED : ''}`,
+      [CORDONED_BY_ANNOTATION]: `${owner.operation}${before ? ALREADY_CORDONED : ''}`,
       // Keep the successors that a terminated operation chose.
       [SUCCESSORS]:
         node.metadata?.annotations?.[SUCCESSORS] ??
@@ -161,13 +161,13 @@ export const nodeCordonHandler = (
   async remove(ref, plan, { signal }) {
     const node = plan && (await readNodeOfInstance(access, plan, signal));
     if (!node || nodeUid(node) !== ref.id) return;
-    const before = node.metadata?.annotations?.[CORDONED_BY]?.endsWith(ALREADY_CORDONED) ?? false;
+    const before = node.metadata?.annotations?.[CORDONED_BY_ANNOTATION]?.endsWith(ALREADY_CORDONED) ?? false;
     await labelReplacementNodes(connectKubernetes(access, signal), node, successorsIn(node), false);
     await patchNode(
       access,
       node,
       {
-        annotations: { [CORDONED_BY]: null, [SUCCESSORS]: null },
+        annotations: { [CORDONED_BY_ANNOTATION]: null, [SUCCESSORS]: null },
         ...(before ? {} : { unschedulable: null }),
       },
       signal,
@@ -187,7 +187,7 @@ export const nodeLabelsHandler = (
 ): ResourceHandler<PlanOf<'node-labels'>, RefOf<'node-labels'>> => ({
   async describe(plan, { signal }) {
     const node = await readNodeOfInstance(access, plan, signal);
-    const now = node && labelsOn(node, Object.keys(plan.labels));
+    const now = node && nodeLabelValues(node, Object.keys(plan.labels));
     if (!now || isDeepStrictEqual(now, plan.before)) return [];
     const owned = isDeepStrictEqual(now, plan.labels);
     const mismatch = owned ? [] : [`its labels were changed outside this operation: ${JSON.stringify(now)}`];
@@ -203,7 +203,7 @@ export const nodeLabelsHandler = (
 
   async remove(_ref, plan, { signal }) {
     const node = plan && (await readNodeOfInstance(access, plan, signal));
-    if (!node || !isDeepStrictEqual(labelsOn(node, Object.keys(plan.labels)), plan.labels)) return;
+    if (!node || !isDeepStrictEqual(nodeLabelValues(node, Object.keys(plan.labels)), plan.labels)) return;
     await patchNode(access, node, { labels: plan.before }, signal);
   },
 
@@ -222,14 +222,14 @@ export const nodeOutOfServiceHandler = (
 ): ResourceHandler<OutOfServicePlan, RefOf<'node-out-of-service'>> => ({
   async describe(plan, { signal }) {
     const node = await readNodeOfInstance(access, plan, signal);
-    if (!node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE)) return [];
+    if (!node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE_TAINT)) return [];
     return [{ ref: { id: nodeUid(node) }, owned: true, attempt: 0, mismatch: [] }];
   },
 
   async create(plan, { signal }) {
     const node = await readNodeOfInstance(access, plan, signal);
     if (!node) throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, pollMs);
-    const taint = { key: OUT_OF_SERVICE, value: 'nodeshutdown', effect: 'NoExecute' };
+    const taint = { key: OUT_OF_SERVICE_TAINT, value: 'nodeshutdown', effect: 'NoExecute' };
     await patchNode(access, node, { taints: [...(node.spec?.taints ?? []), taint] }, signal);
     return { id: nodeUid(node) };
   },
@@ -237,7 +237,7 @@ export const nodeOutOfServiceHandler = (
   async remove(ref, plan, { signal }) {
     const node = plan && (await readNodeOfInstance(access, plan, signal));
     if (!node || nodeUid(node) !== ref.id) return;
-    const taints = (node.spec?.taints ?? []).filter(({ key }) => key !== OUT_OF_SERVICE);
+    const taints = (node.spec?.taints ?? []).filter(({ key }) => key !== OUT_OF_SERVICE_TAINT);
     await patchNode(access, node, { taints }, signal);
   },
 
@@ -250,12 +250,12 @@ type DeregistrationPlan = PlanOf<'node-withdrawal'>;
  * Handler that undoes the deregistration of service instances during a drain. `node.drain` annotates each deregistered
  * pod with the operation id; `remove` registers the annotated pods again, unless they have been evicted.
  */
-export const nodeWithdrawalHandler = (
+export const nodeDeregistrationHandler = (
   access: KubernetesAccess,
 ): ResourceHandler<DeregistrationPlan, RefOf<'node-withdrawal'>> => {
   const deregisteredBy = async (node: string, operation: string, signal: AbortSignal) =>
     (await listPodsOnNode(connectKubernetes(access, signal), node)).filter(
-      ({ metadata }) => metadata?.annotations?.[WITHDRAWN_ANNOTATION] === operation,
+      ({ metadata }) => metadata?.annotations?.[DEREGISTERED_ANNOTATION] === operation,
     );
   return {
     async describe(plan, { owner, signal }) {

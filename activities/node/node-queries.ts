@@ -7,12 +7,12 @@ import {
   type NodeState,
   type ClusterStateOptions,
 } from '../../domain/cluster.ts';
-import { nodeLoadOf, type NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import { summarizeNodeDrain, type NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import { needsEviction, type PodView } from '../../domain/zone/kubernetes/pods.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
   instanceIdOfNode,
-  labelsOn,
+  nodeLabelValues,
   readNodeOfInstance,
   nodeUid,
   nodeNotReadyReason,
@@ -23,7 +23,7 @@ import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
-export interface NodeDescription extends NodeLoad {
+export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */
   readonly uid?: string;
   readonly ready: boolean;
@@ -48,7 +48,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
         ...(node === undefined ? {} : { uid: nodeUid(node) }),
         ready: node !== undefined && nodeNotReadyReason(node) === undefined,
         cordoned: node?.spec?.unschedulable === true,
-        ...nodeLoadOf(pods.map(podView), budgets, temporalNow()),
+        ...summarizeNodeDrain(pods.map(podView), budgets, temporalNow()),
       };
     }),
 
@@ -57,7 +57,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
       'read the node labels',
       async ({ keys, ...plan }: NodePlan & { readonly keys: readonly string[] }) => {
         const node = await readNodeOfInstance(access, plan, signalOf());
-        if (node) return labelsOn(node, keys);
+        if (node) return nodeLabelValues(node, keys);
         throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, DELAY_MS);
       },
     ),

@@ -9,7 +9,7 @@ import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/cl
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface PodCheck extends ProbePod {
+export interface ProbePodCheck extends ProbePod {
   readonly namespace?: string;
   /** Additional DNS names that the pod must be able to resolve, e.g. public ones. */
   readonly names?: readonly string[];
@@ -25,7 +25,7 @@ export const probePodMutations = (access: KubernetesAccess, port = PORT) => ({
    * Tests the pod network and cluster DNS: starts a pod that serves a nonce, fetches the nonce, and has the pod resolve
    * some names. Retries reuse the pod, which runs until `pod.remove` or for at most an hour.
    */
-  'pod.answers': asActivity('check the probe pod', async (check: PodCheck) => {
+  'pod.answers': asActivity('check the probe pod', async (check: ProbePodCheck) => {
     const signal = Context.current().cancellationSignal;
     const { core } = connectKubernetes(access, signal);
     const namespace = check.namespace ?? 'default';
@@ -46,7 +46,7 @@ export const probePodMutations = (access: KubernetesAccess, port = PORT) => ({
   /** Deletes the probe pod that `pod.answers` started. */
   'pod.remove': asActivity(
     'delete the probe pod',
-    async ({ name, namespace = 'default' }: Omit<PodCheck, 'image'>) => {
+    async ({ name, namespace = 'default' }: Omit<ProbePodCheck, 'image'>) => {
       const { core } = connectKubernetes(access, Context.current().cancellationSignal);
       await remove(core, name, namespace);
     },
@@ -70,7 +70,7 @@ function nonceOf(name: string): string {
 
 async function runningPod(
   core: CoreV1Api,
-  check: PodCheck,
+  check: ProbePodCheck,
   namespace: string,
   nonce: string,
   port: number,

@@ -7,13 +7,13 @@ import { z } from 'zod';
 import type { InterruptedOperation } from '../../domain/operations/terminated.ts';
 import type { CarriedStatus, StepView } from '../../domain/explain.ts';
 import { operationFolder, runStateName } from '../../domain/store/operation-text.ts';
-import { firstRunOf, operationOf, workflowIdOf } from '../../domain/operations/operation-id.ts';
+import { firstRunOf, operationIdOfRun, workflowIdOf } from '../../domain/operations/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { FORMAT_METADATA, readStored, skipUnreadable } from '../../domain/store/formats.ts';
-import { queryMatch } from '../../domain/text/visibility-query.ts';
+import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
@@ -115,7 +115,7 @@ export const cleanUpMutations = (
 function cutOffOf(info: WorkflowExecutionInfo): InterruptedOperation {
   const [zone] = info.searchAttributes[SEARCH_ATTRIBUTES.zone] ?? [];
   return {
-    operation: operationOf(info),
+    operation: operationIdOfRun(info),
     workflowId: info.workflowId,
     type: info.type,
     ...(zone === undefined ? {} : { zone: String(zone) }),
@@ -167,13 +167,15 @@ export async function findForgottenOperations(
 async function isKnown(temporal: Client, operation: string): Promise<boolean> {
   const workflowId = workflowIdOf(operation);
   try {
-    if (operationOf(await temporal.workflow.getHandle(workflowId).describe()) === operation) return true;
+    if (operationIdOfRun(await temporal.workflow.getHandle(workflowId).describe()) === operation) return true;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return false;
     throw error;
   }
-  for await (const run of temporal.workflow.list({ query: queryMatch('WorkflowId', workflowId) }))
-    if (operationOf(run) === operation) return true;
+  for await (const run of temporal.workflow.list({
+    query: visibilityEqualsCondition('WorkflowId', workflowId),
+  }))
+    if (operationIdOfRun(run) === operation) return true;
   return false;
 }
 

@@ -9,11 +9,11 @@ import {
   type PlannerDependencies,
   type PlannerInput,
 } from '../../domain/planners.ts';
-import { pageOf, type Page } from '../../domain/store/operation-text.ts';
+import { textPageAt, type TextPage } from '../../domain/store/operation-text.ts';
 import {
   planSourcesKey,
-  partOfPlan,
-  planInput,
+  planJsonAtPath,
+  planInputTextName,
   planKey,
   splitPlan,
   type PlanPath,
@@ -27,7 +27,7 @@ import { describeBackup } from '../cloud/store/backups.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { listHostedZoneRecords } from '../cloud/aws/record-sets.ts';
-import { mustHaveBordersFor, mustHaveUsableImages } from '../cloud/store/releases.ts';
+import { requireBordersSupportOperation, mustHaveUsableImages } from '../cloud/store/releases.ts';
 import { mustReadPages, mustReadPlan, type PlanStore } from '../cloud/store/plans.ts';
 import { mustReadServices, readActiveZoneState } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -57,14 +57,16 @@ export const planMutations = (store: PlanStore, dependencies: PlannerDependencie
    * Computes an operation's plan once and stores it. Later calls return the stored plan, even on a worker of another
    * release, so the approved plan is the one that runs.
    */
-  'plan.make': asActivity('compute the plan', async (request: PlanRequest): Promise<Page> => {
+  'plan.make': asActivity('compute the plan', async (request: PlanRequest): Promise<TextPage> => {
     const { operation, type, input, part, again } = request;
     const signal = Context.current().cancellationSignal;
     const stored = await store.read(planKey(operation), signal);
-    if (stored !== undefined && again === undefined) return pageOf(partOfPlan(stored, part), 0);
+    if (stored !== undefined && again === undefined) return textPageAt(planJsonAtPath(stored, part), 0);
     const plannerInput =
       'pages' in input
-        ? JSON.parse(await mustReadPages(store, { operation, of: planInput(request) }, input.pages, signal))
+        ? JSON.parse(
+            await mustReadPages(store, { operation, of: planInputTextName(request) }, input.pages, signal),
+          )
         : input;
     await checks?.beforePlanning(type, plannerInput);
     const recorder = recordReads(dependencies);
@@ -75,12 +77,12 @@ export const planMutations = (store: PlanStore, dependencies: PlannerDependencie
     const { text, texts } = splitPlan(plan, { bucket: store.bucket, operation });
     if (stored !== undefined) {
       if (stored !== text) await requireSameInputs(store, operation, inputsHash, signal);
-      return pageOf(partOfPlan(stored, part), 0);
+      return textPageAt(planJsonAtPath(stored, part), 0);
     }
     await pMap(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);
     await store.write(planSourcesKey(operation), inputsHash, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
-    return pageOf(partOfPlan(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);
+    return textPageAt(planJsonAtPath(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);
   }),
 });
 
@@ -148,7 +150,7 @@ export const createPlanChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: s
   async beforePlanning(type, { zone, machine }) {
     // A new zone has no border yet, and its image is checked with the plan.
     if (zone === undefined || type === 'CreateZone') return;
-    await mustHaveBordersFor(
+    await requireBordersSupportOperation(
       clients,
       { bucket, zone },
       { type, machine },

@@ -4,13 +4,13 @@ import { Context } from '@temporalio/activity';
 import {
   accessRequestSchema,
   accessGroup,
-  passRecordKey,
-  proofSubject,
-  PROOF_HEADER,
+  accessAuditRecordKey,
+  accessRequestSignedText,
+  IDENTITY_PROOF_HEADER,
   type AccessRequest,
   type AccessPass,
-  type PassRecord,
-  type People,
+  type AccessAuditRecord,
+  type AccessUsers,
 } from '../../domain/access.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
@@ -31,7 +31,7 @@ import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 /** The activity that issues credentials to users. It takes no zone lock, so it works while an operation is running. */
 export const accessMutations = (
   clients: Pick<Clients, 's3' | 'kms' | 'sts'>,
-  { bucket, people = {} }: { readonly bucket: string; readonly people?: People | undefined },
+  { bucket, people = {} }: { readonly bucket: string; readonly people?: AccessUsers | undefined },
 ) => ({
   /**
    * Verifies the user's AWS identity, issues Kubernetes and SSH certificates valid for one hour, and writes an audit
@@ -50,7 +50,7 @@ export const accessMutations = (
       );
     const { zone, publicKey } = request;
     const issuedAt = new Date(info.scheduledTimestampMs);
-    const record: PassRecord = {
+    const record: AccessAuditRecord = {
       format: 1,
       zone,
       person,
@@ -74,7 +74,7 @@ export const accessMutations = (
 type Authority = Awaited<ReturnType<typeof loadCaKeyPair>>;
 
 function sign(
-  { person, may, serial, issuedAt, expiresAt }: PassRecord,
+  { person, may, serial, issuedAt, expiresAt }: AccessAuditRecord,
   publicKey: string,
   [kubernetes, sshPeople, sshHosts]: readonly [Authority, Authority, Authority],
 ): AccessPass {
@@ -105,10 +105,10 @@ function sign(
 async function writeAuditRecord(
   s3: Clients['s3'],
   bucket: string,
-  record: PassRecord,
+  record: AccessAuditRecord,
   signal: AbortSignal,
 ): Promise<void> {
-  const name = { bucket, key: passRecordKey(record.zone, record) };
+  const name = { bucket, key: accessAuditRecordKey(record.zone, record) };
   try {
     await putObject(s3, name, JSON.stringify(record), { ifNew: true }, { signal });
   } catch (error) {
@@ -129,7 +129,7 @@ const FORWARDED_HEADERS = new Set([
   'amz-sdk-invocation-id',
   'amz-sdk-request',
   'x-amz-user-agent',
-  PROOF_HEADER,
+  IDENTITY_PROOF_HEADER,
 ]);
 
 /**
@@ -143,7 +143,10 @@ async function callerOf(
   signal: AbortSignal,
 ): Promise<string> {
   const signed = /SignedHeaders=([^,\s]+)/.exec(proof['authorization'] ?? '')?.[1]?.split(';') ?? [];
-  if (!signed.includes(PROOF_HEADER) || proof[PROOF_HEADER] !== sha256Hex(proofSubject(request)))
+  if (
+    !signed.includes(IDENTITY_PROOF_HEADER) ||
+    proof[IDENTITY_PROOF_HEADER] !== sha256Hex(accessRequestSignedText(request))
+  )
     throw new ZonewrightError(
       'GateFailed',
       `Cannot grant access to zone "${request.zone}": the request was not signed for this zone and key`,

@@ -12,7 +12,7 @@ import { caObjectNames, encryptionContextOf, readStoredCa, sealedKeySchema } fro
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import {
-  attemptOfObject,
+  attemptThatWroteObject,
   deleteVersion,
   ownsObject,
   putObject,
@@ -20,7 +20,7 @@ import {
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { seal } from '../cloud/store/sealing.ts';
-import { leftoverOf } from '../cloud/aws/tags.ts';
+import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { createSelfSignedCa } from './authority.ts';
 import { parseCertificate } from './certificate.ts';
@@ -48,7 +48,12 @@ export const authorityHandler = (
       ...(certificate && certificate.text !== pem ? ['its certificate does not match its key'] : []),
     ];
     return [
-      { ref: refOf(plan, pem), owned: ownsObject(owner, object), attempt: attemptOfObject(object), mismatch },
+      {
+        ref: refOf(plan, pem),
+        owned: ownsObject(owner, object),
+        attempt: attemptThatWroteObject(object),
+        mismatch,
+      },
     ];
   },
 
@@ -99,7 +104,7 @@ export const authorityHandler = (
     const mine = await objectsInScope(s3, bucket, prefix, isAuthority, scope, signal);
     const folders = new Map(mine.map(({ key, tags }) => [folderOf(key), tags]));
     return [...folders].map(([folder, tags]) =>
-      leftoverOf({ id: `${folder}certificate.pem`, fingerprint: '' }, tags),
+      toLeftoverResource({ id: `${folder}certificate.pem`, fingerprint: '' }, tags),
     );
   },
 });

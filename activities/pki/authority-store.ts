@@ -3,7 +3,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { validateKeyPair, type KeyPair } from './certificate.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readObject, type ObjectName, type StoredObject } from '../cloud/store/objects.ts';
+import { readObject, type S3ObjectLocation, type StoredObject } from '../cloud/store/objects.ts';
 import { sealedSchema, unseal } from '../cloud/store/sealing.ts';
 
 /** Location of a CA in the zone store: `<prefix>/<profile>/certificate.pem`, next to its encrypted key. */
@@ -19,7 +19,7 @@ export const caObjectNames = ({ bucket, prefix, profile }: CaLocation) => ({
 });
 
 /** Returns the KMS encryption context for an object, so a copy at another location cannot be decrypted. */
-export const encryptionContextOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
+export const encryptionContextOf = ({ bucket, key }: S3ObjectLocation): string => `${bucket}/${key}`;
 
 /** The stored object with a CA's encrypted key. It includes the certificate, so a single write creates the CA. */
 export const sealedKeySchema = z.strictObject({ certificate: z.string(), key: sealedSchema });

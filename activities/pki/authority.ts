@@ -2,7 +2,7 @@ import { createHash, generateKeyPair, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import forge from 'node-forge';
 import { backdatedNotBefore, signCertificate, type KeyPair } from './certificate.ts';
-import { subjectFields, type Subject } from './subject.ts';
+import { subjectFields, type CertificateSubject } from './subject.ts';
 
 const AUTHORITY_BITS = 3072;
 
@@ -12,7 +12,7 @@ const AUTHORITY_BITS = 3072;
  * @param notBefore defaults to a minute ago, for machines whose clock is behind
  */
 export async function createSelfSignedCa(
-  subject: Subject,
+  subject: CertificateSubject,
   lifetimeDays: number,
   notBefore: Date = backdatedNotBefore(new Date()),
 ): Promise<KeyPair> {

@@ -2,7 +2,7 @@ import { createPrivateKey, createPublicKey, sign, X509Certificate } from 'node:c
 import forge from 'node-forge';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { subjectFields, type Subject } from './subject.ts';
+import { subjectFields, type CertificateSubject } from './subject.ts';
 
 /** Types `getTBSCertificate`, which node-forge exports but its type definitions omit. */
 const tbs = forge.pki as unknown as {
@@ -16,7 +16,7 @@ const MAX_LIFETIME_DAYS = 4015;
 export const backdatedNotBefore = (requestedAt: Date): Date => new Date(requestedAt.getTime() - MINUTE);
 
 export interface CertificateContents {
-  readonly subject: Subject;
+  readonly subject: CertificateSubject;
   readonly issuer: forge.pki.CertificateField[];
   readonly publicKey: forge.pki.PublicKey;
   /** The serial number: positive, in hexadecimal, at most 20 bytes (RFC 5280, 4.1.2.2). */

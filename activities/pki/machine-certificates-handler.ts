@@ -4,7 +4,7 @@ import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import {
-  attemptOfObject,
+  attemptThatWroteObject,
   deleteVersions,
   ownsObject,
   putObject,
@@ -12,7 +12,7 @@ import {
   listObjectVersions,
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
-import { describeDifferences, leftoverOf } from '../cloud/aws/tags.ts';
+import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import { parseCertificate } from './certificate.ts';
 import {
@@ -50,7 +50,7 @@ export const machineCertificatesHandler = (
       {
         ref: refOf(plan, document),
         owned: ownsObject(owner, object),
-        attempt: attemptOfObject(object),
+        attempt: attemptThatWroteObject(object),
         mismatch: describeDifferences({ certificates: [own.toSorted(), expected.toSorted()] }),
       },
     ];
@@ -93,7 +93,7 @@ export const machineCertificatesHandler = (
   async leftovers(scope, { signal }) {
     const isResult = (key: string) => key.endsWith('/certificates.json');
     const mine = await objectsInScope(clients.s3, bucket, 'machines/', isResult, scope, signal);
-    return mine.map(({ key, tags }) => leftoverOf({ id: key, serials: [] }, tags));
+    return mine.map(({ key, tags }) => toLeftoverResource({ id: key, serials: [] }, tags));
   },
 });
 

@@ -5,7 +5,7 @@ import { NotYet } from '../../domain/errors.ts';
 import { machineKeys, type MachineCertificates } from '../../domain/machine-config.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { SERVICE_ACCOUNT_KEY, SSH_HOST, type AuthorityId } from '../../domain/pki/authorities.ts';
+import { SERVICE_ACCOUNT_KEY, SSH_HOST_FILES, type AuthorityId } from '../../domain/pki/authorities.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
@@ -95,7 +95,7 @@ function sshOf(
   requests: readonly MachineCsr[],
   authorities: Readonly<Record<AuthorityId, KeyPair>>,
 ): Pick<MachineCertificates, 'ssh'> {
-  const request = requests.find(({ profile }) => profile.id === SSH_HOST.id);
+  const request = requests.find(({ profile }) => profile.id === SSH_HOST_FILES.id);
   if (request === undefined) return {};
   const { profile, csr } = request;
   const from = backdatedNotBefore(csr.modifiedAt);
@@ -135,7 +135,7 @@ const ALWAYS_SENT: readonly AuthorityId[] = ['kubernetes', 'etcd', 'front-proxy'
 
 /** Returns the CAs that a machine needs along with a certificate. */
 const authoritiesFor = ({ id, authority }: CertificateProfile): readonly AuthorityId[] =>
-  id === SSH_HOST.id ? [authority, 'ssh-hosts', 'ssh-people'] : [authority];
+  id === SSH_HOST_FILES.id ? [authority, 'ssh-hosts', 'ssh-people'] : [authority];
 
 /** Loads the CAs that every machine receives, plus those that its CSRs need. */
 async function openAuthorities(

@@ -6,19 +6,19 @@ import { Agent, fetch, ProxyAgent, type RequestInit } from 'undici';
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { proxyFor } from '../../domain/network/proxy.ts';
-import { currentRecord } from '../../domain/services/plan/zone-state.ts';
+import { currentServicesRecord } from '../../domain/services/plan/zone-state.ts';
 import {
   oauth2ClientMetadata,
-  registrationKey,
-  REGISTRATIONS,
+  oauth2RegistrationKey,
+  OAUTH2_REGISTRATIONS_PREFIX,
   registrationSchema,
   type OAuth2Client,
-  type Registration,
+  type OAuth2Registration,
 } from '../../domain/services/spec/oauth2.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import type { Secret, SecretValues } from '../../domain/services/spec/secrets.ts';
 import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
-import { registrationSecret } from '../../domain/zone/spec/sign-in.ts';
+import { oauthRegistrationSecretName } from '../../domain/zone/spec/sign-in.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import {
   deleteVersion,
@@ -26,7 +26,7 @@ import {
   putObject,
   readObject,
   listObjectVersions,
-  type ObjectName,
+  type S3ObjectLocation,
 } from '../cloud/store/objects.ts';
 import { seal, unseal } from '../cloud/store/sealing.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
@@ -46,23 +46,28 @@ export interface ServiceOAuth2Clients {
  *
  * @throws {ZonewrightError} with the provider's error message
  */
-export async function registerClients(
+export async function registerOAuth2Clients(
   store: Store,
   bucket: string,
   { zone, service, provider, declared }: ServiceOAuth2Clients,
   signal: AbortSignal,
 ): Promise<void> {
   for (const client of declared) {
-    const name = { bucket, key: registrationKey(zone, service, client.version) };
+    const name = { bucket, key: oauth2RegistrationKey(zone, service, client.version) };
     if ((await readObject(store.s3, name, signal)) !== undefined) continue;
-    const initial = await readStoredSecret(store, bucket, { name: registrationSecret(zone) }, signal);
-    const response = await registerClient(
+    const initial = await readStoredSecret(
+      store,
+      bucket,
+      { name: oauthRegistrationSecretName(zone) },
+      signal,
+    );
+    const response = await registerOAuth2Client(
       provider,
       oauth2ClientMetadata(zone, service, client),
       initial?.value,
     );
     const { authority } = provider;
-    const registration: Registration = {
+    const registration: OAuth2Registration = {
       clientId: response.client_id,
       clientSecret: response.client_secret,
       uri: response.registration_client_uri,
@@ -88,7 +93,7 @@ export async function registerClients(
 }
 
 /** Returns a registered client's id or secret, or `undefined` if the secret does not belong to a client. */
-export async function readClientSecret(
+export async function readOAuth2ClientSecret(
   store: Store,
   bucket: string,
   { zone, service }: Pick<ServiceOAuth2Clients, 'zone' | 'service'>,
@@ -97,7 +102,7 @@ export async function readClientSecret(
 ): Promise<SecretValues[number] | undefined> {
   const found = await readRegistration(
     store,
-    { bucket, key: registrationKey(zone, service, version) },
+    { bucket, key: oauth2RegistrationKey(zone, service, version) },
     signal,
   );
   if (found === undefined) return undefined;
@@ -109,12 +114,12 @@ export async function readClientSecret(
  *
  * @returns a message for each client that could not be deleted
  */
-export async function deleteUnusedClients(
+export async function deleteUnusedOAuth2Clients(
   store: Store,
   bucket: string,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const versions = await listObjectVersions(store.s3, bucket, REGISTRATIONS, signal);
+  const versions = await listObjectVersions(store.s3, bucket, OAUTH2_REGISTRATIONS_PREFIX, signal);
   const problems: string[] = [];
   for (const [key, all] of Map.groupBy(versions, (one) => one.key)) {
     const name = { bucket, key };
@@ -132,26 +137,30 @@ export async function deleteUnusedClients(
 }
 
 /** Deletes an OAuth 2.0 client from its provider. Returns false if the provider does not support deletion. */
-async function unregister({ uri, token, authority }: Registration): Promise<boolean> {
+async function unregister({ uri, token, authority }: OAuth2Registration): Promise<boolean> {
   if (uri === undefined || token === undefined) return false;
-  await unregisterClient(uri, token, authority);
+  await deregisterOAuth2Client(uri, token, authority);
   return true;
 }
 
 /** True if a service in the services record uses the client. The record is updated before machines get secrets. */
-async function isUsed({ s3 }: Store, { bucket, key }: ObjectName, signal: AbortSignal): Promise<boolean> {
-  const [zone = '', service = '', file = ''] = key.slice(REGISTRATIONS.length).split('/');
+async function isUsed(
+  { s3 }: Store,
+  { bucket, key }: S3ObjectLocation,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const [zone = '', service = '', file = ''] = key.slice(OAUTH2_REGISTRATIONS_PREFIX.length).split('/');
   const { manifest, stored } = await readZoneServices(s3, { bucket, zone }, signal);
-  const recorded = currentRecord(manifest, stored?.record).services[service];
+  const recorded = currentServicesRecord(manifest, stored?.record).services[service];
   if (manifest.state === 'destroyed' || recorded === undefined) return false;
   return secretsOf(recorded).some(({ version }) => file === `${version}.json`);
 }
 
 async function readRegistration(
   { s3, kms }: Store,
-  name: ObjectName,
+  name: S3ObjectLocation,
   signal: AbortSignal,
-): Promise<Registration | undefined> {
+): Promise<OAuth2Registration | undefined> {
   const found = await readObject(s3, name, signal);
   if (found === undefined) return undefined;
   const text = await unseal(kms, parseObjectJson(found.text, name), encryptionContextOf(name), signal);
@@ -159,7 +168,7 @@ async function readRegistration(
 }
 
 /** Returns the KMS encryption context for a registration, so a copy at another location cannot be decrypted. */
-const encryptionContextOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
+const encryptionContextOf = ({ bucket, key }: S3ObjectLocation): string => `${bucket}/${key}`;
 
 // Requests to the OpenID provider: dynamic client registration (RFC 7591) and client management (RFC 7592).
 
@@ -191,7 +200,7 @@ const backoffUntil = new Map<string, number>();
  * @param token initial access token, if the provider requires one
  * @throws {ZonewrightError} `CloudRefused` with the provider's error, or `CloudUnavailable` if it does not respond
  */
-export async function registerClient(
+export async function registerOAuth2Client(
   { issuer, authority }: OpenidProvider,
   metadata: object,
   token: string | undefined,
@@ -218,7 +227,7 @@ export async function registerClient(
 }
 
 /** Deletes an OAuth 2.0 client (RFC 7592). Succeeds if it is already deleted, which the provider reports as 401. */
-export async function unregisterClient(uri: string, token: string, authority?: string): Promise<void> {
+export async function deregisterOAuth2Client(uri: string, token: string, authority?: string): Promise<void> {
   const request = { method: 'DELETE', headers: { authorization: `Bearer ${token}` } };
   await callProvider('remove a client', uri, request, [204, 401, 404], authority);
 }

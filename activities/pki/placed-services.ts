@@ -1,15 +1,15 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { SIGN_IN } from '../../domain/machines/sign-in.ts';
+import { SIGN_IN_SECRET_ID } from '../../domain/machines/sign-in.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
-import { currentRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
+import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
+import { currentServicesRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { isPlacedOrStandby } from '../../domain/services/plan/placement.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { signInSecret } from '../../domain/zone/spec/sign-in.ts';
+import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import type { SecretGroup } from './service-secrets.ts';
 
@@ -32,7 +32,7 @@ export async function servicesPlacedOnMachine(
 ): Promise<readonly PlacedService[]> {
   if (role !== 'worker') return [];
   const { manifest, stored } = await readZoneServices(s3, { bucket, zone }, signal);
-  const needing = Object.entries(currentRecord(manifest, stored?.record).services).filter(
+  const needing = Object.entries(currentServicesRecord(manifest, stored?.record).services).filter(
     ([, one]) => credentialsOf(one).length + secretsOf(one).length > 0,
   );
   if (needing.length === 0) return [];
@@ -52,7 +52,9 @@ export function serviceCertificateProfiles(
   if (services.length === 0) return [];
   const host = parse(machineFactsSchema, facts, `the facts of machine "${instanceId}"`);
   return services.flatMap(({ service, recorded }) =>
-    credentialsOf(recorded).flatMap((credentials) => serviceProfiles(host, service, credentials)),
+    credentialsOf(recorded).flatMap((credentials) =>
+      certificateProfilesOfService(host, service, credentials),
+    ),
   );
 }
 
@@ -70,6 +72,6 @@ export const secretsForMachine = (
     }),
   })),
   ...(role === 'border' && spec.signIn !== undefined
-    ? [{ id: SIGN_IN, secrets: [{ name: signInSecret(zone), mode: '0400' }] }]
+    ? [{ id: SIGN_IN_SECRET_ID, secrets: [{ name: signInSecretName(zone), mode: '0400' }] }]
     : []),
 ];

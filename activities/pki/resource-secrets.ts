@@ -4,7 +4,7 @@ import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   MAX_SEALED_BYTES,
-  RESOURCE_SECRETS,
+  RESOURCE_SECRETS_ID,
   resourceSecretsKey,
   resourceSecretsSchema,
 } from '../../domain/zone/kubernetes/resource-secrets.ts';
@@ -23,7 +23,7 @@ export async function deliverResourceSecrets(
 ): Promise<void> {
   if (plan.role !== 'border' || state !== 'creating') return;
   const { bucket } = plan;
-  const purpose = secretsRequestId(RESOURCE_SECRETS);
+  const purpose = secretsRequestId(RESOURCE_SECRETS_ID);
   const request = await readObject(
     s3,
     { bucket, key: machineStoreKeys(plan).request(purpose) },
@@ -42,6 +42,6 @@ export async function deliverResourceSecrets(
     return value === undefined ? [] : [{ name: digest, version: '', value }];
   });
   const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));
-  const key = machineStoreKeys(plan).secrets(RESOURCE_SECRETS);
+  const key = machineStoreKeys(plan).secrets(RESOURCE_SECRETS_ID);
   await putObject(s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
 }

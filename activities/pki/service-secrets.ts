@@ -6,7 +6,11 @@ import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { machineStoreKeys } from './machine-document.ts';
-import { readClientSecret, registerClients, type ServiceOAuth2Clients } from './oauth2-clients.ts';
+import {
+  readOAuth2ClientSecret,
+  registerOAuth2Clients,
+  type ServiceOAuth2Clients,
+} from './oauth2-clients.ts';
 import { sealForMachine } from './seal-for-machine.ts';
 import { readStoredSecret } from './stored-secrets.ts';
 
@@ -49,13 +53,13 @@ async function deliverGroup(
   const request = secrets.length === 0 ? undefined : await readObject(clients.s3, name, signal, 16_384);
   if (request === undefined) return;
   // Defer any error from the OpenID provider: running instances still need their existing secrets.
-  const refused = await (registered && registerClients(clients, bucket, registered, signal))?.then(
+  const refused = await (registered && registerOAuth2Clients(clients, bucket, registered, signal))?.then(
     () => undefined,
     (error: unknown) => error as Error,
   );
   const open = async (one: Secret) =>
     (await readStoredSecret(clients, bucket, one, signal)) ??
-    (registered && (await readClientSecret(clients, bucket, registered, one, signal)));
+    (registered && (await readOAuth2ClientSecret(clients, bucket, registered, one, signal)));
   const all = await Promise.all(secrets.map(open));
   const values: SecretValues = all.filter((value) => value !== undefined);
   const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));

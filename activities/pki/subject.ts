@@ -1,7 +1,7 @@
 import forge from 'node-forge';
 
 /** The subject of an X.509 certificate. */
-export interface Subject {
+export interface CertificateSubject {
   readonly commonName: string;
   readonly organization?: string;
 }
@@ -13,7 +13,10 @@ const attribute = (name: string, value: string): forge.pki.CertificateField => (
   valueTagClass: forge.asn1.Type.UTF8 as unknown as forge.asn1.Class,
 });
 
-export const subjectFields = ({ commonName, organization }: Subject): forge.pki.CertificateField[] => [
+export const subjectFields = ({
+  commonName,
+  organization,
+}: CertificateSubject): forge.pki.CertificateField[] => [
   ...(organization === undefined ? [] : [attribute('organizationName', organization)]),
   attribute('commonName', commonName),
 ];

@@ -1,19 +1,19 @@
 import { DescribeInstancesCommand } from '@aws-sdk/client-ec2';
 import { isDeepStrictEqual } from 'node:util';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { hostsFact } from '../../domain/machines/host-relay.ts';
-import { monitoringFact } from '../../domain/machines/monitoring.ts';
+import { externalHostsSetting } from '../../domain/machines/host-relay.ts';
+import { monitoringSetting } from '../../domain/machines/monitoring.ts';
 import type { MachineFacts } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { authoritiesFolder, profileStep, roleStep } from '../../domain/zone/steps/access-steps.ts';
+import { authoritiesFolder, instanceProfileStep, iamRoleStep } from '../../domain/zone/steps/access-steps.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { placeMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
-import { isHost } from '../../domain/hosts.ts';
+import { isExternalHostId } from '../../domain/hosts.ts';
 import { requireOutput } from '../../domain/plan.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
@@ -38,7 +38,7 @@ export async function verifyMachineIdentity(
   if (!isDeepStrictEqual({ roleId, authorities, role, facts }, expected))
     throw foreign(plan, `the request does not match the manifest of zone "${zone}"`);
   // A non-EC2 host cannot be looked up. It can only have uploaded its CSRs with its join token, from its own address.
-  if (isHost(plan.instanceId) && role === 'worker') return;
+  if (isExternalHostId(plan.instanceId) && role === 'worker') return;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
   const { Reservations = [] } = await ec2.send(command, { abortSignal: signal });
   const instance = Reservations[0]?.Instances?.[0];
@@ -54,19 +54,19 @@ export async function verifyMachineIdentity(
 function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: string, plan: Plan) {
   const name = /^machines\/([^/]+)\//.exec(step)?.[1] ?? '';
   const machine = parseMachineName(name);
-  const refs = refsOf(made);
+  const refs = resourceRefsByStep(made);
   const instanceId = refs.get(instanceStep(name))?.id;
   if (machine === undefined || step !== certificatesStep(name) || instanceId !== plan.instanceId)
     throw foreign(plan, `the manifest of zone "${zone}" does not list it for step "${step}"`);
   const { role, slot } = machine;
   const privateIp =
-    isHost(instanceId) && role === 'worker'
+    isExternalHostId(instanceId) && role === 'worker'
       ? requireOutput(refs, instanceStep(name), 'privateIp')
       : placeMachine(spec, role, slot).privateIp;
   const { serviceCidr } = spec.kubernetes;
   return {
-    roleId: refs.get(roleStep(role))?.id,
-    profileName: refs.get(profileStep(role))?.['profileName'],
+    roleId: refs.get(iamRoleStep(role))?.id,
+    profileName: refs.get(instanceProfileStep(role))?.['profileName'],
     authorities: authoritiesFolder({ facts: plan, zone }),
     role,
     facts: {
@@ -76,8 +76,8 @@ function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: stri
       instanceId,
       privateIp,
       serviceCidr,
-      ...monitoringFact(spec),
-      ...hostsFact(spec),
+      ...monitoringSetting(spec),
+      ...externalHostsSetting(spec),
     } satisfies MachineFacts,
   };
 }

@@ -1,11 +1,11 @@
 import type { Filter, Tag } from '@aws-sdk/client-ec2';
-import { ownsByTags } from '../../domain/resources/resource.ts';
+import { tagsMatchOwner } from '../../domain/resources/resource.ts';
 import {
-  foundByTags,
-  lacksField,
-  leftoverOf,
-  ownerFilters,
-  scopeFilters,
+  toFoundResource,
+  missingComponentsField,
+  toLeftoverResource,
+  ownerTagFilters,
+  sweepScopeFilters,
   tagsOf,
   type ComparedProperties,
 } from '../cloud/aws/tags.ts';
@@ -30,7 +30,7 @@ interface TagLookup<Resource, Plan, Ref> {
 }
 
 /** Implements `describe` and `leftovers` for a kind of EC2 resource that is tagged at creation. */
-export const findByTags = <Resource extends Tagged, Plan, Ref extends { readonly id: string }>(
+export const tagLookupMethods = <Resource extends Tagged, Plan, Ref extends { readonly id: string }>(
   lookup: TagLookup<Resource, Plan, Ref>,
 ): Pick<ResourceHandler<Plan, Ref>, 'describe' | 'leftovers'> => ({
   async describe(plan, context) {
@@ -41,15 +41,15 @@ export const findByTags = <Resource extends Tagged, Plan, Ref extends { readonly
     ]);
     const resources = new Map(lists.flat().map((resource) => [lookup.refOf(resource).id, resource]));
     return [...resources.values()].map((resource) => ({
-      ...foundByTags(owner, resource.Tags, lookup.refOf(resource), lookup.compare(resource, plan)),
-      ...lacksField(lookup.lacks?.(resource, plan)),
+      ...toFoundResource(owner, resource.Tags, lookup.refOf(resource), lookup.compare(resource, plan)),
+      ...missingComponentsField(lookup.lacks?.(resource, plan)),
       ...(lookup.isLeaving?.(resource) ? { leaving: true } : {}),
     }));
   },
 
   async leftovers(scope, { signal }) {
-    const resources = await lookup.list(scopeFilters(scope), signal);
-    return resources.map((resource) => leftoverOf(lookup.refOf(resource), tagsOf(resource.Tags)));
+    const resources = await lookup.list(sweepScopeFilters(scope), signal);
+    return resources.map((resource) => toLeftoverResource(lookup.refOf(resource), tagsOf(resource.Tags)));
   },
 });
 
@@ -60,10 +60,10 @@ async function listOwned<Resource extends Tagged>(
 ) {
   const { owner, signal, survey } = context;
   const { zone, environment } = owner;
-  if (survey === undefined || zone === undefined) return lookup.list(ownerFilters(owner), signal);
+  if (survey === undefined || zone === undefined) return lookup.list(ownerTagFilters(owner), signal);
   const all = await cachedRead(context, lookup, async () => {
-    const resources = await lookup.list(scopeFilters({ zone, environment }), signal);
+    const resources = await lookup.list(sweepScopeFilters({ zone, environment }), signal);
     return resources.map((resource) => ({ thing: resource, tags: tagsOf(resource.Tags) }));
   });
-  return all.filter(({ tags }) => ownsByTags(owner, tags)).map(({ thing: resource }) => resource);
+  return all.filter(({ tags }) => tagsMatchOwner(owner, tags)).map(({ thing: resource }) => resource);
 }

@@ -5,7 +5,7 @@ import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import type { HandlerContext } from './handler-types.ts';
 
 /** Returns the idempotency token of a step, which is the same in every attempt. */
-export const stepToken = (owner: Owner): string =>
+export const stepIdempotencyToken = (owner: Owner): string =>
   createHash('sha256')
     .update(JSON.stringify([owner.operation, owner.step, owner.incarnation]))
     .digest('hex');
@@ -14,7 +14,12 @@ export function createHandlerContext(kind: Kind, owner: Owner): HandlerContext {
   const { info, cancellationSignal } = Context.current();
   // AWS rejects a reused client token unless the request is identical, so the attempt tag must not change.
   const attempt = resources[kind].identity === 'token' ? 1 : info.attempt;
-  return { owner, token: stepToken(owner), tags: ownerTags(owner, attempt), signal: cancellationSignal };
+  return {
+    owner,
+    token: stepIdempotencyToken(owner),
+    tags: ownerTags(owner, attempt),
+    signal: cancellationSignal,
+  };
 }
 
 /** Calls `read`. During a drift check, which describes many resources, caches the result under `key`. */

@@ -1,7 +1,7 @@
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { LeaseChecks } from '../cloud/fences.ts';
-import type { FoundResource, Leftover, SweepScope } from '../cloud/aws/found.ts';
+import type { FoundResource, LeftoverResource, SweepScope } from '../cloud/aws/found.ts';
 
 /** Information about the current activity attempt, passed to a resource handler. */
 export interface HandlerContext {
@@ -17,7 +17,7 @@ export interface HandlerContext {
 }
 
 /** The context of handler methods that do not create anything. */
-export type CallContext = Pick<HandlerContext, 'signal'>;
+export type HandlerCallContext = Pick<HandlerContext, 'signal'>;
 
 /**
  * Describes, creates and deletes one kind of resource. Each method makes one or a few plain API calls;
@@ -37,17 +37,18 @@ export interface ResourceHandler<Plan, Ref> {
    * Updates the resource in place to match `plan`, and removes what only the `former` plans contained. Additions made
    * outside zonewright are kept. Must be idempotent. Omitted if any change requires replacing the resource.
    */
-  amend?(ref: Ref, plan: Plan, former: readonly Plan[], context: CallContext): Promise<Ref>;
+  amend?(ref: Ref, plan: Plan, former: readonly Plan[], context: HandlerCallContext): Promise<Ref>;
   /** Deletes the resource. Succeeds if it is already gone. `plan` is undefined when cleaning up leftover resources. */
-  remove(ref: Ref, plan: Plan | undefined, context: CallContext): Promise<void>;
+  remove(ref: Ref, plan: Plan | undefined, context: HandlerCallContext): Promise<void>;
   /**
    * Lists the resources tagged with an operation, zone or environment. Set to `'with its parent'` for a kind of
    * resource that is deleted with its parent, such as a route.
    */
   leftovers:
-    ((scope: SweepScope, context: CallContext) => Promise<readonly Leftover<Ref>[]>) | 'with its parent';
+    | ((scope: SweepScope, context: HandlerCallContext) => Promise<readonly LeftoverResource<Ref>[]>)
+    | 'with its parent';
   /** Returns why the new resource is not ready yet, or `undefined` once it is. Omitted if it is ready immediately. */
-  pending?(ref: Ref, plan: Plan, context: CallContext): Promise<string | undefined>;
+  pending?(ref: Ref, plan: Plan, context: HandlerCallContext): Promise<string | undefined>;
   /** Marks a resource that all zones share. An existing one is always reused, and it is never deleted. */
   readonly shared?: true;
 }

@@ -4,14 +4,14 @@ import type { LeaseChecks } from '../cloud/fences.ts';
 import { withMutationGuard } from '../cloud/mutation-guard.ts';
 
 /** The field that the operation runtime adds to the input of every mutating activity. */
-export interface Leased {
+export interface LeasedInput {
   /** The calling operation's lease on the zone. */
   readonly lease: Lease;
 }
 
 type Activity = (input: never) => Promise<unknown>;
 type WithLease<A> = {
-  readonly [N in keyof A]: A[N] extends (input: infer I) => infer R ? (input: I & Leased) => R : never;
+  readonly [N in keyof A]: A[N] extends (input: infer I) => infer R ? (input: I & LeasedInput) => R : never;
 };
 
 /** Wraps mutations so that each write request is only sent while the caller's lease is valid. */
@@ -19,7 +19,7 @@ export const asMutations = <A extends object>(mutations: A, permits: LeaseChecks
   wrapped(
     mutations,
     (mutation) =>
-      ({ lease, ...input }: Leased) =>
+      ({ lease, ...input }: LeasedInput) =>
         withMutationGuard(permits(lease), () => mutation(input as never)),
   ) as WithLease<A>;
 

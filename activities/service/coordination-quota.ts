@@ -3,13 +3,17 @@ import type { Etcd3 } from 'etcd3';
 import { serviceUser } from '../../domain/discovery/access.ts';
 import {
   coordinationPrefix,
-  DEFINITIONS,
+  DEFINITIONS_PREFIX,
   prefixRangeEnd,
-  OVERFULL,
-  overfullKey,
+  OVER_QUOTA_PREFIX,
+  overQuotaKey,
 } from '../../domain/discovery/keys.ts';
-import { COORDINATION_BYTES, readOverfull, WRITABLE_AGAIN_BYTES } from '../../domain/discovery/quota.ts';
-import { updateUserGrants, readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import {
+  SERVICE_QUOTA_BYTES,
+  readOverQuotaMarkers,
+  WRITABLE_AGAIN_BYTES,
+} from '../../domain/discovery/quota.ts';
+import { updateUserGrants, readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { parseDefinitions } from './definitions.ts';
 
@@ -25,27 +29,27 @@ const PAGE_SIZE = 32;
  * @returns the time at which write access was revoked, by service name
  */
 export const enforceCoordinationQuota = (access: EtcdAccess): Promise<Readonly<Record<string, string>>> =>
-  withDiscovery(access, async (client) => {
-    const { entries } = await readPrefix(client, OVERFULL);
-    const before = readOverfull(entries);
+  withDiscoveryEtcd(access, async (client) => {
+    const { entries } = await readPrefix(client, OVER_QUOTA_PREFIX);
+    const before = readOverQuotaMarkers(entries);
     // The whole database is smaller than one quota, so no service can exceed it.
-    if (entries.length === 0 && (await bytesInUse(client)) <= COORDINATION_BYTES) return {};
-    const { revision, entries: defined } = await readPrefix(client, DEFINITIONS);
+    if (entries.length === 0 && (await bytesInUse(client)) <= SERVICE_QUOTA_BYTES) return {};
+    const { revision, entries: defined } = await readPrefix(client, DEFINITIONS_PREFIX);
     await compactHistory(client, revision - KEPT_REVISIONS);
     const services = Object.entries(parseDefinitions(defined)).flatMap(([service, { coordination }]) =>
       coordination ? [service] : [],
     );
     const after: Record<string, string> = {};
     for (const service of services) {
-      const limitBytes = before[service] ? WRITABLE_AGAIN_BYTES : COORDINATION_BYTES;
+      const limitBytes = before[service] ? WRITABLE_AGAIN_BYTES : SERVICE_QUOTA_BYTES;
       const isOverfull = await storesMoreThan(client, service, limitBytes);
       if (isOverfull) after[service] = before[service] ?? new Date().toISOString();
       await updateUserGrants(client, serviceUser(service, isOverfull));
     }
     for (const [service, since] of Object.entries(after))
-      if (!before[service]) await client.put(overfullKey(service)).value(JSON.stringify({ since })).exec();
+      if (!before[service]) await client.put(overQuotaKey(service)).value(JSON.stringify({ since })).exec();
     for (const service of Object.keys(before))
-      if (!after[service]) await client.delete().key(overfullKey(service)).exec();
+      if (!after[service]) await client.delete().key(overQuotaKey(service)).exec();
     return after;
   });
 

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { ServicesAccess } from './access.ts';
-import { readRouting, type Routing } from './routing.ts';
-import { connectCluster, listPods } from './stateful-sets.ts';
+import { readServiceRouting, type ServiceRouting } from './routing.ts';
+import { connectCluster, listInstancePods } from './stateful-sets.ts';
 
 /**
  * Reads a service's routing, corrected with data from Kubernetes. When a service loses all its registrations in
@@ -15,10 +15,13 @@ export async function readEffectiveRouting(
   { discovery, kubernetes }: ServicesAccess,
   service: string,
   unwanted: readonly number[] = [],
-): Promise<Routing> {
-  const routing = await readRouting(discovery, service);
+): Promise<ServiceRouting> {
+  const routing = await readServiceRouting(discovery, service);
   if (routing.frozenSince === undefined) return routing;
-  const pods = await listPods(connectCluster(kubernetes, Context.current().cancellationSignal), service);
+  const pods = await listInstancePods(
+    connectCluster(kubernetes, Context.current().cancellationSignal),
+    service,
+  );
   const isAlive = pods.some(({ number, isUp }) => isUp && !unwanted.includes(number));
   return isAlive ? routing : { ...routing, hosts: new Map(), frozenSince: undefined };
 }

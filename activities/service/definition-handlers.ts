@@ -4,14 +4,14 @@ import { definitionKey } from '../../domain/discovery/keys.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
 import { placementLabel } from '../../domain/zone/spec/node-labels.ts';
-import { ensureDiscoveryUser, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { ensureDiscoveryUser, removeDiscoveryUser, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { isPlacementApplied, applyPlacement } from '../cloud/kubernetes/placements.ts';
 import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { claimDefinition, writeDefinition } from './definitions.ts';
-import { readRouting } from './routing.ts';
+import { readServiceRouting } from './routing.ts';
 
 /** Handler for a service's definition in the discovery etcd. It records no owner: the lock allows only one writer. */
 export function serviceDefinitionHandler({
@@ -20,7 +20,7 @@ export function serviceDefinitionHandler({
 }: ServicesAccess): ResourceHandler<PlanOf<'service-definition'>, RefOf<'service-definition'>> {
   return {
     async describe(plan) {
-      const { definition: found } = await readRouting(discovery, plan.service);
+      const { definition: found } = await readServiceRouting(discovery, plan.service);
       if (!isDeepStrictEqual(found, plan.definition) || isDeepStrictEqual(found, plan.before)) return [];
       return [{ ref: { id: definitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
     },
@@ -41,7 +41,7 @@ export function serviceDefinitionHandler({
      */
     async complete(ref, { service, definition, before }, { signal }) {
       if (definition.coordination)
-        await withDiscovery(discovery, (client) => ensureDiscoveryUser(client, serviceUser(service)));
+        await withDiscoveryEtcd(discovery, (client) => ensureDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
         await openWorkerPort(connectKubernetes(kubernetes, signal), service, definition.workerPort);
       return ref;
@@ -53,7 +53,7 @@ export function serviceDefinitionHandler({
       const { service, definition, before } = plan;
       await writeDefinition(discovery, service, before && JSON.stringify(before));
       if (definition.coordination && !before)
-        await withDiscovery(discovery, (client) => removeDiscoveryUser(client, serviceUser(service)));
+        await withDiscoveryEtcd(discovery, (client) => removeDiscoveryUser(client, serviceUser(service)));
       if (definition.workerPort !== undefined || before?.workerPort !== undefined)
         await openWorkerPort(connectKubernetes(kubernetes, signal), service, before?.workerPort);
     },

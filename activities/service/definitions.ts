@@ -1,16 +1,21 @@
 import { serviceUser } from '../../domain/discovery/access.ts';
-import { coordinationPrefix, definitionKey, DEFINITIONS, overfullKey } from '../../domain/discovery/keys.ts';
-import { definitionSchema, type Definition, type EtcdEntry } from '../../domain/discovery/values.ts';
-import { readPrefix, removeDiscoveryUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import {
+  coordinationPrefix,
+  definitionKey,
+  DEFINITIONS_PREFIX,
+  overQuotaKey,
+} from '../../domain/discovery/keys.ts';
+import { definitionSchema, type RoutingDefinition, type EtcdEntry } from '../../domain/discovery/values.ts';
+import { readPrefix, removeDiscoveryUser, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
-import { prefixRange, parseJsonOrText } from './routing.ts';
+import { etcdPrefixRange, parseJsonOrText } from './routing.ts';
 
 /** Parses service definitions from discovery entries, skipping invalid ones. */
-export const parseDefinitions = (entries: readonly EtcdEntry[]): Record<string, Definition> =>
+export const parseDefinitions = (entries: readonly EtcdEntry[]): Record<string, RoutingDefinition> =>
   Object.fromEntries(
     entries.flatMap(({ key, value }) => {
       const { data } = definitionSchema.safeParse(parseJsonOrText(value));
-      return data ? [[key.slice(DEFINITIONS.length), data]] : [];
+      return data ? [[key.slice(DEFINITIONS_PREFIX.length), data]] : [];
     }),
   );
 
@@ -21,20 +26,20 @@ export const parseDefinitions = (entries: readonly EtcdEntry[]): Record<string, 
 export const claimDefinition = (
   access: EtcdAccess,
   service: string,
-  definition: Definition,
-  check: (held: Readonly<Record<string, Definition>>) => void,
+  definition: RoutingDefinition,
+  check: (held: Readonly<Record<string, RoutingDefinition>>) => void,
 ): Promise<void> =>
-  withDiscovery(access, async (client) => {
+  withDiscoveryEtcd(access, async (client) => {
     const request_put = {
       key: Buffer.from(definitionKey(service)),
       value: Buffer.from(JSON.stringify(definition)),
     };
     for (let isWritten = false; !isWritten;) {
-      const { revision, entries } = await readPrefix(client, DEFINITIONS);
+      const { revision, entries } = await readPrefix(client, DEFINITIONS_PREFIX);
       check(parseDefinitions(entries));
       const unchanged = { target: 'Mod', result: 'Less', mod_revision: revision + 1 } as const;
       const { succeeded } = await client.kv.txn({
-        compare: [{ ...prefixRange(DEFINITIONS), ...unchanged }],
+        compare: [{ ...etcdPrefixRange(DEFINITIONS_PREFIX), ...unchanged }],
         success: [{ request_put }],
         failure: [],
       });
@@ -48,15 +53,15 @@ export const writeDefinition = (
   service: string,
   definition: string | undefined,
 ): Promise<void> =>
-  withDiscovery(access, async (client) => {
+  withDiscoveryEtcd(access, async (client) => {
     if (definition === undefined) await client.delete().key(definitionKey(service));
     else await client.put(definitionKey(service)).value(definition);
   });
 
 /** Deletes a removed service's user and coordination keys from the discovery etcd. */
 export const deleteCoordinationData = (access: EtcdAccess, service: string): Promise<void> =>
-  withDiscovery(access, async (client) => {
+  withDiscoveryEtcd(access, async (client) => {
     await removeDiscoveryUser(client, serviceUser(service));
     await client.delete().prefix(coordinationPrefix(service));
-    await client.delete().key(overfullKey(service));
+    await client.delete().key(overQuotaKey(service));
   });

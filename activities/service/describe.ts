@@ -1,17 +1,17 @@
-import type { Definition } from '../../domain/discovery/values.ts';
+import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
-import { newerAttributes } from '../../domain/services/plan/border-support.ts';
+import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
-import { connectCluster, listPods, listStatefulSets } from './stateful-sets.ts';
+import { connectCluster, listInstancePods, listStatefulSets } from './stateful-sets.ts';
 
 /** The current state of a service, as read from Kubernetes and discovery. */
 export interface ServiceDescription {
   readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
-  readonly definition?: Definition;
+  readonly definition?: RoutingDefinition;
   /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets. */
   readonly autoscalers: readonly string[];
   readonly frozenSince?: string;
@@ -27,9 +27,9 @@ export async function describeService(
   const api = connectCluster(access.kubernetes, signal);
   const [sets, pods, routing, scalers] = await Promise.all([
     listStatefulSets(api, service),
-    listPods(api, service),
+    listInstancePods(api, service),
     readEffectiveRouting(access, service),
-    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: NAMESPACE }),
+    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: SERVICES_NAMESPACE }),
   ]);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;
@@ -50,6 +50,6 @@ export async function describeService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known: [...newerAttributes(), MACHINE_NAMES_RESERVED],
+    known: [...newerServiceAttributes(), MACHINE_NAMES_RESERVED],
   };
 }

@@ -1,22 +1,22 @@
 import type { Etcd3 } from 'etcd3';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
 import {
-  BORDERS,
-  CHANGED_KEY,
-  FROZEN,
-  HTTPS,
-  NODE_ROUTERS,
-  OVERFULL,
-  PROBLEMS_KEY,
-  ROUTERS,
-  SERVICES,
+  BORDERS_PREFIX,
+  ROUTING_CHANGED_KEY,
+  STALE_ROUTES_PREFIX,
+  HTTPS_PREFIX,
+  NODE_ROUTER_REPORTS_PREFIX,
+  OVER_QUOTA_PREFIX,
+  ROUTING_PROBLEMS_KEY,
+  ROUTER_REPORTS_PREFIX,
+  SERVICES_PREFIX,
 } from '../../domain/discovery/keys.ts';
-import { readOverfull } from '../../domain/discovery/quota.ts';
+import { readOverQuotaMarkers } from '../../domain/discovery/quota.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import { laggingRouters, type LaggingRouters } from '../../domain/discovery/routers.ts';
-import { problemSchema, routerReportSchema, type DiscoveryState } from '../../domain/discovery/values.ts';
+import { skippedKeySchema, routerReportSchema, type DiscoveryState } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
@@ -39,7 +39,7 @@ export const discoveryQueries = (access: EtcdAccess) => ({
    * once the check has run for as long as its lease plus a reload.
    */
   'discovery.loaded': asActivity('check routers', async (check: RouterRevisionCheck) => {
-    const routers = await withDiscovery(access, routersOf);
+    const routers = await withDiscoveryEtcd(access, routersOf);
     const found = laggingRouters(routers, { ...check, waitedMs: activityAgeMs() });
     if (found.waiting.length > 0) throw notLoaded(check, found);
     return { routers: Object.keys(routers), silent: found.silent };
@@ -47,39 +47,42 @@ export const discoveryQueries = (access: EtcdAccess) => ({
 
   /** Returns the routed services and the status of each router. Omits the services if `onlyIll` is set. */
   'discovery.look': asActivity('read the discovery state', async ({ onlyIll }: ClusterStateOptions) => {
-    const all = await withDiscovery(access, readState);
+    const all = await withDiscoveryEtcd(access, readState);
     return onlyIll ? { ...all, services: {} } : all;
   }),
 });
 
 async function readState(client: Etcd3): Promise<DiscoveryState> {
   const [services, routers, nodeRouters, frozen, overfull, problems, https] = await Promise.all([
-    readPrefix(client, SERVICES),
+    readPrefix(client, SERVICES_PREFIX),
     routersOf(client),
     nodeRoutersOf(client),
-    readPrefix(client, FROZEN),
-    readPrefix(client, OVERFULL),
-    client.get(PROBLEMS_KEY).string(),
-    readPrefix(client, HTTPS),
+    readPrefix(client, STALE_ROUTES_PREFIX),
+    readPrefix(client, OVER_QUOTA_PREFIX),
+    client.get(ROUTING_PROBLEMS_KEY).string(),
+    readPrefix(client, HTTPS_PREFIX),
   ]);
   return {
     services: Object.fromEntries(readServices(services.entries).services),
     routers,
     ...nodeRouters,
-    frozen: frozen.entries.map(({ key }) => key.slice(FROZEN.length)),
-    ...(overfull.entries.length === 0 ? {} : { overfull: readOverfull(overfull.entries) }),
-    problems: problemSchema.array().parse(JSON.parse(problems ?? '[]')),
+    frozen: frozen.entries.map(({ key }) => key.slice(STALE_ROUTES_PREFIX.length)),
+    ...(overfull.entries.length === 0 ? {} : { overfull: readOverQuotaMarkers(overfull.entries) }),
+    problems: skippedKeySchema.array().parse(JSON.parse(problems ?? '[]')),
     ...(https.entries.length === 0 ? {} : { certificates: readPublicCertificates(https.entries) }),
   };
 }
 
 async function routersOf(client: Etcd3): Promise<DiscoveryState['routers']> {
-  const [borders, reports] = await Promise.all([readPrefix(client, BORDERS), readPrefix(client, ROUTERS)]);
+  const [borders, reports] = await Promise.all([
+    readPrefix(client, BORDERS_PREFIX),
+    readPrefix(client, ROUTER_REPORTS_PREFIX),
+  ]);
   return {
-    ...Object.fromEntries(borders.entries.map(({ key }) => [key.slice(BORDERS.length), null])),
+    ...Object.fromEntries(borders.entries.map(({ key }) => [key.slice(BORDERS_PREFIX.length), null])),
     ...Object.fromEntries(
       reports.entries.map(({ key, value }) => [
-        key.slice(ROUTERS.length),
+        key.slice(ROUTER_REPORTS_PREFIX.length),
         routerReportSchema.safeParse(JSON.parse(value)).data ?? null,
       ]),
     ),
@@ -90,13 +93,13 @@ const MAX_LISTED_ROUTERS = 10;
 
 async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeRouters'>> {
   const [{ entries }, { kvs }] = await Promise.all([
-    readPrefix(client, NODE_ROUTERS),
-    client.get(CHANGED_KEY).exec(),
+    readPrefix(client, NODE_ROUTER_REPORTS_PREFIX),
+    client.get(ROUTING_CHANGED_KEY).exec(),
   ]);
   const changed = Number(kvs[0]?.mod_revision ?? 0);
   const reports = entries.flatMap(({ key, value }) => {
     const { data } = routerReportSchema.safeParse(JSON.parse(value));
-    return data === undefined ? [] : [[key.slice(NODE_ROUTERS.length), data] as const];
+    return data === undefined ? [] : [[key.slice(NODE_ROUTER_REPORTS_PREFIX.length), data] as const];
   });
   const late = reports.filter(([, { revision, error }]) => revision < changed || error !== undefined);
   const [count, upToDate] = [reports.length, reports.length - late.length];

@@ -3,7 +3,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import {
   disruptionBudget,
-  NAMESPACE,
+  SERVICES_NAMESPACE,
   OPERATION_ANNOTATION,
 } from '../../domain/services/kubernetes/objects.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
@@ -16,7 +16,7 @@ import { connectCluster, type KubernetesClients } from './stateful-sets.ts';
 const BEFORE = 'zonewright.dev/min-available-before';
 
 const readBudget = ({ policy }: KubernetesClients, name: string) =>
-  undefinedIf404(policy.readNamespacedPodDisruptionBudget({ name, namespace: NAMESPACE }));
+  undefinedIf404(policy.readNamespacedPodDisruptionBudget({ name, namespace: SERVICES_NAMESPACE }));
 
 const isOurs = ({ metadata }: V1PodDisruptionBudget): boolean =>
   metadata?.labels?.['app.kubernetes.io/managed-by'] === 'zonewright';
@@ -42,7 +42,7 @@ export function disruptionBudgetHandler({
       if (!found) {
         const body = { ...object, metadata: { ...object.metadata, annotations } };
         return refOf(
-          await cluster.policy.createNamespacedPodDisruptionBudget({ namespace: NAMESPACE, body }),
+          await cluster.policy.createNamespacedPodDisruptionBudget({ namespace: SERVICES_NAMESPACE, body }),
         );
       }
       if (!isOurs(found))
@@ -67,7 +67,10 @@ export function disruptionBudgetHandler({
       if (!found) return;
       if (before === undefined)
         await undefinedIf404(
-          cluster.policy.deleteNamespacedPodDisruptionBudget({ name: plan.service, namespace: NAMESPACE }),
+          cluster.policy.deleteNamespacedPodDisruptionBudget({
+            name: plan.service,
+            namespace: SERVICES_NAMESPACE,
+          }),
         );
       else
         await patchDisruptionBudget(cluster, plan.service, Number(before), {
@@ -90,7 +93,7 @@ export async function patchDisruptionBudget(
   const body = { metadata: { annotations }, spec: { minAvailable } };
   await policy.patchNamespacedPodDisruptionBudget({
     name,
-    namespace: NAMESPACE,
+    namespace: SERVICES_NAMESPACE,
     body,
     fieldManager: 'zonewright',
   });

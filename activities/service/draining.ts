@@ -1,4 +1,4 @@
-import { outdatedRouters, undrainedRouters, type Routing } from './routing.ts';
+import { outdatedRouters, undrainedRouters, type ServiceRouting } from './routing.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
@@ -20,7 +20,7 @@ export interface DrainProgress {
  * @param note the `note` returned by the previous check
  */
 export function checkDrainProgress(
-  routing: Routing,
+  routing: ServiceRouting,
   numbers: readonly number[],
   note: string | undefined,
   drainSeconds: number,

@@ -1,5 +1,5 @@
 import { NotYet } from '../../domain/errors.ts';
-import { outdatedRouters, type Routing } from './routing.ts';
+import { outdatedRouters, type ServiceRouting } from './routing.ts';
 
 const DELAY_MS = 1_000;
 
@@ -12,7 +12,7 @@ const DELAY_MS = 1_000;
  */
 export function requireSafeToDeregister(
   service: string,
-  routing: Routing,
+  routing: ServiceRouting,
   leaving: readonly number[],
   keep: number,
 ): void {
@@ -27,7 +27,7 @@ export function requireSafeToDeregister(
   if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
 }
 
-export function requireRoutingNotFrozen(service: string, { frozenSince }: Routing): void {
+export function requireRoutingNotFrozen(service: string, { frozenSince }: ServiceRouting): void {
   if (frozenSince !== undefined)
     throw new NotYet(
       `paused: "${service}" has lost all its registrations in service discovery (since ${frozenSince})`,

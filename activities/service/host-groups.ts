@@ -3,10 +3,10 @@
  * The list is derived from node labels, so it stays correct after a roll, a node replacement, an undo or a restore.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GROUPS } from '../../domain/discovery/keys.ts';
-import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { PLACEMENT_GROUPS_PREFIX } from '../../domain/discovery/keys.ts';
+import { readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { connectKubernetes, watchList } from '../cloud/kubernetes/client.ts';
-import { hostGroups } from '../cloud/kubernetes/placements.ts';
+import { hostNamesByService } from '../cloud/kubernetes/placements.ts';
 import type { ServicesAccess } from './access.ts';
 import { ChangeCounter, keepWatching } from './watch-changes.ts';
 
@@ -38,10 +38,12 @@ export async function syncHostGroups(
 }
 
 async function writeGroups({ kubernetes, discovery }: ServicesAccess, signal: AbortSignal): Promise<void> {
-  const groups = await hostGroups(connectKubernetes(kubernetes, signal));
-  const wanted = new Map([...groups].map(([service, hosts]) => [GROUPS + service, JSON.stringify(hosts)]));
-  await withDiscovery(discovery, async (client) => {
-    const { entries } = await readPrefix(client, GROUPS);
+  const groups = await hostNamesByService(connectKubernetes(kubernetes, signal));
+  const wanted = new Map(
+    [...groups].map(([service, hosts]) => [PLACEMENT_GROUPS_PREFIX + service, JSON.stringify(hosts)]),
+  );
+  await withDiscoveryEtcd(discovery, async (client) => {
+    const { entries } = await readPrefix(client, PLACEMENT_GROUPS_PREFIX);
     const existing = new Map(entries.map(({ key, value }) => [key, value]));
     for (const [key, value] of wanted)
       if (existing.get(key) !== value) await client.put(key).value(value).exec();

@@ -1,11 +1,11 @@
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { probeInstance } from './probe-instance.ts';
-import { listPods, type KubernetesClients, type Pod } from './stateful-sets.ts';
+import { listInstancePods, type KubernetesClients, type InstancePod } from './stateful-sets.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 
@@ -47,9 +47,9 @@ async function requireRunning(
   cluster: KubernetesClients,
   instances: InstanceRange,
   withEvents: boolean,
-): Promise<readonly Pod[]> {
+): Promise<readonly InstancePod[]> {
   const { service, generation } = instances;
-  const pods = (await listPods(cluster, service, generation)).filter(({ isLeaving }) => !isLeaving);
+  const pods = (await listInstancePods(cluster, service, generation)).filter(({ isLeaving }) => !isLeaving);
   const wanted = instanceNumbers(instances);
   const here = pods.filter(({ number }) => wanted.includes(number));
   await failIfUnrecoverable(cluster, service, here);
@@ -61,13 +61,13 @@ async function requireRunning(
   throw new NotYet(`waiting for ${missing} of ${wanted.length} instances to run: ${because}`, DELAY_MS);
 }
 
-const whyDown = ({ core }: KubernetesClients, { uid, status }: Pod): Promise<string> =>
-  whyPodIsDown(core, { namespace: NAMESPACE, uid, status });
+const whyDown = ({ core }: KubernetesClients, { uid, status }: InstancePod): Promise<string> =>
+  whyPodIsDown(core, { namespace: SERVICES_NAMESPACE, uid, status });
 
 async function failIfUnrecoverable(
   cluster: KubernetesClients,
   service: string,
-  pods: readonly Pod[],
+  pods: readonly InstancePod[],
 ): Promise<void> {
   const isLate = activityAgeMs() > IMAGE_PULL_GRACE_MS;
   const unpullable = isLate ? pods.find(({ lacksImage }) => lacksImage) : undefined;

@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import { z } from 'zod';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { boundText, type Gate } from '../../domain/services/spec/strategy.ts';
+import { gateBoundText, type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { MetricGateAccess } from './access.ts';
 
@@ -28,7 +28,7 @@ const NOT_NUMBERS: Readonly<Record<string, string>> = {
 
 export const metricGateQueries = (access: MetricGateAccess) => ({
   /** Evaluates a metric gate. Fails if any value of the query is out of bounds, and waits while there is no data. */
-  'service.gate': asActivity('query Prometheus', async (gate: Gate): Promise<void> => {
+  'service.gate': asActivity('query Prometheus', async (gate: MetricGate): Promise<void> => {
     const { query, below, above = -Infinity } = gate;
     const all = await runQuery(gate, await credentialsOf(gate, access), Context.current().cancellationSignal);
     // NaN comes from 0/0 or a quantile without observations, so treat it as no data.
@@ -37,7 +37,7 @@ export const metricGateQueries = (access: MetricGateAccess) => ({
       throw new NotYet(`no data for ${query}${all.length > 0 ? ': it is NaN' : ''}`, RETRY_DELAY_MS);
     const wrong = values.find((value) => (below === undefined ? value <= above : value >= below));
     if (wrong !== undefined)
-      throw new ZonewrightError('GateFailed', `${query} is ${wrong}, expected ${boundText(gate)}`);
+      throw new ZonewrightError('GateFailed', `${query} is ${wrong}, expected ${gateBoundText(gate)}`);
   }),
 });
 
@@ -47,7 +47,7 @@ interface Credentials {
   readonly redact: (text: string) => string;
 }
 
-async function credentialsOf({ auth }: Gate, { gateSecret }: MetricGateAccess): Promise<Credentials> {
+async function credentialsOf({ auth }: MetricGate, { gateSecret }: MetricGateAccess): Promise<Credentials> {
   if (auth === undefined) return { headers: {}, redact: (text) => text };
   const { secret, username } = auth;
   // Prometheus trims its own password and token files too.
@@ -68,7 +68,7 @@ async function credentialsOf({ auth }: Gate, { gateSecret }: MetricGateAccess): 
 }
 
 async function runQuery(
-  gate: Gate,
+  gate: MetricGate,
   { headers, redact }: Credentials,
   cancelled: AbortSignal,
 ): Promise<number[]> {

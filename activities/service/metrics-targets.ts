@@ -1,7 +1,7 @@
-import { DEFINITIONS, SERVICES } from '../../domain/discovery/keys.ts';
+import { DEFINITIONS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
-import { scrapeTargets, type TargetGroup } from '../../domain/services/state/metrics-targets.ts';
-import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { scrapeTargets, type PrometheusTargetGroup } from '../../domain/services/state/metrics-targets.ts';
+import { readPrefix, withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { ServicesAccess } from './access.ts';
 import { parseDefinitions } from './definitions.ts';
 import { connectCluster, listStatefulSets } from './stateful-sets.ts';
@@ -11,9 +11,9 @@ export async function listScrapeTargets(
   { discovery, kubernetes }: ServicesAccess,
   zone: string,
   signal: AbortSignal,
-): Promise<TargetGroup[]> {
-  const [definitions, routed] = await withDiscovery(discovery, (client) =>
-    Promise.all([readPrefix(client, DEFINITIONS), readPrefix(client, SERVICES)]),
+): Promise<PrometheusTargetGroup[]> {
+  const [definitions, routed] = await withDiscoveryEtcd(discovery, (client) =>
+    Promise.all([readPrefix(client, DEFINITIONS_PREFIX), readPrefix(client, SERVICES_PREFIX)]),
   );
   const monitored = Object.entries(parseDefinitions(definitions.entries)).flatMap(([service, { metrics }]) =>
     metrics === undefined ? [] : [{ service, metrics }],

@@ -1,13 +1,18 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { sha256Hex } from '../../domain/hash.ts';
-import { currentRecord, zoneStateOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
+import {
+  currentServicesRecord,
+  zoneStateOf,
+  movedServices,
+  recordedServiceSpecs,
+} from '../../domain/services/plan/zone-state.ts';
 import {
   servicesRecordKey,
   type RecordedService,
   type ServicesRecord,
 } from '../../domain/services/state/record.ts';
-import { withRegistrations } from '../../domain/services/state/registrations.ts';
+import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import {
   currentRevisions,
   revisionsKey,
@@ -21,10 +26,10 @@ import { readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readObject, writeIfUnchanged } from '../cloud/store/objects.ts';
 import { planStore } from '../cloud/store/plans.ts';
-import { readActiveZoneState, readZoneServices, type ServicesName } from '../cloud/store/services.ts';
+import { readActiveZoneState, readZoneServices, type ZoneServicesLocation } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export interface ServicesRecordUpdate extends ServicesName {
+export interface ServicesRecordUpdate extends ZoneServicesLocation {
   readonly at: string;
   /** The new state of each changed service, or `null` for a removed one. */
   readonly services: Readonly<Record<string, RecordedService | null>>;
@@ -37,7 +42,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Updates the recorded placement of services whose worker nodes have been removed. */
   'services.moved': asActivity(
     'record the service placement',
-    async ({ at, ...name }: ServicesName & { readonly at: string }) => {
+    async ({ at, ...name }: ZoneServicesLocation & { readonly at: string }) => {
       const { manifest, stored } = await readZoneServices(s3, name, Context.current().cancellationSignal);
       const moved = movedServices(zoneStateOf(manifest, stored?.record));
       if (stored === undefined || Object.keys(moved).length === 0) return;
@@ -58,7 +63,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
       const signal = Context.current().cancellationSignal;
       const readState = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
       const [old, next] = await Promise.all([readState(from), readState(to)]);
-      const { digest, text } = servicesText(withRegistrations(next, specsOf(old)));
+      const { digest, text } = servicesText(withOAuth2ClientVersions(next, recordedServiceSpecs(old)));
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);
       return digest;
     },
@@ -82,7 +87,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
     async ({ at, services, revisedBy, ...name }: ServicesRecordUpdate) => {
       const signal = Context.current().cancellationSignal;
       const { manifest, stored } = await readZoneServices(s3, name, signal);
-      const current = currentRecord(manifest, stored?.record);
+      const current = currentServicesRecord(manifest, stored?.record);
       const next: ServicesRecord = {
         ...current,
         updatedAt: at,
@@ -99,7 +104,7 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
 
 async function addRevision(
   s3: S3Client,
-  { bucket, zone, service }: ServicesName & { readonly service: string },
+  { bucket, zone, service }: ZoneServicesLocation & { readonly service: string },
   zoneCreatedAt: string,
   { spec, version, actor, reason, operation, at }: Omit<Revision, 'revision'>,
 ): Promise<void> {

@@ -1,8 +1,8 @@
 import { Context } from '@temporalio/activity';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { mustHaveBordersFor } from '../cloud/store/releases.ts';
-import { mustReadServices, readActiveZoneState, type ServicesName } from '../cloud/store/services.ts';
+import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
+import { mustReadServices, readActiveZoneState, type ZoneServicesLocation } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 type Aws = Pick<Clients, 'ec2' | 's3'>;
@@ -11,11 +11,11 @@ type Aws = Pick<Clients, 'ec2' | 's3'>;
  * Throws if the zone's borders are too old for the running service operation. Service operations call a border before
  * they plan, so the check in `plan.make` would come too late; their first activity, one of those below, runs this.
  */
-async function checkBorders(clients: Aws, name: ServicesName): Promise<void> {
+async function checkBorders(clients: Aws, name: ZoneServicesLocation): Promise<void> {
   const { info, cancellationSignal } = Context.current();
   const type = info.workflowType;
   if (type === 'RollingServiceUpdate' || type === 'ApplyServices')
-    await mustHaveBordersFor(clients, name, { type }, cancellationSignal);
+    await requireBordersSupportOperation(clients, name, { type }, cancellationSignal);
 }
 
 export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
@@ -25,7 +25,9 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
     async ({
       services,
       ...name
-    }: ServicesName & { readonly services: readonly string[] }): Promise<Pick<ZoneState, 'recorded'>> => {
+    }: ZoneServicesLocation & { readonly services: readonly string[] }): Promise<
+      Pick<ZoneState, 'recorded'>
+    > => {
       const state = await readActiveZoneState(s3, name, Context.current().cancellationSignal);
       await checkBorders({ ec2, s3 }, name);
       const recorded = Object.entries(state.recorded).filter(([service]) => services.includes(service));
@@ -36,7 +38,10 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
   /** Returns the names of the zone's services, plus those in the uploaded services file if its hash is given. */
   'services.names': asActivity(
     'list the services',
-    async ({ services, ...name }: ServicesName & { readonly services?: string }): Promise<string[]> => {
+    async ({
+      services,
+      ...name
+    }: ZoneServicesLocation & { readonly services?: string }): Promise<string[]> => {
       const signal = Context.current().cancellationSignal;
       const { recorded } = await readActiveZoneState(s3, name, signal);
       await checkBorders({ ec2, s3 }, name);

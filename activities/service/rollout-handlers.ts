@@ -1,10 +1,10 @@
 import type { V1StatefulSet } from '@kubernetes/client-node';
-import { WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
+import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
 import {
-  NAMESPACE,
+  SERVICES_NAMESPACE,
   OPERATION_ANNOTATION,
   statefulSetName,
 } from '../../domain/services/kubernetes/objects.ts';
@@ -14,12 +14,12 @@ import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.
 import type { ServicesAccess } from './access.ts';
 import { requireRoutingNotFrozen, requireSafeToDeregister } from './guards.ts';
 import { remainingReplicas, listLeavingPods, deregisterAndDrain } from './scale-down.ts';
-import { outdatedRouters, type Routing } from './routing.ts';
+import { outdatedRouters, type ServiceRouting } from './routing.ts';
 import {
   patchStatefulSet,
   connectCluster,
   SCALED_UP_ANNOTATION,
-  listPods,
+  listInstancePods,
   creatingOperation,
   batchAnnotationKey,
   readStatefulSet,
@@ -27,8 +27,8 @@ import {
   SCALED_DOWN_ANNOTATION,
   DEREGISTERING_ANNOTATION,
   type KubernetesClients,
-  type Pod,
-  type StatefulSet,
+  type InstancePod,
+  type ServiceStatefulSet,
 } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 
@@ -60,7 +60,7 @@ export function serviceGenerationHandler(
         annotations: { [OPERATION_ANNOTATION]: owner.operation },
       });
       const { apps } = connectCluster(access.kubernetes, signal);
-      const created = await apps.createNamespacedStatefulSet({ namespace: NAMESPACE, body });
+      const created = await apps.createNamespacedStatefulSet({ namespace: SERVICES_NAMESPACE, body });
       return { id: created.metadata?.uid ?? '' };
     },
 
@@ -75,10 +75,10 @@ export function serviceGenerationHandler(
       if (!set.isLeaving)
         await cluster.apps.deleteNamespacedStatefulSet({
           name,
-          namespace: NAMESPACE,
+          namespace: SERVICES_NAMESPACE,
           body: { propagationPolicy: 'Foreground', preconditions: { uid: set.uid } },
         });
-      const { length } = await listPods(cluster, service, generation);
+      const { length } = await listInstancePods(cluster, service, generation);
       throw new NotYet(
         `waiting until StatefulSet ${name} and its ${length} instances have terminated`,
         pollMs,
@@ -90,7 +90,7 @@ export function serviceGenerationHandler(
 }
 
 /** Handler that makes a scale-up undoable: `create` only records it on the StatefulSet, `remove` scales back down. */
-export function serviceGrowthHandler(
+export function serviceScaleUpHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<PlanOf<'service-growth'>, RefOf<'service-growth'>> {
@@ -151,7 +151,7 @@ export function serviceGrowthHandler(
 type DeregistrationPlan = PlanOf<'service-withdrawal'>;
 
 /** Handler that deregisters instances from discovery, so routers stop sending traffic. The undo registers them. */
-export function serviceWithdrawalHandler(
+export function serviceDeregistrationHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<DeregistrationPlan, RefOf<'service-withdrawal'>> {
@@ -232,14 +232,14 @@ const annotationKeys = (plan: DeregistrationPlan) =>
  */
 async function reregisterPods(
   cluster: KubernetesClients,
-  set: StatefulSet,
+  set: ServiceStatefulSet,
   plan: DeregistrationPlan,
-  { hosts, frozenSince }: Routing,
+  { hosts, frozenSince }: ServiceRouting,
 ): Promise<string | undefined> {
   const pods = await listLeavingPods(cluster, set, plan);
   const withdrawn = pods.filter(({ isWithdrawn, isLeaving }) => isWithdrawn && !isLeaving);
   // While routers keep the last known routes (frozen routing), they drop no instances, so do not wait for that.
-  const isRouted = ({ number }: Pod) => frozenSince === undefined && hosts.has(number);
+  const isRouted = ({ number }: InstancePod) => frozenSince === undefined && hosts.has(number);
   await Promise.all(withdrawn.map((pod) => isRouted(pod) || setPodDeregistered(cluster, pod, null)));
   const late = withdrawn.filter(isRouted).map(({ number }) => `${plan.service}@${number}`);
   return late.length > 0
@@ -248,17 +248,17 @@ async function reregisterPods(
 }
 
 /** Returns the wait reason until as many instances are registered as before and every router has loaded them. */
-function reregistrationWaitReason(plan: DeregistrationPlan, routing: Routing): string | undefined {
+function reregistrationWaitReason(plan: DeregistrationPlan, routing: ServiceRouting): string | undefined {
   const back = instanceNumbers(plan).filter((number) => routing.hosts.has(number)).length;
   const text = instancesText(plan.service, plan);
   if (back < plan.announced)
-    return `waiting until ${plan.announced} of ${text} are registered again: ${back} are (${WITHDRAWN_ANNOTATION} has been removed)`;
+    return `waiting until ${plan.announced} of ${text} are registered again: ${back} are (${DEREGISTERED_ANNOTATION} has been removed)`;
   const late = outdatedRouters(routing);
   return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
 }
 
 /** Handler that scales a StatefulSet down. Fails if an instance to stop is still registered in discovery. */
-export function serviceShrinkHandler(
+export function serviceScaleDownHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ): ResourceHandler<PlanOf<'service-shrink'>, RefOf<'service-shrink'>> {

@@ -8,10 +8,10 @@ import type { ServicesAccess } from './access.ts';
 import type { InstanceRange } from './instances.ts';
 import { checkDrainProgress } from './draining.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
-import { outdatedRouters, isRegisteredAt, type Routing } from './routing.ts';
+import { outdatedRouters, isRegisteredAt, type ServiceRouting } from './routing.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { pollOnChanges } from './watch-changes.ts';
-import { connectCluster, listPods } from './stateful-sets.ts';
+import { connectCluster, listInstancePods } from './stateful-sets.ts';
 
 const DELAY_MS = 1_000;
 
@@ -44,7 +44,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
   const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
   const routed = (
     service: string,
-    because: (routing: Routing) => string | undefined | Promise<string | undefined>,
+    because: (routing: ServiceRouting) => string | undefined | Promise<string | undefined>,
   ): Promise<RouterWaitResult> =>
     pollOnChanges(access, async () => {
       const routing = await readEffectiveRouting(access, service);
@@ -58,7 +58,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     });
   const requireRegistered = async (service: string, isRouted: boolean): Promise<void> => {
     const [pods, routing] = await Promise.all([
-      listPods(cluster(), service),
+      listInstancePods(cluster(), service),
       readEffectiveRouting(access, service),
     ]);
     const serving = pods.filter(({ isUp, isLeaving, isWithdrawn }) => isUp && !isLeaving && !isWithdrawn);
@@ -76,7 +76,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
   /** Returns the wait reason while fewer than `atLeast` instances are routed, including why a pod is down. */
   const missing = async (service: string, atLeast: number): Promise<string | undefined> => {
     const [pods, routing] = await Promise.all([
-      listPods(cluster(), service),
+      listInstancePods(cluster(), service),
       readEffectiveRouting(access, service),
     ]);
     const late = outdatedRouters(routing);
@@ -101,7 +101,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       }: InstanceRange & { readonly atLeast: number }): Promise<RegistrationWaitResult> => {
         const { service } = instances;
         const result = await routed(service, async ({ hosts, unreached }) => {
-          const pods = await listPods(cluster(), service);
+          const pods = await listInstancePods(cluster(), service);
           const own = pods
             .filter(({ number, ip }) => isRegisteredAt(ip, hosts.get(number)))
             .map(({ number }) => number);

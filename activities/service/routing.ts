@@ -1,31 +1,31 @@
 import type { IKeyValue, IRangeResponse } from 'etcd3';
 import { matchesDefinition } from '../../domain/discovery/claims.ts';
 import {
-  BORDERS,
-  CHANGED_KEY,
+  BORDERS_PREFIX,
+  ROUTING_CHANGED_KEY,
   definitionKey,
   prefixRangeEnd,
-  frozenKey,
-  NODE_ROUTERS,
-  PROBLEMS_KEY,
-  ROUTERS,
+  staleRoutesKey,
+  NODE_ROUTER_REPORTS_PREFIX,
+  ROUTING_PROBLEMS_KEY,
+  ROUTER_REPORTS_PREFIX,
   servicePrefix,
 } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import {
   definitionSchema,
-  problemSchema,
+  skippedKeySchema,
   routerReportSchema,
-  type Definition,
+  type RoutingDefinition,
   type RouterReport,
 } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { refuseNewerFormat } from '../../domain/store/formats.ts';
-import { withDiscovery } from '../cloud/etcd/discovery.ts';
+import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 
 /** A consistent snapshot, from the discovery etcd, of a service's routing data and each router's progress. */
-export interface Routing {
+export interface ServiceRouting {
   /** Addresses by instance number. */
   readonly hosts: ReadonlyMap<number, string>;
   /** Revision of the last change to the data that routers read. */
@@ -37,12 +37,12 @@ export interface Routing {
    * are only included if they report: a removed node routes nothing, and a new one starts with current data.
    */
   readonly routers: ReadonlyMap<string, RouterReport | undefined>;
-  readonly definition: Definition | undefined;
+  readonly definition: RoutingDefinition | undefined;
   /** Why routers cannot route to the service as defined, or `undefined` if they can. */
   readonly unreached: string | undefined;
 }
 
-export const prefixRange = (prefix: string) => ({
+export const etcdPrefixRange = (prefix: string) => ({
   key: Buffer.from(prefix),
   range_end: Buffer.from(prefixRangeEnd(prefix)),
 });
@@ -53,17 +53,17 @@ const exactly = (key: string) => ({ key: Buffer.from(key) });
  *
  * @throws {InvalidInput} if the service's definition is unreadable, which must not be mistaken for a missing one
  */
-export const readRouting = (access: EtcdAccess, service: string): Promise<Routing> =>
-  withDiscovery(access, async (client) => {
+export const readServiceRouting = (access: EtcdAccess, service: string): Promise<ServiceRouting> =>
+  withDiscoveryEtcd(access, async (client) => {
     const ranges = [
-      prefixRange(servicePrefix(service)),
-      exactly(CHANGED_KEY),
-      exactly(frozenKey(service)),
-      prefixRange(BORDERS),
-      prefixRange(ROUTERS),
+      etcdPrefixRange(servicePrefix(service)),
+      exactly(ROUTING_CHANGED_KEY),
+      exactly(staleRoutesKey(service)),
+      etcdPrefixRange(BORDERS_PREFIX),
+      etcdPrefixRange(ROUTER_REPORTS_PREFIX),
       exactly(definitionKey(service)),
-      exactly(PROBLEMS_KEY),
-      prefixRange(NODE_ROUTERS),
+      exactly(ROUTING_PROBLEMS_KEY),
+      etcdPrefixRange(NODE_ROUTER_REPORTS_PREFIX),
     ];
     const { responses } = await client.kv.txn({
       compare: [],
@@ -110,7 +110,7 @@ function portConflict(
 
 /** Explains why routers lack a service's definition, from the problems that the discovery projector has reported. */
 function reasonOf(service: string, problems = '[]'): string {
-  const known = problemSchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
+  const known = skippedKeySchema.array().safeParse(parseJsonOrText(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
   const why = own.join('; ') || 'the projector has not written it to the routing table yet';
   return `waiting until routers load the definition of "${service}": ${why}`;
@@ -118,7 +118,7 @@ function reasonOf(service: string, problems = '[]'): string {
 
 const lastOf = (key: Buffer | string): string => key.toString().split('/').at(-1) ?? '';
 
-function definitionOf(service: string, text: string): Definition {
+function definitionOf(service: string, text: string): RoutingDefinition {
   const value = parseJsonOrText(text);
   const what = `definition "${definitionKey(service)}"`;
   refuseNewerFormat(value, what);
@@ -150,11 +150,11 @@ function sinceOf(text: string): string {
 export const isRegisteredAt = (ip: string, host: string | undefined): boolean => host?.split(':')[0] === ip;
 
 /** Returns a message for each router that has not loaded the current revision. */
-export const outdatedRouters = ({ revision, routers }: Routing): string[] =>
+export const outdatedRouters = ({ revision, routers }: ServiceRouting): string[] =>
   describeLateRouters(routers, (report) => report.revision >= revision, `revision ${revision}`);
 
 /** Returns a message for each router that still has a process with a configuration older than `revision`. */
-export const undrainedRouters = ({ routers }: Routing, revision: number): string[] =>
+export const undrainedRouters = ({ routers }: ServiceRouting, revision: number): string[] =>
   describeLateRouters(
     routers,
     (report) => report.drained >= revision,
@@ -162,7 +162,7 @@ export const undrainedRouters = ({ routers }: Routing, revision: number): string
   );
 
 function describeLateRouters(
-  routers: Routing['routers'],
+  routers: ServiceRouting['routers'],
   isUpToDate: (report: RouterReport) => boolean,
   what: string,
 ): string[] {

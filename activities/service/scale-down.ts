@@ -8,10 +8,10 @@ import type { InstanceRange } from './instances.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import {
   patchStatefulSet,
-  listPods,
+  listInstancePods,
   creatingOperation,
   type KubernetesClients,
-  type StatefulSet,
+  type ServiceStatefulSet,
 } from './stateful-sets.ts';
 
 /** Instances to remove: a whole generation, or its highest-numbered instances. */
@@ -23,17 +23,17 @@ export interface ScaleDownPlan extends InstanceRange {
 
 /** Returns the StatefulSet's replica count after removing all instances from number `leaving.first` on. */
 export const remainingReplicas = (
-  { first }: Pick<StatefulSet, 'first'>,
+  { first }: Pick<ServiceStatefulSet, 'first'>,
   leaving: Pick<InstanceRange, 'first'>,
 ): number => leaving.first - first;
 
 /** Lists the pods from number `leaving.first` on. If the whole generation is removed, lists all its pods. */
 export async function listLeavingPods(
   cluster: KubernetesClients,
-  set: Pick<StatefulSet, 'first'>,
+  set: Pick<ServiceStatefulSet, 'first'>,
   leaving: InstanceRange,
 ) {
-  const pods = await listPods(cluster, leaving.service, leaving.generation);
+  const pods = await listInstancePods(cluster, leaving.service, leaving.generation);
   return remainingReplicas(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);
 }
 
@@ -47,7 +47,7 @@ export async function deregisterAndDrain(
   cluster: KubernetesClients,
   access: ServicesAccess,
   plan: ScaleDownPlan,
-  set: StatefulSet,
+  set: ServiceStatefulSet,
   pollMs: number,
 ): Promise<void> {
   const { service, keep, drainSeconds } = plan;

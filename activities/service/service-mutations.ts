@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { NAMESPACE, statefulSetName } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE, statefulSetName } from '../../domain/services/kubernetes/objects.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { applyPlacement } from '../cloud/kubernetes/placements.ts';
@@ -91,7 +91,7 @@ export const serviceMutations = (access: ServicesAccess) => {
               `Cannot delete StatefulSet "${set.name}": ${set.isOurs ? `it has ${set.replicas} instances` : 'zonewright did not create it'}`,
             );
           await undefinedIf404(
-            api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: NAMESPACE }),
+            api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: SERVICES_NAMESPACE }),
           );
         }
         const changed = stays === undefined ? undefined : await readStatefulSet(api, service, stays);
@@ -102,7 +102,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         await deleteCoordinationData(access.discovery, service);
         await openWorkerPort(api, service, undefined);
         await undefinedIf404(
-          api.policy.deleteNamespacedPodDisruptionBudget({ name: service, namespace: NAMESPACE }),
+          api.policy.deleteNamespacedPodDisruptionBudget({ name: service, namespace: SERVICES_NAMESPACE }),
         );
       },
     ),

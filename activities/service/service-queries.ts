@@ -13,7 +13,7 @@ import { pollOnChanges } from './watch-changes.ts';
 import { describeService, type ServiceDescription } from './describe.ts';
 import type { InstanceRange } from './instances.ts';
 import { isRegisteredAt } from './routing.ts';
-import { connectCluster, listPods } from './stateful-sets.ts';
+import { connectCluster, listInstancePods } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { metricGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
@@ -75,7 +75,7 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
       async ({ service }: { readonly service: string }): Promise<InstanceState[]> => {
         const api = cluster();
         const [pods, routing] = await Promise.all([
-          listPods(api, service),
+          listInstancePods(api, service),
           readEffectiveRouting(access, service),
         ]);
         return Promise.all(
@@ -98,7 +98,7 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
       'wait for instances to terminate',
       async ({ service, generation, first }: InstanceRange) => {
         await pollOnChanges(access, async () => {
-          const all = await listPods(cluster(), service, generation);
+          const all = await listInstancePods(cluster(), service, generation);
           const pods = all.filter(({ number }) => number >= first);
           if (pods.length > 0)
             throw new NotYet(
@@ -139,7 +139,7 @@ async function requireSteady(
 ): Promise<void> {
   const { service, generation } = instances;
   const [pods, routing] = await Promise.all([
-    listPods(connectCluster(access.kubernetes, signal), service, generation),
+    listInstancePods(connectCluster(access.kubernetes, signal), service, generation),
     readEffectiveRouting(access, service),
   ]);
   const answers = await Promise.all(pods.map(({ ip }) => probeInstance(ip, health, signal)));

@@ -1,8 +1,12 @@
 import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
-import { NUMBER_LABEL, SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
+import {
+  INSTANCE_NUMBER_LABEL,
+  SERVICE_LABEL,
+  DEREGISTERED_ANNOTATION,
+} from '../../domain/discovery/values.ts';
 import {
   GENERATION_LABEL,
-  NAMESPACE,
+  SERVICES_NAMESPACE,
   OPERATION_ANNOTATION,
   statefulSetName,
   VERSION_LABEL,
@@ -13,7 +17,7 @@ import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import type { PodName } from '../cloud/kubernetes/pods.ts';
 
 /** The StatefulSet of one generation of a service. */
-export interface StatefulSet {
+export interface ServiceStatefulSet {
   readonly name: string;
   readonly uid: string;
   readonly generation: number;
@@ -49,7 +53,7 @@ export const batchAnnotationKey = (annotation: string, { first }: { readonly fir
   `${annotation}-${first}`;
 
 /** Returns a patch that removes the annotations recording in-progress changes, so that they can no longer be undone. */
-export const clearUndoAnnotations = ({ annotations }: Pick<StatefulSet, 'annotations'>): Annotations =>
+export const clearUndoAnnotations = ({ annotations }: Pick<ServiceStatefulSet, 'annotations'>): Annotations =>
   Object.fromEntries(
     Object.keys(annotations)
       .filter((key) => UNDO_ANNOTATIONS.some((annotation) => key.startsWith(`${annotation}-`)))
@@ -73,9 +77,11 @@ export async function readStatefulSet(
   cluster: KubernetesClients,
   service: string,
   generation: number,
-): Promise<StatefulSet | undefined> {
+): Promise<ServiceStatefulSet | undefined> {
   const name = statefulSetName(service, generation);
-  const found = await undefinedIf404(cluster.apps.readNamespacedStatefulSet({ name, namespace: NAMESPACE }));
+  const found = await undefinedIf404(
+    cluster.apps.readNamespacedStatefulSet({ name, namespace: SERVICES_NAMESPACE }),
+  );
   return found && setOf(found);
 }
 
@@ -83,15 +89,18 @@ export async function readStatefulSet(
 export async function listStatefulSets(
   cluster: KubernetesClients,
   service?: string,
-): Promise<readonly (StatefulSet & { readonly service: string })[]> {
+): Promise<readonly (ServiceStatefulSet & { readonly service: string })[]> {
   const labelSelector = service === undefined ? SERVICE_LABEL : `${SERVICE_LABEL}=${service}`;
-  const { items } = await cluster.apps.listNamespacedStatefulSet({ namespace: NAMESPACE, labelSelector });
+  const { items } = await cluster.apps.listNamespacedStatefulSet({
+    namespace: SERVICES_NAMESPACE,
+    labelSelector,
+  });
   return items
     .map((item) => ({ ...setOf(item), service: item.metadata?.labels?.[SERVICE_LABEL] ?? '' }))
     .toSorted((a, b) => a.first - b.first);
 }
 
-function setOf({ metadata, spec, status }: V1StatefulSet): StatefulSet {
+function setOf({ metadata, spec, status }: V1StatefulSet): ServiceStatefulSet {
   const { labels = {}, annotations = {} } = metadata ?? {};
   return {
     name: metadata?.name ?? '',
@@ -102,13 +111,13 @@ function setOf({ metadata, spec, status }: V1StatefulSet): StatefulSet {
     replicas: spec?.replicas ?? 0,
     isOurs: labels['app.kubernetes.io/managed-by'] === 'zonewright',
     annotations,
-    isWithdrawn: spec?.template.metadata?.annotations?.[WITHDRAWN_ANNOTATION] !== undefined,
+    isWithdrawn: spec?.template.metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
     isLeaving: metadata?.deletionTimestamp !== undefined,
     isObserved: (status?.observedGeneration ?? 0) >= (metadata?.generation ?? 0),
   };
 }
 
-export const creatingOperation = ({ annotations }: StatefulSet): string | undefined =>
+export const creatingOperation = ({ annotations }: ServiceStatefulSet): string | undefined =>
   annotations[OPERATION_ANNOTATION];
 
 /** Updates a StatefulSet's replica count, annotations and pod template in one atomic patch. */
@@ -123,14 +132,19 @@ export async function patchStatefulSet(
       ...(replicas === undefined ? {} : { replicas }),
       ...(withdrawn === undefined
         ? {}
-        : { template: { metadata: { annotations: { [WITHDRAWN_ANNOTATION]: withdrawn } } } }),
+        : { template: { metadata: { annotations: { [DEREGISTERED_ANNOTATION]: withdrawn } } } }),
     },
   };
-  await apps.patchNamespacedStatefulSet({ name, namespace: NAMESPACE, body, fieldManager: 'zonewright' });
+  await apps.patchNamespacedStatefulSet({
+    name,
+    namespace: SERVICES_NAMESPACE,
+    body,
+    fieldManager: 'zonewright',
+  });
 }
 
 /** The pod of one service instance. */
-export interface Pod extends PodName {
+export interface InstancePod extends PodName {
   readonly number: number;
   readonly generation: number;
   readonly node: string;
@@ -147,18 +161,18 @@ export interface Pod extends PodName {
 }
 
 /** Lists the pods of a service, or of one generation, sorted by instance number. */
-export async function listPods(
+export async function listInstancePods(
   { core }: KubernetesClients,
   service: string,
   generation?: number,
-): Promise<readonly Pod[]> {
+): Promise<readonly InstancePod[]> {
   const ofGeneration = generation === undefined ? '' : `,${GENERATION_LABEL}=${generation}`;
   const labelSelector = `${SERVICE_LABEL}=${service}${ofGeneration}`;
-  const { items } = await core.listNamespacedPod({ namespace: NAMESPACE, labelSelector });
+  const { items } = await core.listNamespacedPod({ namespace: SERVICES_NAMESPACE, labelSelector });
   return items.map(podOf).toSorted((a, b) => a.number - b.number);
 }
 
-function podOf({ metadata, spec, status }: V1Pod): Pod {
+function podOf({ metadata, spec, status }: V1Pod): InstancePod {
   const labels = metadata?.labels ?? {};
   const statuses = status?.containerStatuses ?? [];
   const isUp =
@@ -167,12 +181,12 @@ function podOf({ metadata, spec, status }: V1Pod): Pod {
     namespace: metadata?.namespace ?? '',
     name: metadata?.name ?? '',
     uid: metadata?.uid ?? '',
-    number: Number(labels[NUMBER_LABEL] ?? metadata?.name?.split('-').at(-1)),
+    number: Number(labels[INSTANCE_NUMBER_LABEL] ?? metadata?.name?.split('-').at(-1)),
     generation: Number(labels[GENERATION_LABEL] ?? 0),
     node: spec?.nodeName ?? '',
     ip: status?.podIP ?? '',
     isLeaving: metadata?.deletionTimestamp !== undefined,
-    isWithdrawn: metadata?.annotations?.[WITHDRAWN_ANNOTATION] !== undefined,
+    isWithdrawn: metadata?.annotations?.[DEREGISTERED_ANNOTATION] !== undefined,
     isUp,
     lacksImage: statuses.some(({ state }) => IMAGE_PULL_FAILURES.includes(state?.waiting?.reason ?? '')),
     restarts: Math.max(0, ...statuses.map(({ restartCount }) => restartCount)),

@@ -1,10 +1,15 @@
 /** Watches service pods, registrations and router reports, so that waits can check again as soon as they change. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Context } from '@temporalio/activity';
-import { BORDERS, NODE_ROUTERS, ROUTERS, SERVICES } from '../../domain/discovery/keys.ts';
+import {
+  BORDERS_PREFIX,
+  NODE_ROUTER_REPORTS_PREFIX,
+  ROUTER_REPORTS_PREFIX,
+  SERVICES_PREFIX,
+} from '../../domain/discovery/keys.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { openEtcd } from '../cloud/etcd/client.ts';
 import { watchList } from '../cloud/kubernetes/client.ts';
 import { temporalNow } from '../runtime/clock.ts';
@@ -16,9 +21,15 @@ const IDLE_MS = 3_000;
 /** Pause before reconnecting a lost watch. */
 const RECONNECT_MS = 500;
 
-const INSTANCES = `/api/v1/namespaces/${NAMESPACE}/pods?labelSelector=${SERVICE_LABEL}`;
+const INSTANCES = `/api/v1/namespaces/${SERVICES_NAMESPACE}/pods?labelSelector=${SERVICE_LABEL}`;
 /** The discovery etcd prefixes to watch. A key under `/projector/` changes whenever the routers' data does. */
-const WATCHED = [SERVICES, '/projector/', BORDERS, ROUTERS, NODE_ROUTERS] as const;
+const WATCHED = [
+  SERVICES_PREFIX,
+  '/projector/',
+  BORDERS_PREFIX,
+  ROUTER_REPORTS_PREFIX,
+  NODE_ROUTER_REPORTS_PREFIX,
+] as const;
 
 /** Counts change events and wakes up waiters. */
 export class ChangeCounter {

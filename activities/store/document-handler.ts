@@ -2,9 +2,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { isBackupKey } from '../../domain/etcd/backup.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { attemptOfObject, deleteVersion, ownsObject, putObject, readObject } from '../cloud/store/objects.ts';
+import {
+  attemptThatWroteObject,
+  deleteVersion,
+  ownsObject,
+  putObject,
+  readObject,
+} from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
-import { leftoverOf } from '../cloud/aws/tags.ts';
+import { toLeftoverResource } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Tells resource handlers which bucket to search for leftover objects, when there is no plan that names it. */
@@ -25,7 +31,7 @@ export const storeDocumentHandler = (
       {
         ref: { id: plan.key, versionId: object.versionId },
         owned: ownsObject(owner, object),
-        attempt: attemptOfObject(object),
+        attempt: attemptThatWroteObject(object),
         mismatch: hasContent(object.text, plan.content) ? [] : ['its content differs from the plan'],
       },
     ];
@@ -45,7 +51,7 @@ export const storeDocumentHandler = (
     const prefix = 'zone' in scope ? `zones/${scope.zone}/` : 'zones/';
     const isDocument = (key: string) => key.endsWith('.json') && !isBackupKey(key);
     const mine = await objectsInScope(s3, bucket, prefix, isDocument, scope, signal);
-    return mine.map(({ key, versionId, tags }) => leftoverOf({ id: key, versionId }, tags));
+    return mine.map(({ key, versionId, tags }) => toLeftoverResource({ id: key, versionId }, tags));
   },
 });
 

@@ -1,8 +1,8 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { operationFolder, pageKey, type PageName } from '../../domain/store/operation-text.ts';
+import { operationFolder, pageKey, type TextPageId } from '../../domain/store/operation-text.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
-import { machineFolders } from '../../domain/zone/operations/destroy.ts';
+import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
@@ -13,17 +13,17 @@ import { mustReadPages, planStore } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export interface PurgeInput {
+export interface PurgeMachineFoldersInput {
   readonly zone: string;
   /** Prefixes under `machines/`. Each must belong to an IAM role in the zone manifest. */
   readonly prefixes: readonly string[];
 }
 
-export interface PageWrite extends PageName {
+export interface WritePageInput extends TextPageId {
   readonly text: string;
 }
 
-export interface RecordWrite {
+export interface WriteOperationRecordInput {
   readonly operation: string;
   readonly content: object;
   /** If the operation's steps were stored separately in S3, the number of pages to read and merge into the record. */
@@ -42,32 +42,35 @@ export const storeMutations = (
    * Deletes all versions of the objects that a zone's machines wrote under the given prefixes.
    * If the zone is being destroyed, also deletes its encrypted initial Secrets.
    */
-  'store.purge': asActivity('empty folders of the zone store', async ({ zone, prefixes }: PurgeInput) => {
-    const signal = Context.current().cancellationSignal;
-    const name = { bucket: zoneStore, key: manifestKey(zone) };
-    await assertMayMutate('DeleteObject', name.key);
-    const { manifest } = await mustReadManifest(s3, name, signal);
-    const folders = machineFolders(zone, manifest.made);
-    const others = prefixes.filter((prefix) => !folders.some((folder) => prefix.startsWith(folder)));
-    if (others.length > 0)
-      throw new ZonewrightError(
-        'InvalidInput',
-        `Cannot empty ${others.map((prefix) => `"${prefix}"`).join(', ')}: expected machine folders of zone "${zone}"`,
-      );
-    if (manifest.state === 'destroying')
-      await deletePrefixes(s3, zoneStore, [resourceSecretsFolder(zone)], signal);
-    return { deleted: await deletePrefixes(s3, zoneStore, prefixes, signal) };
-  }),
+  'store.purge': asActivity(
+    'empty folders of the zone store',
+    async ({ zone, prefixes }: PurgeMachineFoldersInput) => {
+      const signal = Context.current().cancellationSignal;
+      const name = { bucket: zoneStore, key: manifestKey(zone) };
+      await assertMayMutate('DeleteObject', name.key);
+      const { manifest } = await mustReadManifest(s3, name, signal);
+      const folders = machineStorePrefixes(zone, manifest.made);
+      const others = prefixes.filter((prefix) => !folders.some((folder) => prefix.startsWith(folder)));
+      if (others.length > 0)
+        throw new ZonewrightError(
+          'InvalidInput',
+          `Cannot empty ${others.map((prefix) => `"${prefix}"`).join(', ')}: expected machine folders of zone "${zone}"`,
+        );
+      if (manifest.state === 'destroying')
+        await deletePrefixes(s3, zoneStore, [resourceSecretsFolder(zone)], signal);
+      return { deleted: await deletePrefixes(s3, zoneStore, prefixes, signal) };
+    },
+  ),
 
   /** Stores one page of a text that is too large for a Temporal payload. Overwrites an existing page. */
-  'page.write': asActivity('store operation data', async ({ text, ...page }: PageWrite) => {
+  'page.write': asActivity('store operation data', async ({ text, ...page }: WritePageInput) => {
     const name = { bucket: zoneStore, key: pageKey(page) };
     const signal = Context.current().cancellationSignal;
     await putObject(s3, name, text, undefined, { signal, metadata: FORMAT_METADATA });
   }),
 
   /** Writes an operation's record. Records are immutable, so a second, different record gets the next number. */
-  'record.write': asActivity('write the operation record', async (record: RecordWrite) => {
+  'record.write': asActivity('write the operation record', async (record: WriteOperationRecordInput) => {
     const { operation, number, stepPages = 0 } = record;
     const { cancellationSignal } = Context.current();
     const text = { operation, of: 'steps' };

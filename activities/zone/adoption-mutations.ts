@@ -5,21 +5,21 @@ import { scheduleOptions } from '../../domain/schedules.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import {
-  WATCH_TYPE,
-  watchId,
-  watchKey,
-  watchOptions,
-  watchText,
+  ZONE_WATCH_WORKFLOW_TYPE,
+  zoneWatchWorkflowId,
+  zoneWatchStoreKey,
+  zoneWatchStartOptions,
+  serializeZoneWatch,
 } from '../../domain/zone/operations/watch.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
-import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
+import { readSchedules, readWatchSettings } from '../cloud/store/schedules.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export interface RecreatedAutomation {
+export interface RecreatedWatchAndSchedules {
   /** True if the zone's ZoneWatch workflow was restarted. */
   readonly watched: boolean;
   /** Ids of the schedules that were recreated. */
@@ -44,12 +44,12 @@ export const adoptionMutations = (
     'start or stop the zone watch',
     async ({ zone, selfReplace, approvedBy }: WatchInput) => {
       const signal = Context.current().cancellationSignal;
-      const Key = watchKey(zone);
+      const Key = zoneWatchStoreKey(zone);
       if (selfReplace === undefined) {
         await s3.send(new DeleteObjectCommand({ Bucket: bucket, Key }), { abortSignal: signal });
         await assertMayMutate('TerminateWorkflowExecution');
         await temporal.workflow
-          .getHandle(watchId(zone))
+          .getHandle(zoneWatchWorkflowId(zone))
           .terminate(`stopped by ${approvedBy}`)
           .catch((error: unknown) => {
             if (!(error instanceof WorkflowNotFoundError)) throw error;
@@ -61,9 +61,9 @@ export const adoptionMutations = (
       ).manifest;
       const { afterSeconds, most } = selfReplace;
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
-      await putObject(s3, { bucket, key: Key }, watchText(watch), undefined, { signal });
+      await putObject(s3, { bucket, key: Key }, serializeZoneWatch(watch), undefined, { signal });
       await assertMayMutate('StartWorkflowExecution');
-      await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
+      await temporal.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
     },
   ),
 
@@ -79,14 +79,14 @@ export const adoptionMutations = (
     }: {
       readonly zone: string;
       readonly environment: string;
-    }): Promise<RecreatedAutomation> => {
+    }): Promise<RecreatedWatchAndSchedules> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
-      const watch = await readWatch(s3, bucket, zone, signal);
+      const watch = await readWatchSettings(s3, bucket, zone, signal);
       const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
       if (watched) {
         await assertMayMutate('StartWorkflowExecution');
-        await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
+        await temporal.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
       }
       const schedules: string[] = [];
       const warn = ({ message }: Error): void => Context.current().log.warn(message);

@@ -1,10 +1,10 @@
 import { Context } from '@temporalio/activity';
 import type { Kind } from '../../domain/resources/index.ts';
-import { LISTED_KINDS, planAdoption, type AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
+import { TAG_LISTABLE_KINDS, planAdoption, type AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
-import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
+import { readSchedules, readWatchSettings } from '../cloud/store/schedules.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -28,13 +28,13 @@ export const adoptionQueries = (
     'find the zone',
     async ({ zone, environment, remove }: ZoneToAdopt): Promise<AdoptionPlan> => {
       const signal = Context.current().cancellationSignal;
-      const wanted = { scope: { zone, environment }, kinds: LISTED_KINDS as Kind[] };
+      const wanted = { scope: { zone, environment }, kinds: TAG_LISTABLE_KINDS as Kind[] };
       const unreadable: string[] = [];
       const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
         mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal),
         readLockRecord(s3, bucket, zone, signal),
         findLeftovers(handlers, wanted, signal),
-        readWatch(s3, bucket, zone, signal),
+        readWatchSettings(s3, bucket, zone, signal),
         readSchedules(s3, bucket, [zone, environment], signal, ({ message }) => unreadable.push(message)),
       ]);
       const listed = items.map((item) => toRemainingResource(item));

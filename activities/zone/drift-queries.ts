@@ -2,20 +2,20 @@ import { Context } from '@temporalio/activity';
 import { chunksOf } from '../../domain/pagination.ts';
 import { truncate, truncateLines } from '../../domain/text/truncate.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { PKI_KINDS, resources, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
-import type { Difference } from '../../domain/zone/operations/drift.ts';
-import { manifestKey, mustBeActive, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import { PKI_KINDS, resources, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import type { ResourceDrift } from '../../domain/zone/operations/drift.ts';
+import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { createHandlerContext } from '../runtime/handler-context.ts';
 import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import type { AnyHandler } from './sweep-queries.ts';
+import type { AnyResourceHandler } from './sweep-queries.ts';
 
 export interface DriftPage {
   readonly compared: number;
-  readonly differences: readonly Difference[];
+  readonly differences: readonly ResourceDrift[];
   /** Index at which the next page starts. Absent on the last page. */
   readonly next?: number;
 }
@@ -23,7 +23,7 @@ export interface DriftPage {
 /** Limits that keep one page of drift results within Temporal's payload size and the activity timeout. */
 const PAGE_LIMITS = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
 /** Resource kinds that the drift check skips: only pki workers can read keys, and `zone health` covers the cluster. */
-const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];
+const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...IN_ZONE_KINDS];
 
 export const driftQueries = (
   { s3 }: Pick<Clients, 's3'>,
@@ -36,14 +36,14 @@ export const driftQueries = (
     async ({ zone, from }: { readonly zone: string; readonly from: number }): Promise<DriftPage> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
-      mustBeActive(manifest);
+      assertZoneActive(manifest);
       const all = manifest.made.filter(({ kind }) => !SKIPPED_KINDS.includes(kind));
       const [survey, end] = [new Map(), performance.now() + PAGE_LIMITS.ms];
-      const differences: Difference[] = [];
+      const differences: ResourceDrift[] = [];
       let next = from;
       for (const batch of chunksOf(all.slice(from), PAGE_LIMITS.atOnce)) {
         const found = batch.map((entry) =>
-          differenceOf(handlers[entry.kind] as AnyHandler, entry, {
+          differenceOf(handlers[entry.kind] as AnyResourceHandler, entry, {
             ...createHandlerContext(entry.kind, entry.owner),
             survey,
           }),
@@ -58,10 +58,10 @@ export const driftQueries = (
 });
 
 async function differenceOf(
-  handler: AnyHandler,
+  handler: AnyResourceHandler,
   entry: ManifestEntry,
   context: HandlerContext,
-): Promise<Difference[]> {
+): Promise<ResourceDrift[]> {
   const { step, kind, owner, ref, former } = entry;
   if (ref === undefined)
     return [

@@ -8,9 +8,9 @@ import { chunksOf } from '../../domain/pagination.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
-  healthKey,
+  healthChangeKey,
   layerHealth,
-  HEALTH_MS_PER_MACHINE,
+  HEALTH_CHECK_MS_PER_MACHINE,
   capDownMachines,
   type ClusterHealth,
   type Director,
@@ -49,7 +49,7 @@ export const healthQueries = (access: KubernetesAccess, checks: HealthChecks) =>
       const signal = Context.current().cancellationSignal;
       for (const end = Date.now() + limitMs; ;) {
         const health = await healthOf(access, checks, directors);
-        if (healthKey(health) !== known || Date.now() >= end) return health;
+        if (healthChangeKey(health) !== known || Date.now() >= end) return health;
         await sleep(Math.min(EVERY_MS, end - Date.now()), undefined, { signal });
       }
     },
@@ -198,7 +198,7 @@ export async function findFailingMachines<M>(
   const answers = [];
   for (const batch of chunksOf(machines, BATCH_SIZE)) {
     answers.push(Promise.all(batch.map(whyNot)));
-    await Promise.race([answers.at(-1), sleep(BATCH_SIZE * HEALTH_MS_PER_MACHINE, 0, { ref: false })]);
+    await Promise.race([answers.at(-1), sleep(BATCH_SIZE * HEALTH_CHECK_MS_PER_MACHINE, 0, { ref: false })]);
   }
   return (await Promise.all(answers)).flat(2);
 }

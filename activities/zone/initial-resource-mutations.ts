@@ -6,11 +6,11 @@ import { z } from 'zod';
 import { NotYet } from '../../domain/errors.ts';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
 import {
-  refOf,
+  objectRefOf,
   type KubernetesObject,
   type ObjectRef,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { becomesReady } from '../../domain/zone/kubernetes/readiness.ts';
+import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
 import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
@@ -77,7 +77,7 @@ export const storedResourceMutations = (
       const whole = sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject);
       try {
         if (action !== 'delete') await api[action](whole, namespace);
-        else if (!(await api.remove(refOf(object, namespace))))
+        else if (!(await api.remove(objectRefOf(object, namespace))))
           throw new NotYet('it is still terminating', 1_000);
       } catch (thrown) {
         const error = sealedAt === undefined ? thrown : withoutContent(thrown);
@@ -101,7 +101,7 @@ export const initialResourceMutations = (access: KubernetesAccess) => ({
         const object = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()) as KubernetesObject;
         refs.push(await api.apply(object, namespace));
       }
-      return refs.filter(becomesReady);
+      return refs.filter(hasReadinessCheck);
     },
   ),
 });

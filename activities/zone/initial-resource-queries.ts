@@ -2,9 +2,13 @@ import { Context } from '@temporalio/activity';
 import { gzipSync } from 'node:zlib';
 import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { exactJson } from '../../domain/input/exact-json.ts';
-import { refOf, type ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { failureOf, longRunningObjects, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { stringifyExactJson } from '../../domain/input/exact-json.ts';
+import { objectRefOf, type ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
+import {
+  jobFailureReason,
+  longRunningObjects,
+  notReadyReason,
+} from '../../domain/zone/kubernetes/readiness.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
@@ -38,7 +42,7 @@ export const renderedResourceQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
       const objects: string[] = [];
       let length = 0;
       for (const object of all.slice(from)) {
-        const packed = gzipSync(exactJson(object)).toString('base64');
+        const packed = gzipSync(stringifyExactJson(object)).toString('base64');
         length += packed.length;
         if (length > PAGE_LENGTH && objects.length > 0) break;
         objects.push(packed);
@@ -71,8 +75,8 @@ export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3'
     const { namespace, awaited } = await readStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
     const check = async ({ object, label }: StagedObject): Promise<string[]> => {
-      const live = await undefinedIf404(api.read(refOf(object, namespace)));
-      const failure = failureOf(object, live);
+      const live = await undefinedIf404(api.read(objectRefOf(object, namespace)));
+      const failure = jobFailureReason(object, live);
       if (failure !== undefined) throw new ZonewrightError('GateFailed', `${label} has failed: ${failure}`);
       const because = notReadyReason(object, live);
       return because === undefined ? [] : [`${label}: ${because}`];

@@ -1,12 +1,12 @@
 import { Context } from '@temporalio/activity';
-import { whyZoneGetsTraffic } from '../../domain/environment.ts';
+import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
-  mustBeActive,
+  assertZoneActive,
   newManifest,
   withEntry,
-  withMigrated,
-  withNeeds,
+  withMigrationResult,
+  withStepDependencies,
   withoutEntries,
   withState,
   type ManifestEntry,
@@ -20,14 +20,14 @@ import { findLiveRecords, liveRecordsText } from '../../domain/zone/dns/live-rec
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
 import { mustReadManifest, readManifest } from '../cloud/store/manifests.ts';
-import { ifUnchanged, putObject, type ObjectName } from '../cloud/store/objects.ts';
+import { ifUnchanged, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { dnsRecordSources } from '../cloud/aws/dns-sources.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 /** Common input of zone manifest updates. It names the operation, because only one may write the manifest at a time. */
-export interface ManifestChange extends ObjectName {
+export interface ManifestChange extends S3ObjectLocation {
   readonly operation: string;
   readonly at: string;
 }
@@ -60,7 +60,7 @@ export const manifestMutations = (
   const requireNoDnsTraffic = async (bucket: string, manifest: ZoneManifest) => {
     const { zone } = manifest;
     const why =
-      whyZoneGetsTraffic(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
+      trafficBlockingDestroyReason(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
       liveRecordsText(await findLiveRecords(manifest, dnsRecordSources(route53, dns, signalOf())));
     if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot destroy zone "${zone}": ${why}`);
   };
@@ -86,7 +86,7 @@ export const manifestMutations = (
       async ({ state, operation, at, ...name }: ManifestChange & { readonly state: ZoneState }) => {
         const { manifest, etag } = await mustReadManifest(s3, name, signalOf());
         // Other operations cannot run on a zone that is being created or destroyed.
-        if (state === 'active') mustBeActive(manifest);
+        if (state === 'active') assertZoneActive(manifest);
         if (state === 'destroying') await requireNoDnsTraffic(name.bucket, manifest);
         const held = { ...withState(manifest, state, at), operation };
         await putObject(s3, name, JSON.stringify(held), { ifMatch: etag }, { signal: signalOf() });
@@ -102,13 +102,13 @@ export const manifestMutations = (
 
     /** Records the result of a migration in the manifest. */
     'manifest.migrate': asActivity('write the manifest', (input: ManifestChange & MigrationResult) =>
-      change(input, (manifest) => ({ ...withMigrated(manifest, input), updatedAt: input.at })),
+      change(input, (manifest) => ({ ...withMigrationResult(manifest, input), updatedAt: input.at })),
     ),
 
     /** Adds or updates resource entries, and optionally sets the zone's state. */
     'manifest.note': asActivity('write the manifest', (input: ManifestEntriesUpdate) =>
       change(input, (manifest) => {
-        const grown = withNeeds(manifest, input.needs ?? {});
+        const grown = withStepDependencies(manifest, input.needs ?? {});
         const updated = input.made.reduce((all, entry) => withEntry(all, entry, input.at), grown);
         return input.state === undefined ? updated : withState(updated, input.state, input.at);
       }),
@@ -126,7 +126,7 @@ export const manifestMutations = (
   };
 };
 
-const heldBy = ({ bucket, key }: ObjectName, manifest: ZoneManifest): ZonewrightError =>
+const heldBy = ({ bucket, key }: S3ObjectLocation, manifest: ZoneManifest): ZonewrightError =>
   new ZonewrightError(
     'Conflict',
     `Cannot write "${bucket}/${key}": zone "${manifest.zone}" is ${manifest.state} and held by operation "${manifest.operation ?? ''}"`,

@@ -4,23 +4,24 @@ import { destroyHash, nextToDelete, type DestroyStep } from '../../domain/zone/o
 import {
   zoneOverview,
   selectEntries,
-  refsOf,
+  resourceRefsByStep,
   type ManifestEntry,
   type EntrySelector,
   type ZoneOverview,
 } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest, readManifest } from '../cloud/store/manifests.ts';
-import { mustBeWritable, type ObjectName } from '../cloud/store/objects.ts';
+import { mustBeWritable, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { workerInstances } from '../../domain/zone/layout/pools.ts';
 
 /** Activities that read excerpts of a zone manifest. A whole manifest can be too large for a workflow history. */
 export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
-  const mustRead = (name: ObjectName) => mustReadManifest(s3, name, Context.current().cancellationSignal);
+  const mustRead = (name: S3ObjectLocation) =>
+    mustReadManifest(s3, name, Context.current().cancellationSignal);
   return {
     /** Preflight check for a new zone: it must not exist yet, and this worker must be allowed to write its manifest. */
-    'manifest.writable': asActivity('check that the manifest is writable', async (name: ObjectName) => {
+    'manifest.writable': asActivity('check that the manifest is writable', async (name: S3ObjectLocation) => {
       const signal = Context.current().cancellationSignal;
       const existing = await readManifest(s3, name, signal);
       if (existing !== undefined && existing.manifest.state !== 'destroyed') {
@@ -31,24 +32,28 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
     }),
 
     /** Returns the basic facts about a zone that operations need for planning. */
-    'manifest.about': asActivity('read the manifest', async (name: ObjectName): Promise<ZoneOverview> =>
+    'manifest.about': asActivity('read the manifest', async (name: S3ObjectLocation): Promise<ZoneOverview> =>
       zoneOverview((await mustRead(name)).manifest),
     ),
 
     /** Returns the instance ids of all worker nodes, by machine name. */
-    'manifest.workers': asActivity('read the manifest', async (name: ObjectName) =>
+    'manifest.workers': asActivity('read the manifest', async (name: S3ObjectLocation) =>
       workerInstances((await mustRead(name)).manifest),
     ),
 
     /** Returns the selected resource entries of the manifest. */
     'manifest.parts': asActivity(
       'read the manifest',
-      async ({ bucket, key, ...wanted }: ObjectName & EntrySelector): Promise<readonly ManifestEntry[]> =>
+      async ({
+        bucket,
+        key,
+        ...wanted
+      }: S3ObjectLocation & EntrySelector): Promise<readonly ManifestEntry[]> =>
         selectEntries((await mustRead({ bucket, key })).manifest, wanted),
     ),
 
     /** Returns a summary of the zone, with enough detail to approve its destruction. */
-    'manifest.summary': asActivity('read the manifest', async (name: ObjectName) => {
+    'manifest.summary': asActivity('read the manifest', async (name: S3ObjectLocation) => {
       const { manifest } = await mustRead(name);
       const { zone, domain, environment, state, createdAt, made, shared } = manifest;
       const kept = made.filter(({ step }) => shared.includes(step));
@@ -59,7 +64,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
         state,
         createdAt,
         parts: made.length - kept.length,
-        kept: [...refsOf(kept).values()].map(({ id }) => id),
+        kept: [...resourceRefsByStep(kept).values()].map(({ id }) => id),
         destroyHash: destroyHash(manifest),
       };
     }),
@@ -67,7 +72,10 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
     /** Returns up to `limit` resources that can be deleted next, in parallel. Empty when none are left. */
     'manifest.nextToGo': asActivity(
       'read the manifest',
-      async ({ limit, ...name }: ObjectName & { readonly limit: number }): Promise<readonly DestroyStep[]> =>
+      async ({
+        limit,
+        ...name
+      }: S3ObjectLocation & { readonly limit: number }): Promise<readonly DestroyStep[]> =>
         nextToDelete((await mustRead(name)).manifest).slice(0, limit),
     ),
   };

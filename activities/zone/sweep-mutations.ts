@@ -4,7 +4,7 @@ import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
-import { machineFolders } from '../../domain/zone/operations/destroy.ts';
+import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { LostZone } from '../../domain/zone/operations/wipe.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
@@ -16,7 +16,7 @@ import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import {
   findLeftovers,
   toRemainingResource,
-  type AnyHandler,
+  type AnyResourceHandler,
   type SweepItem,
   type RemainingResource,
   type SweepInput,
@@ -45,7 +45,7 @@ export const sweepMutations = (
     const roles = await findLeftovers(handlers, { scope, kinds: ['role'] }, signal);
     const entries = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
     await assertMayMutate('DeleteObject', manifestKey(zone));
-    await deletePrefixes(s3, bucket, machineFolders(zone, entries), signal);
+    await deletePrefixes(s3, bucket, machineStorePrefixes(zone, entries), signal);
     mustBeGone(await removeAll(handlers, { scope }, pollMs));
   }),
 });
@@ -85,7 +85,7 @@ async function removeOnce(
 ): Promise<ReadonlyMap<string, string>> {
   const problems = new Map<string, string>();
   for (const kind of kinds.toReversed()) {
-    const handler = handlers[kind] as AnyHandler | undefined;
+    const handler = handlers[kind] as AnyResourceHandler | undefined;
     const ofKind = items.filter((item) => item.kind === kind);
     await pMap(
       ofKind,

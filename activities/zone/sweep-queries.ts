@@ -4,7 +4,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { mustBeWipeable, planWipe, type LostZone } from '../../domain/zone/operations/wipe.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
-import type { Leftover, SweepScope } from '../cloud/aws/found.ts';
+import type { LeftoverResource, SweepScope } from '../cloud/aws/found.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
 import type { ResourceHandler, ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -38,8 +38,8 @@ export interface SweepResult {
   readonly againAfterMs: number;
 }
 
-export type AnyHandler = ResourceHandler<unknown, { readonly id: string }>;
-export type SweepItem = { readonly kind: Kind; readonly leftover: Leftover<{ readonly id: string }> };
+export type AnyResourceHandler = ResourceHandler<unknown, { readonly id: string }>;
+export type SweepItem = { readonly kind: Kind; readonly leftover: LeftoverResource<{ readonly id: string }> };
 
 export const sweepQueries = (
   { s3 }: Pick<Clients, 's3'>,
@@ -77,7 +77,7 @@ export async function findLeftovers(
   signal: AbortSignal,
 ): Promise<SweepItem[]> {
   const list = async (kind: Kind): Promise<SweepItem[]> => {
-    const handler = handlers[kind] as AnyHandler | undefined;
+    const handler = handlers[kind] as AnyResourceHandler | undefined;
     if (!handler || handler.leftovers === 'with its parent') return [];
     return (await handler.leftovers(scope, { signal })).map((leftover) => ({ kind, leftover }));
   };

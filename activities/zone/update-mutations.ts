@@ -17,30 +17,33 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { chunksOf, collectPages } from '../../domain/pagination.ts';
 import { resources, type Kind, type RefOf } from '../../domain/resources/index.ts';
-import type { Amendment } from '../../domain/zone/operations/amend.ts';
+import type { ResourceUpdate } from '../../domain/zone/operations/amend.ts';
 import type { LostZone } from '../../domain/zone/operations/wipe.ts';
 import { TAGGED_KINDS, type TagChanges } from '../../domain/zone/spec/tags.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { LoadBalancerPorts } from '../cloud/aws/load-balancer-ports.ts';
-import { scopeFilters } from '../cloud/aws/tags.ts';
+import { sweepScopeFilters } from '../cloud/aws/tags.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { tagHostedZone } from '../dns/hosted-zone-handlers.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ResourceHandlers } from '../runtime/handler-types.ts';
-import { findLeftovers, type AnyHandler } from './sweep-queries.ts';
+import { findLeftovers, type AnyResourceHandler } from './sweep-queries.ts';
 
 export const resourceUpdateMutations = (handlers: Partial<ResourceHandlers>) => ({
   /** Updates a resource in place and returns its new ref. */
-  'part.amend': asActivity('update the resource', async ({ step, kind, ref, plan, former }: Amendment) => {
-    const signal = Context.current().cancellationSignal;
-    const handler = handlers[kind] as AnyHandler | undefined;
-    const { noun, plan: schema } = resources[kind];
-    if (handler?.amend === undefined)
-      throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
-    const read = (one: unknown) => parse(schema, one, `the plan of step "${step}"`);
-    return (await handler.amend(ref, read(plan), former.map(read), { signal })) as ResourceRef;
-  }),
+  'part.amend': asActivity(
+    'update the resource',
+    async ({ step, kind, ref, plan, former }: ResourceUpdate) => {
+      const signal = Context.current().cancellationSignal;
+      const handler = handlers[kind] as AnyResourceHandler | undefined;
+      const { noun, plan: schema } = resources[kind];
+      if (handler?.amend === undefined)
+        throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
+      const read = (one: unknown) => parse(schema, one, `the plan of step "${step}"`);
+      return (await handler.amend(ref, read(plan), former.map(read), { signal })) as ResourceRef;
+    },
+  ),
 });
 
 const NON_EC2_KINDS: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone', 'load-balancer'];
@@ -116,7 +119,7 @@ async function volumeAndInterfaceIds(
   scope: LostZone,
   abortSignal: AbortSignal,
 ): Promise<string[]> {
-  const Filters = scopeFilters(scope);
+  const Filters = sweepScopeFilters(scope);
   const volumes = await collectPages(
     paginateDescribeVolumes({ client }, { Filters }, { abortSignal }),
     (page) => page.Volumes,

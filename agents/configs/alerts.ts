@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
 import { hasAgentSettings, readAgentSettings, type MachineConfig } from '../../domain/machine-config.ts';
-import { ALERTS, ALERTMANAGER_FILES, type AlertReceiver } from '../../domain/machines/alerts.ts';
+import { ALERT_SETTINGS, ALERTMANAGER_FILES, type AlertReceiver } from '../../domain/machines/alerts.ts';
 import type { MachineFile } from '../host/files.ts';
 
 /** Alertmanager's config, with the zone file's receivers or else the image's default. Empty if alerting is off. */
@@ -8,8 +8,8 @@ export function alertsFiles(
   config: MachineConfig,
   read: (path: string) => string | undefined,
 ): readonly MachineFile[] {
-  if (!hasAgentSettings(config, ALERTS)) return [];
-  const receivers = readAgentSettings(config, ALERTS);
+  if (!hasAgentSettings(config, ALERT_SETTINGS)) return [];
+  const receivers = readAgentSettings(config, ALERT_SETTINGS);
   const { config: path, image, user: owner } = ALERTMANAGER_FILES;
   const text = receivers.length === 0 ? (read(image) ?? '') : stringify(alertsConfig(receivers));
   return [{ path, text: `# Written by the join.\n${text}`, owner, mode: 0o600 }];

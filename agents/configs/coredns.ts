@@ -1,6 +1,6 @@
 import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
 import { type MachineConfig, readAgentSettings } from '../../domain/machine-config.ts';
-import { FORWARDING } from '../../domain/machines/names.ts';
+import { DNS_FORWARDING_SETTINGS } from '../../domain/machines/names.ts';
 import type { DiscoveryAccess } from '../discovery/client.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
@@ -17,7 +17,7 @@ export function coreDnsConfig(
     port: 53,
     resolver: VPC_RESOLVER,
     access: discoveryAccess(config, 'discovery-names'),
-    ...readAgentSettings(config, FORWARDING),
+    ...readAgentSettings(config, DNS_FORWARDING_SETTINGS),
   });
   return { path: '/etc/zonewright/names.corefile', text: `# Written by the join.\n${text}` };
 }

@@ -1,8 +1,8 @@
-import { memberName, type MachineConfig } from '../../domain/machine-config.ts';
+import { etcdMemberName, type MachineConfig } from '../../domain/machine-config.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
-import { isHost } from '../../domain/hosts.ts';
+import { isExternalHostId } from '../../domain/hosts.ts';
 
 /** Environment variables for the image's systemd units, from instance metadata. */
 export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): MachineFile =>
@@ -26,7 +26,7 @@ export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: M
     ZW_POD_CIDR: cluster.podCidr,
     ZW_SERVICE_CIDR: cluster.serviceCidr,
     ZW_API_ENDPOINT: cluster.apiEndpoint,
-    ZW_ETCD_NAME: memberName(slot),
+    ZW_ETCD_NAME: etcdMemberName(slot),
     ZW_ETCD_INITIAL_CLUSTER: cluster.etcd.initialCluster,
     ZW_ETCD_INITIAL_STATE: cluster.etcd.initialState,
     ZW_ETCD_TOKEN: cluster.etcd.token,
@@ -37,7 +37,7 @@ export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: M
 
 /** Returns the Node's `providerID`, which ties it to this instance and not to an earlier one with the same name. */
 export const providerId = ({ availabilityZone, instanceId }: NodeFacts): string =>
-  `${isHost(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
+  `${isExternalHostId(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
 
 function environmentFile(path: string, variables: Readonly<Record<string, string>>): MachineFile {
   const lines = Object.entries(variables).map(([name, value]) => {

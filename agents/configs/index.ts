@@ -1,6 +1,6 @@
 import { AGENTS } from '../../domain/agents.ts';
 import { agentsForRole } from '../../domain/machines/agent.ts';
-import { SSH_HOST } from '../../domain/pki/authorities.ts';
+import { SSH_HOST_FILES } from '../../domain/pki/authorities.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { MachineFile } from '../host/files.ts';
@@ -21,7 +21,7 @@ import { kubeletConfig, kubeProxyConfig, cniConfig } from './worker.ts';
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
 
-export interface ConfigInput {
+export interface ConfigFilesInput {
   readonly config: MachineConfig;
   readonly facts: NodeFacts;
   readonly profiles: readonly CertificateProfile[];
@@ -30,7 +30,7 @@ export interface ConfigInput {
 }
 
 /** Renders all config files for a machine's role, except keys and certificates. */
-export function configFiles(input: ConfigInput): readonly MachineFile[] {
+export function renderConfigFiles(input: ConfigFilesInput): readonly MachineFile[] {
   const { config, facts } = input;
   const roleFiles = { director: directorFiles, worker: workerFiles, border: () => [] }[config.role];
   return [
@@ -43,12 +43,12 @@ export function configFiles(input: ConfigInput): readonly MachineFile[] {
 }
 
 /** The config files that each agent needs in addition to `machine.json`. */
-const AGENT_FILES: Readonly<Record<string, (input: ConfigInput) => readonly MachineFile[]>> = {
+const AGENT_FILES: Readonly<Record<string, (input: ConfigFilesInput) => readonly MachineFile[]>> = {
   alertmanager: ({ config, read }) => alertsFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
   names: ({ config, facts }) => [coreDnsConfig(config, facts)],
   'sign-in': ({ config }) => signInFiles(config),
-  ssh: (input) => sshdConfig(profile(input, SSH_HOST.id)),
+  ssh: (input) => sshdConfig(profile(input, SSH_HOST_FILES.id)),
   'zone-worker': (input) => [
     kubeconfig(
       '/etc/zonewright/operator.kubeconfig',
@@ -58,7 +58,7 @@ const AGENT_FILES: Readonly<Record<string, (input: ConfigInput) => readonly Mach
   ],
 };
 
-function directorFiles(input: ConfigInput): readonly MachineFile[] {
+function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
   // Each director's controllers use the API server on the same machine.
   const local = 'https://127.0.0.1:6443';
   return [
@@ -69,7 +69,7 @@ function directorFiles(input: ConfigInput): readonly MachineFile[] {
   ];
 }
 
-function workerFiles(input: ConfigInput): readonly MachineFile[] {
+function workerFiles(input: ConfigFilesInput): readonly MachineFile[] {
   const { config, facts, read } = input;
   const api = config.cluster.apiEndpoint;
   const kubelet = kubeletConfig(config, facts, read(`${PROFILE}/kubelet.yaml`));
@@ -84,7 +84,7 @@ function workerFiles(input: ConfigInput): readonly MachineFile[] {
   ];
 }
 
-function profile({ profiles }: ConfigInput, id: string): CertificateProfile {
+function profile({ profiles }: ConfigFilesInput, id: string): CertificateProfile {
   const found = profiles.find((each) => each.id === id);
   if (found === undefined) throw new Error(`Cannot find certificate profile "${id}"`);
   return found;

@@ -1,5 +1,5 @@
 import { ACCESS_LEVELS, type AccessLevel } from '../../domain/access.ts';
-import { SSH_HOST } from '../../domain/pki/authorities.ts';
+import { SSH_HOST_FILES } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { MachineFile } from '../host/files.ts';
 
@@ -12,8 +12,8 @@ const PRINCIPALS = '/etc/zonewright/ssh-principals';
 export function sshdConfig({ path }: Pick<CertificateProfile, 'path'>): readonly MachineFile[] {
   const text = `# Written by the join.
 HostKey ${path}.key
-HostCertificate ${SSH_HOST.certificate}
-TrustedUserCAKeys ${SSH_HOST.people}
+HostCertificate ${SSH_HOST_FILES.certificate}
+TrustedUserCAKeys ${SSH_HOST_FILES.people}
 AuthorizedPrincipalsFile ${PRINCIPALS}
 AuthorizedKeysFile none
 AuthenticationMethods publickey

@@ -1,7 +1,7 @@
 import { parse, stringify } from 'yaml';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
-import { minorOf } from '../../domain/zone/spec/versions.ts';
+import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import { providerId } from './environment.ts';
@@ -54,7 +54,7 @@ export function kubeletConfig(
  */
 function imagePullVerification({ cluster }: MachineConfig): Tree {
   const version = cluster.versions['kubernetes'];
-  const verifies = version === undefined || minorOf(version) >= 35;
+  const verifies = version === undefined || minorVersionOf(version) >= 35;
   return verifies ? { imagePullCredentialsVerificationPolicy: 'NeverVerify' } : {};
 }
 

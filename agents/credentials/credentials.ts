@@ -1,10 +1,10 @@
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { MachineFacts } from '../../domain/pki/facts.ts';
 import {
-  CREDENTIALS,
+  NODE_CREDENTIALS_DIR,
   CREDENTIALS_ANNOTATION,
   credentialsFolder,
-  serviceProfiles,
+  certificateProfilesOfService,
   userFolder,
   credentialsAnnotationSchema,
   type CredentialsAnnotation,
@@ -48,7 +48,7 @@ export class ServiceCredentials {
 
   constructor(options: CredentialsOptions) {
     this.#options = options;
-    this.#unused = new UnusedFolderCleaner(options.files, CREDENTIALS);
+    this.#unused = new UnusedFolderCleaner(options.files, NODE_CREDENTIALS_DIR);
   }
 
   /** Syncs the certificate files with what this node's pods need. Returns when to poll again if a request is pending. */
@@ -61,7 +61,9 @@ export class ServiceCredentials {
       ({ service, credentials }) => credentialsFolder(service, credentials),
     );
     const all = [...wanted.values()];
-    const profiles = all.flatMap(({ service, credentials }) => serviceProfiles(host, service, credentials));
+    const profiles = all.flatMap(({ service, credentials }) =>
+      certificateProfilesOfService(host, service, credentials),
+    );
     const missing = await ensureKeys(files, domain, profiles);
     const pending = missing.length === 0 ? [] : await this.#obtain(missing, now);
     writeRenewalMetrics(files, 'credentials', profiles);
@@ -95,7 +97,7 @@ export class ServiceCredentials {
   /** Writes the files that containers mount, once all certificates are available. */
   #writeMountedFiles({ service, credentials, users }: CredentialsAnnotation): void {
     const { files, domain, host, endpoints } = this.#options;
-    const pairs = serviceProfiles(host, service, credentials).map((profile) => ({
+    const pairs = certificateProfilesOfService(host, service, credentials).map((profile) => ({
       ...profile,
       known: files.read(authorityProfile(profile.authority, domain).path),
       certificate: files.read(`${profile.path}.crt`),

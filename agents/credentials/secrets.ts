@@ -1,6 +1,6 @@
 import { userFolder } from '../../domain/services/spec/credentials.ts';
 import {
-  SECRETS,
+  NODE_SECRETS_DIR,
   SECRETS_ANNOTATION,
   secretsFolder,
   secretsRequestId,
@@ -32,7 +32,7 @@ export class ServiceSecrets {
   constructor(options: SecretsOptions) {
     this.#options = options;
     this.#sealed = new SealedSecrets(options.files, options.store);
-    this.#unused = new UnusedFolderCleaner(options.files, SECRETS);
+    this.#unused = new UnusedFolderCleaner(options.files, NODE_SECRETS_DIR);
   }
 
   /** Syncs the secret files with what this node's pods need. Returns when to poll again if a request is pending. */

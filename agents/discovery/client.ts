@@ -20,7 +20,7 @@ const CALL_MS = 5_000;
  * @param key any key that the user may read
  * @throws {Error} if the read fails on every member
  */
-export async function openDiscovery(access: DiscoveryAccess, key: string): Promise<Etcd3> {
+export async function connectToDiscoveryEtcd(access: DiscoveryAccess, key: string): Promise<Etcd3> {
   const clients = access.endpoints.map((endpoint) => connect(access, endpoint));
   let chosen: Etcd3 | undefined;
   try {

@@ -1,12 +1,12 @@
 import type { Etcd3 } from 'etcd3';
-import { BORDERS } from '../../domain/discovery/keys.ts';
-import { nameRecords, type NamedMachine } from '../../domain/discovery/names.ts';
-import { parseEntries, type Projection } from '../../domain/discovery/projection.ts';
-import { borderSchema, type EtcdEntry, type ServiceViews } from '../../domain/discovery/values.ts';
+import { BORDERS_PREFIX } from '../../domain/discovery/keys.ts';
+import { zoneDnsRecordEntries, type NamedMachine } from '../../domain/discovery/names.ts';
+import { parseEntries, type RoutingProjection } from '../../domain/discovery/projection.ts';
+import { borderSchema, type EtcdEntry, type ServiceRoutes } from '../../domain/discovery/values.ts';
 import { commitInBatches, putOp, deleteOp } from './transactions.ts';
 
-export interface DnsRecordSources extends Pick<Projection, 'members' | 'definitions'> {
-  readonly services: ServiceViews;
+export interface DnsRecordSources extends Pick<RoutingProjection, 'members' | 'definitions'> {
+  readonly services: ServiceRoutes;
   readonly borders: readonly EtcdEntry[];
   readonly directors: readonly NamedMachine[];
 }
@@ -18,7 +18,7 @@ export async function syncDnsRecords(
   sources: DnsRecordSources,
 ): Promise<void> {
   const existing = new Map(stored.map(({ key, value }) => [key, value]));
-  const wanted = nameRecords(machinesOf(sources), sources.services, sources.definitions);
+  const wanted = zoneDnsRecordEntries(machinesOf(sources), sources.services, sources.definitions);
   const changes = [
     ...[...existing.keys()].filter((key) => !wanted.has(key)).map(deleteOp),
     ...[...wanted]
@@ -29,10 +29,12 @@ export async function syncDnsRecords(
 }
 
 function machinesOf({ members, borders, directors }: DnsRecordSources): NamedMachine[] {
-  const routers = [...parseEntries(borders, BORDERS, borderSchema, [])].map(([instanceId, border]) => ({
-    instanceId,
-    ...border,
-  }));
+  const routers = [...parseEntries(borders, BORDERS_PREFIX, borderSchema, [])].map(
+    ([instanceId, border]) => ({
+      instanceId,
+      ...border,
+    }),
+  );
   return [
     ...directors,
     ...[...members.values(), ...routers].flatMap(({ name, instanceId, privateIp }) =>

@@ -1,31 +1,31 @@
 import type { Etcd3 } from 'etcd3';
 import {
-  BORDERS,
-  CHANGED_KEY,
-  DEFINITIONS,
-  FROZEN,
-  frozenKey,
-  MEMBERS,
-  NAMES,
-  NODES,
-  PROBLEMS_KEY,
+  BORDERS_PREFIX,
+  ROUTING_CHANGED_KEY,
+  DEFINITIONS_PREFIX,
+  STALE_ROUTES_PREFIX,
+  staleRoutesKey,
+  MEMBERS_PREFIX,
+  DNS_RECORDS_PREFIX,
+  NODES_PREFIX,
+  ROUTING_PROBLEMS_KEY,
   servicePrefix,
-  SERVICES,
+  SERVICES_PREFIX,
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
-import { projectRegistrations, type Projection } from '../../domain/discovery/projection.ts';
+import { projectRegistrations, type RoutingProjection } from '../../domain/discovery/projection.ts';
 import { nextRoutingTable, type NextRoutingTable } from '../../domain/discovery/routing-table.ts';
-import type { EtcdEntry, Problem, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
-import { openDiscovery, type DiscoveryAccess } from './client.ts';
+import type { EtcdEntry, SkippedKey, ServiceRoute, ServiceRoutes } from '../../domain/discovery/values.ts';
+import { connectToDiscoveryEtcd, type DiscoveryAccess } from './client.ts';
 import { DirectorCache } from './directors.ts';
 import { syncDnsRecords } from './dns-records.ts';
 import { commitInBatches, putOp, deleteOp } from './transactions.ts';
-import { Trigger, runReconcileLoop } from './reconcile-loop.ts';
+import { ReconcileTrigger, runReconcileLoop } from './reconcile-loop.ts';
 import { runEtcdSessions, watchPrefixes } from './session.ts';
 import { readPrefixes } from './snapshot.ts';
 
-const INPUT_PREFIXES = [MEMBERS, BORDERS, DEFINITIONS, NODES] as const;
-const OUTPUT_PREFIXES = [SERVICES, '/projector/', NAMES] as const;
+const INPUT_PREFIXES = [MEMBERS_PREFIX, BORDERS_PREFIX, DEFINITIONS_PREFIX, NODES_PREFIX] as const;
+const OUTPUT_PREFIXES = [SERVICES_PREFIX, '/projector/', DNS_RECORDS_PREFIX] as const;
 const INTERVAL_MS = 5_000;
 
 export interface ProjectorOptions {
@@ -36,9 +36,9 @@ export interface ProjectorOptions {
 /** Until aborted, turns the nodes' valid registrations into routing records under `/services/`, and into DNS records. */
 export async function runProjector({ access, signal }: ProjectorOptions): Promise<void> {
   const state = { silence: new AbsentNodes(), directors: new DirectorCache(access) };
-  const open = () => openDiscovery(access, PROBLEMS_KEY);
+  const open = () => connectToDiscoveryEtcd(access, ROUTING_PROBLEMS_KEY);
   await runEtcdSessions({ name: 'projector', open, signal }, async (session) => {
-    const trigger = new Trigger();
+    const trigger = new ReconcileTrigger();
     await watchPrefixes(session, INPUT_PREFIXES, trigger.fire);
     await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
       projectOnce(session.client, state),
@@ -50,7 +50,7 @@ export async function runProjector({ access, signal }: ProjectorOptions): Promis
 class AbsentNodes {
   readonly since = new Map<string, number>();
 
-  note({ members, live }: Projection, now: number): void {
+  note({ members, live }: RoutingProjection, now: number): void {
     for (const node of Array.from(this.since.keys()))
       if (live.has(node) || !members.has(node)) this.since.delete(node);
     for (const node of members.keys())
@@ -66,27 +66,35 @@ async function projectOnce(
   const now = Date.now();
   const { byPrefix: below } = await readPrefixes(client, [...INPUT_PREFIXES, ...OUTPUT_PREFIXES]);
   const at = (prefix: string) => below.get(prefix) ?? [];
-  const stored = at(SERVICES);
+  const stored = at(SERVICES_PREFIX);
   const { services: current, problems } = readServices(stored);
-  const projection = projectRegistrations(at(NODES), at(MEMBERS), at(DEFINITIONS), current);
+  const projection = projectRegistrations(
+    at(NODES_PREFIX),
+    at(MEMBERS_PREFIX),
+    at(DEFINITIONS_PREFIX),
+    current,
+  );
   silence.note(projection, now);
   const settled = nextRoutingTable({ ...projection, current, silentSince: silence.since, now });
   for (const name of serviceNames(stored, settled.services))
     await writeService(client, name, stored, settled.services.get(name));
   await writeFindings(client, at('/projector/'), settled, current, [...projection.problems, ...problems]);
   // DNS records come last, so that they never delay the routers.
-  await syncDnsRecords(client, at(NAMES), {
+  await syncDnsRecords(client, at(DNS_RECORDS_PREFIX), {
     ...projection,
     services: settled.services,
-    borders: at(BORDERS),
+    borders: at(BORDERS_PREFIX),
     directors: directors.list(client),
   });
   return settled.lookAt;
 }
 
 /** Names of all stored and all desired services, including those with unreadable keys. */
-const serviceNames = (stored: readonly EtcdEntry[], services: ServiceViews): ReadonlySet<string> =>
-  new Set([...stored.map(({ key }) => key.slice(SERVICES.length).split('/')[0] ?? ''), ...services.keys()]);
+const serviceNames = (stored: readonly EtcdEntry[], services: ServiceRoutes): ReadonlySet<string> =>
+  new Set([
+    ...stored.map(({ key }) => key.slice(SERVICES_PREFIX.length).split('/')[0] ?? ''),
+    ...services.keys(),
+  ]);
 
 /**
  * Writes a service's changes atomically. With hundreds of instances it takes several transactions, and additions precede
@@ -96,7 +104,7 @@ async function writeService(
   client: Etcd3,
   name: string,
   stored: readonly EtcdEntry[],
-  view: ServiceView | undefined,
+  view: ServiceRoute | undefined,
 ): Promise<void> {
   const prefix = servicePrefix(name);
   const existing = new Map(
@@ -111,7 +119,7 @@ async function writeService(
   const puts = changed.filter(([key]) => key !== scheme).map(([key, value]) => putOp(key, value));
   const trailer = [
     ...(view === undefined ? [] : [putOp(scheme, view.scheme)]),
-    putOp(CHANGED_KEY, JSON.stringify({ service: name })),
+    putOp(ROUTING_CHANGED_KEY, JSON.stringify({ service: name })),
   ];
   const all = [...puts, ...gone.map(deleteOp)];
   await (all.length === 0 ? commitInBatches(client, trailer) : commitInBatches(client, all, trailer));
@@ -122,23 +130,23 @@ async function writeFindings(
   client: Etcd3,
   stored: readonly EtcdEntry[],
   { frozen }: NextRoutingTable,
-  current: ServiceViews,
-  problems: readonly Problem[],
+  current: ServiceRoutes,
+  problems: readonly SkippedKey[],
 ): Promise<void> {
   const existing = new Map(stored.map(({ key, value }) => [key, value]));
   const found = JSON.stringify(problems.slice(0, 100));
   const thawed = [...existing.keys()].filter(
-    (key) => key.startsWith(FROZEN) && !frozen.has(key.slice(FROZEN.length)),
+    (key) => key.startsWith(STALE_ROUTES_PREFIX) && !frozen.has(key.slice(STALE_ROUTES_PREFIX.length)),
   );
   const since = new Date().toISOString();
   const changes = [
-    ...(existing.get(PROBLEMS_KEY) === found ? [] : [putOp(PROBLEMS_KEY, found)]),
+    ...(existing.get(ROUTING_PROBLEMS_KEY) === found ? [] : [putOp(ROUTING_PROBLEMS_KEY, found)]),
     ...thawed.map(deleteOp),
     ...[...frozen]
-      .filter((name) => !existing.has(frozenKey(name)))
+      .filter((name) => !existing.has(staleRoutesKey(name)))
       .map((name) => {
         const hosts = Object.keys(current.get(name)?.hosts ?? {}).length;
-        return putOp(frozenKey(name), JSON.stringify({ since, hosts }));
+        return putOp(staleRoutesKey(name), JSON.stringify({ since, hosts }));
       }),
   ];
   if (changes.length > 0) await client.kv.txn({ compare: [], failure: [], success: changes });

@@ -1,5 +1,5 @@
 /** Wakes a reconcile loop. Any number of calls during a run cause exactly one more run. */
-export class Trigger {
+export class ReconcileTrigger {
   #isTriggered = false;
   #wake = () => {};
 
@@ -24,7 +24,7 @@ export class Trigger {
 }
 
 export interface ReconcileLoopOptions {
-  readonly trigger: Trigger;
+  readonly trigger: ReconcileTrigger;
   readonly signal: AbortSignal;
   /** Resync interval: the loop runs at least this often, to catch missed events. */
   readonly everyMs: number;

@@ -2,7 +2,7 @@ import type { Etcd3, Lease } from 'etcd3';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** A connection to one etcd member. The first failure ends the session, with all its leases and watches. */
-export interface Session {
+export interface EtcdSession {
   readonly client: Etcd3;
   /** Aborted, with the cause as its reason, when the connection, a lease or a watch is lost. */
   readonly signal: AbortSignal;
@@ -10,7 +10,7 @@ export interface Session {
   readonly fail: (reason: string, cause?: unknown) => void;
 }
 
-export interface SessionOptions {
+export interface EtcdSessionOptions {
   /** Prefix for log messages. */
   readonly name: string;
   readonly open: () => Promise<Etcd3>;
@@ -21,8 +21,8 @@ export interface SessionOptions {
 
 /** Runs sessions one after another until aborted. A failure is logged and starts a new session. */
 export async function runEtcdSessions(
-  { name, open, signal, pauseMs = 200 }: SessionOptions,
-  run: (session: Session) => Promise<void>,
+  { name, open, signal, pauseMs = 200 }: EtcdSessionOptions,
+  run: (session: EtcdSession) => Promise<void>,
 ): Promise<void> {
   let pause = pauseMs;
   let lastLogged = '';
@@ -45,7 +45,7 @@ export async function runEtcdSessions(
 async function runSession(
   client: Etcd3,
   outer: AbortSignal,
-  run: (session: Session) => Promise<void>,
+  run: (session: EtcdSession) => Promise<void>,
 ): Promise<void> {
   const ending = new AbortController();
   const fail = (reason: string, cause?: unknown) => ending.abort(new Error(reason, { cause }));
@@ -62,7 +62,7 @@ async function runSession(
 
 /** Calls `onChange` once the watches are established, and after every change under one of the prefixes. */
 export async function watchPrefixes(
-  { client, fail, signal }: Session,
+  { client, fail, signal }: EtcdSession,
   prefixes: readonly string[],
   onChange: () => void,
 ): Promise<void> {
@@ -79,7 +79,7 @@ export async function watchPrefixes(
 }
 
 /** Grants a lease and keeps it alive. Losing the lease ends the session. */
-export async function holdLease({ client, fail, signal }: Session, seconds: number): Promise<Lease> {
+export async function holdLease({ client, fail, signal }: EtcdSession, seconds: number): Promise<Lease> {
   const lease = client.lease(seconds);
   await lease.grant();
   lease.on('lost', (error) => fail('the etcd lease was lost', error));

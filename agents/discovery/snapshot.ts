@@ -2,7 +2,7 @@ import type { Etcd3, IKeyValue } from 'etcd3';
 import { prefixRangeEnd } from '../../domain/discovery/keys.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
 
-export interface Snapshot {
+export interface EtcdPrefixSnapshot {
   /** The etcd revision of the read. */
   readonly revision: number;
   /** The entries under each prefix, sorted by key. */
@@ -10,7 +10,7 @@ export interface Snapshot {
 }
 
 /** Reads all keys under several prefixes at a single revision. */
-export async function readPrefixes(client: Etcd3, prefixes: readonly string[]): Promise<Snapshot> {
+export async function readPrefixes(client: Etcd3, prefixes: readonly string[]): Promise<EtcdPrefixSnapshot> {
   const { header, responses } = await client.kv.txn({
     compare: [],
     failure: [],

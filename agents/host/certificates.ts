@@ -3,9 +3,13 @@ import { X509Certificate } from 'node:crypto';
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
-import { CERTIFICATE_LATE, renewalLateAt, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
+import {
+  CERTIFICATE_LATE_METRIC,
+  renewalLateAt,
+  TEXTFILE_METRICS_DIR,
+} from '../../domain/machines/monitoring.ts';
 import type { MachineFiles } from './files.ts';
-import { isCertificateUsable, ensureKey, renewalTimeOf, signingRequest } from './key-pairs.ts';
+import { isCertificateUsable, ensureKey, renewalTimeOf, createSigningRequest } from './key-pairs.ts';
 import type { MachineStore } from './store.ts';
 import { readStored } from '../../domain/store/formats.ts';
 
@@ -37,7 +41,7 @@ export async function uploadSigningRequests(
   missing: readonly MissingCertificate[],
 ): Promise<void> {
   for (const { profile, keyPem } of missing) {
-    await store.put(store.keys.request(profile.id), signingRequest(keyPem, profile.id));
+    await store.put(store.keys.request(profile.id), createSigningRequest(keyPem, profile.id));
   }
 }
 
@@ -79,7 +83,7 @@ export function writeRenewalMetrics(
     const pem = neededUntil === undefined ? files.read(`${path}.crt`) : undefined;
     if (pem === undefined) return [];
     const late = renewalLateAt(renewalTimeOf(pem), Date.parse(new X509Certificate(pem).validTo));
-    return `${CERTIFICATE_LATE}{certificate="${id}"} ${late / 1_000}\n`;
+    return `${CERTIFICATE_LATE_METRIC}{certificate="${id}"} ${late / 1_000}\n`;
   });
   files.write({ path: `${TEXTFILE_METRICS_DIR}/${agent}.prom`, text: lines.join('') });
 }

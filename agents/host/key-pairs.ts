@@ -43,7 +43,7 @@ export const publicKeyPemOf = (keyPem: string): string =>
  * Creates a PKCS #10 request. Node's crypto signs it, so the private key is never parsed by JavaScript. The subject is
  * informational: the CA uses only the public key.
  */
-export function signingRequest(keyPem: string, profileId: string): string {
+export function createSigningRequest(keyPem: string, profileId: string): string {
   const request = forge.pki.createCertificationRequest();
   request.publicKey = forge.pki.publicKeyFromPem(publicKeyPemOf(keyPem));
   request.setSubject([{ name: 'commonName', value: profileId }]);

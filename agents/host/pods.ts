@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { ApiServerError, type KubernetesApi } from './kubernetes.ts';
 
 /** The fields of a pod that node agents use. */
@@ -66,7 +66,7 @@ export class NodePods {
       labelSelector: SERVICE_LABEL,
     });
     // One namespace only, so that pods elsewhere cannot register as a service by copying its labels.
-    this.#path = `/api/v1/namespaces/${NAMESPACE}/pods?${query.toString()}`;
+    this.#path = `/api/v1/namespaces/${SERVICES_NAMESPACE}/pods?${query.toString()}`;
   }
 
   all(): readonly Pod[] {

@@ -4,13 +4,13 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { text as textOf } from 'node:stream/consumers';
 import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts';
-import { HOST_SECRET, RELAY } from '../../domain/machines/host-relay.ts';
+import { HOST_SECRET_PATH, HOST_RELAY_ADDRESS } from '../../domain/machines/host-relay.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { openMachineStore, type MachineStore } from './store.ts';
 
 const TIMEOUT_MS = 15_000;
 /** Zone store keys of a non-EC2 host, under a placeholder prefix that the border's relay maps to the real one. */
-export const OWN_KEYS = machineKeys('own');
+export const RELAYED_STORE_KEYS = machineKeys('own');
 
 /** Opens this machine's prefix of the zone store: directly on EC2, and through a border's relay on other hosts. */
 export async function openOwnStore(config: MachineConfig): Promise<MachineStore> {
@@ -20,7 +20,7 @@ export async function openOwnStore(config: MachineConfig): Promise<MachineStore>
       new Error('Cannot use this zone store call on a non-EC2 host: only directors and borders can'),
     );
   return {
-    keys: OWN_KEYS,
+    keys: RELAYED_STORE_KEYS,
     put: async (key, text) => void (await sendToRelay(config, key, text)),
     get: (key) => sendToRelay(config, key),
     putSealed: unsupported,
@@ -38,10 +38,10 @@ async function sendToRelay(
     method: body === undefined ? 'GET' : 'PUT',
     path: `/${host?.id}/${key}`,
     localAddress: host?.address,
-    port: RELAY.port,
-    servername: RELAY.name,
+    port: HOST_RELAY_ADDRESS.port,
+    servername: HOST_RELAY_ADDRESS.name,
     ca: readFileSync(authorityProfile('kubernetes', domain).path),
-    headers: { authorization: `Bearer ${readFileSync(HOST_SECRET, 'utf8')}`, connection: 'close' },
+    headers: { authorization: `Bearer ${readFileSync(HOST_SECRET_PATH, 'utf8')}`, connection: 'close' },
   };
   const errors: string[] = [];
   for (const border of cluster.borders) {

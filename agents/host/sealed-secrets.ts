@@ -5,8 +5,8 @@ import {
   type SecretValues,
 } from '../../domain/services/spec/secrets.ts';
 import type { MachineFiles } from './files.ts';
-import { ensureKey, signingRequest } from './key-pairs.ts';
-import { openSealed } from './open-sealed.ts';
+import { ensureKey, createSigningRequest } from './key-pairs.ts';
+import { decryptForMachine } from './open-sealed.ts';
 import type { MachineStore } from './store.ts';
 import { readStored } from '../../domain/store/formats.ts';
 
@@ -26,7 +26,10 @@ export class SealedSecrets {
   /** Uploads a request for a set of secrets. @param id a service name, or the id of another set such as sign-in */
   async ask(id: string): Promise<void> {
     const request = secretsRequestId(id);
-    await this.#store.put(this.#store.keys.request(request), signingRequest(await this.#key(), request));
+    await this.#store.put(
+      this.#store.keys.request(request),
+      createSigningRequest(await this.#key(), request),
+    );
   }
 
   /** Returns the secrets in the latest response; empty if there is none yet. */
@@ -36,7 +39,7 @@ export class SealedSecrets {
     const key = await this.#key();
     try {
       const sealed = readStored(sealedForMachineSchema, response, 'the sealed secrets of a service');
-      return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequestId(id), key)));
+      return secretValuesSchema.parse(JSON.parse(decryptForMachine(sealed, secretsRequestId(id), key)));
     } catch (error) {
       // Treat unreadable secrets as missing, so that the agent requests them again.
       console.error(`cannot read the secrets of ${id}: ${(error as Error).message}`);

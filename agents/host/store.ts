@@ -16,8 +16,8 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts';
-import { SEALING_KEY } from '../../domain/store/keys.ts';
-import { refuseNewerObject } from '../../domain/store/formats.ts';
+import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
+import { refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 
 export interface DownloadedObject {
   /** SHA-256 of the object's contents, in hexadecimal. */
@@ -59,14 +59,14 @@ export async function openMachineStore({
       );
     },
     async putSealed(key, text) {
-      const sealed = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: SEALING_KEY } as const;
+      const sealed = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: SECRETS_KMS_KEY_ALIAS } as const;
       await s3.send(new PutObjectCommand({ Bucket: bucket, Key: key, Body: text, ...sealed }));
     },
     async get(key) {
       try {
         const { Body, Metadata } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
         const text = await Body?.transformToString();
-        refuseNewerObject(Metadata, bucket, key);
+        refuseNewerObjectFormat(Metadata, bucket, key);
         return text;
       } catch (error) {
         if (isAbsent(error)) return undefined;

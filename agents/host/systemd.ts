@@ -17,11 +17,11 @@ export interface Systemd {
 const run = promisify(execFile);
 const RENEWAL_UNIT = 'zonewright-join-again';
 /** Path of the file that holds the next certificate renewal time, in seconds since the epoch. */
-export const RENEW_AT = '/run/zonewright-renew-at';
+export const RENEWAL_TIME_FILE = '/run/zonewright-renew-at';
 /** Path of the renewal check script. It is not inline, because systemd rewrites `$` and `%` in transient units. */
 const CHECK_SCRIPT = '/run/zonewright-renew-check.sh';
 /** Shell command that restarts the join agent if renewal is due, or if the renewal time file is missing or damaged. */
-const JOIN_IF_DUE = `[ "$(date +%s)" -lt "$(cat ${RENEW_AT})" ] || exec systemctl restart --no-block zonewright-join.service`;
+const JOIN_IF_DUE = `[ "$(date +%s)" -lt "$(cat ${RENEWAL_TIME_FILE})" ] || exec systemctl restart --no-block zonewright-join.service`;
 /** Minimum delay of the renewal timer. systemd ignores a calendar time that has passed when the timer starts. */
 const MIN_DELAY_MS = 10_000;
 
@@ -37,7 +37,7 @@ export const systemd: Systemd = {
   },
   async joinAgain(afterMs) {
     const due = new Date(Date.now() + Math.max(afterMs, MIN_DELAY_MS));
-    await writeFile(RENEW_AT, `${Math.floor(due.getTime() / 1_000)}\n`);
+    await writeFile(RENEWAL_TIME_FILE, `${Math.floor(due.getTime() / 1_000)}\n`);
     await writeFile(CHECK_SCRIPT, `${JOIN_IF_DUE}\n`, { mode: 0o600 });
     // After a boot there is no timer to stop: the join runs at every boot and creates it here.
     await run('systemctl', ['stop', `${RENEWAL_UNIT}.timer`]).catch(() => undefined);

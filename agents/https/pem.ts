@@ -27,6 +27,6 @@ export const certificateStatusOf = (certificate: X509Certificate): Partial<Publi
 });
 
 /** Object name of the ACME account key in the zone store. */
-export const ACCOUNT_KEY = 'account.pem';
+export const ACME_ACCOUNT_KEY_OBJECT = 'account.pem';
 /** Object name of a host's certificate bundle in the zone store. */
 export const certificateObjectName = (host: string): string => `names/${host}.pem`;

@@ -7,12 +7,12 @@ import {
   type PublicDomains,
 } from '../../domain/discovery/https.ts';
 import {
-  HTTPS,
-  HTTPS_ACCOUNT,
-  HTTPS_NAMES,
-  HTTPS_ORDER_LOCK,
-  ROUTERS,
-  SERVICES,
+  HTTPS_PREFIX,
+  ACME_ACCOUNT_KEY,
+  CERTIFICATE_STATUS_PREFIX,
+  CERTIFICATE_ORDER_LOCK_KEY,
+  ROUTER_REPORTS_PREFIX,
+  SERVICES_PREFIX,
 } from '../../domain/discovery/keys.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import {
@@ -21,14 +21,14 @@ import {
   type PublicCertificate,
   type PublicCertificates as States,
 } from '../../domain/discovery/values.ts';
-import type { Session } from '../discovery/session.ts';
+import type { EtcdSession } from '../discovery/session.ts';
 import { readPrefixes } from '../discovery/snapshot.ts';
 import type { InstalledCertificates } from './installed.ts';
 import { findPromotedHost } from './dns-checks.ts';
 import { isRecentlyIssued, markRecentlyIssued } from './new-certificates.ts';
 import { newAccountKey, thumbprintOf } from './lego.ts';
 import {
-  ACCOUNT_KEY,
+  ACME_ACCOUNT_KEY_OBJECT,
   parseCertificateBundle,
   isFreshCertificate,
   certificateStatusOf,
@@ -59,12 +59,12 @@ const ROUTER_POLL_MS = 250;
  */
 export class PublicCertificates {
   readonly #options: PublicCertificatesOptions;
-  readonly #session: Session;
+  readonly #session: EtcdSession;
   readonly #lease: Lease;
   #isHolding = false;
   #accountKey: string | undefined;
 
-  constructor(options: PublicCertificatesOptions, session: Session, lease: Lease) {
+  constructor(options: PublicCertificatesOptions, session: EtcdSession, lease: Lease) {
     this.#options = options;
     this.#session = session;
     this.#lease = lease;
@@ -72,19 +72,23 @@ export class PublicCertificates {
 
   /** Installs missing certificates. The lock holder also orders one that is due. Returns when to run again. */
   async round(): Promise<number | undefined> {
-    const { byPrefix: below } = await readPrefixes(this.#session.client, [SERVICES, HTTPS, ROUTERS]);
+    const { byPrefix: below } = await readPrefixes(this.#session.client, [
+      SERVICES_PREFIX,
+      HTTPS_PREFIX,
+      ROUTER_REPORTS_PREFIX,
+    ]);
     const at = (prefix: string) => below.get(prefix) ?? [];
-    const states = readPublicCertificates(at(HTTPS));
-    const hosts = publicHosts(readServices(at(SERVICES)).services, this.#options);
+    const states = readPublicCertificates(at(HTTPS_PREFIX));
+    const hosts = publicHosts(readServices(at(SERVICES_PREFIX)).services, this.#options);
     for (const host of hosts) await this.#installFromStore(host, states[host]?.fingerprint);
-    if (hosts.length === 0 || !(await this.#holdsLock(at(HTTPS)))) return undefined;
+    if (hosts.length === 0 || !(await this.#holdsLock(at(HTTPS_PREFIX)))) return undefined;
     const accountKey = (this.#accountKey ??= await this.#account());
-    if (!(await this.#areRoutersReady(thumbprintOf(accountKey), at(HTTPS), at(ROUTERS))))
+    if (!(await this.#areRoutersReady(thumbprintOf(accountKey), at(HTTPS_PREFIX), at(ROUTER_REPORTS_PREFIX))))
       return Date.now() + ROUTER_POLL_MS;
     await this.#deleteUnusedStates(hosts, states);
     // Skip recently issued certificates. To a border whose clock is ahead, even a new one looks due.
     const candidates = hosts.filter(
-      (host) => states[host]?.fingerprint === undefined || !isRecentlyIssued(host, at(HTTPS)),
+      (host) => states[host]?.fingerprint === undefined || !isRecentlyIssued(host, at(HTTPS_PREFIX)),
     );
     const first = candidates.toSorted((a, b) => certificateDueAt(states[a]) - certificateDueAt(states[b]))[0];
     if (first === undefined) return undefined;
@@ -112,26 +116,26 @@ export class PublicCertificates {
   /** Acquires or keeps the lock for ordering certificates. A dead border holds the lock until its lease expires. */
   async #holdsLock(entries: readonly EtcdEntry[]): Promise<boolean> {
     const { instanceId } = this.#options;
-    const holder = entries.find(({ key }) => key === HTTPS_ORDER_LOCK)?.value;
+    const holder = entries.find(({ key }) => key === CERTIFICATE_ORDER_LOCK_KEY)?.value;
     if (holder !== undefined && holder !== instanceId) return (this.#isHolding = false);
     if (this.#isHolding && holder !== undefined) return true;
-    const acquire = this.#lease.put(HTTPS_ORDER_LOCK).value(instanceId);
+    const acquire = this.#lease.put(CERTIFICATE_ORDER_LOCK_KEY).value(instanceId);
     const { client } = this.#session;
     // Rewrite a lock from this border's previous session, or it would expire with that session's lease.
     const free =
       holder === undefined
-        ? client.if(HTTPS_ORDER_LOCK, 'Create', '==', 0)
-        : client.if(HTTPS_ORDER_LOCK, 'Value', '==', instanceId);
+        ? client.if(CERTIFICATE_ORDER_LOCK_KEY, 'Create', '==', 0)
+        : client.if(CERTIFICATE_ORDER_LOCK_KEY, 'Value', '==', instanceId);
     const { succeeded } = await free.then(acquire).commit();
     return (this.#isHolding = succeeded);
   }
 
   async #account(): Promise<string> {
     const { store } = this.#options;
-    const existing = await store.get(ACCOUNT_KEY);
+    const existing = await store.get(ACME_ACCOUNT_KEY_OBJECT);
     if (existing !== undefined) return existing;
     const created = newAccountKey();
-    await store.put(ACCOUNT_KEY, created);
+    await store.put(ACME_ACCOUNT_KEY_OBJECT, created);
     return created;
   }
 
@@ -142,11 +146,11 @@ export class PublicCertificates {
     reports: readonly EtcdEntry[],
   ): Promise<boolean> {
     const { client } = this.#session;
-    const published = entries.find(({ key }) => key === HTTPS_ACCOUNT);
+    const published = entries.find(({ key }) => key === ACME_ACCOUNT_KEY);
     if (published?.value !== thumbprint) {
       // Recreate the key, so that its create revision is the revision of this value.
-      await client.delete().key(HTTPS_ACCOUNT).exec();
-      await client.put(HTTPS_ACCOUNT).value(thumbprint).exec();
+      await client.delete().key(ACME_ACCOUNT_KEY).exec();
+      await client.put(ACME_ACCOUNT_KEY).value(thumbprint).exec();
       return false;
     }
     const loaded = reports.map(({ value }) => routerReportSchema.parse(JSON.parse(value)).revision);
@@ -156,7 +160,7 @@ export class PublicCertificates {
   /** Deletes the status of hosts that no service uses any more. Their certificates are left to expire. */
   async #deleteUnusedStates(hosts: readonly string[], states: States): Promise<void> {
     for (const host of Object.keys(states).filter((each) => !hosts.includes(each)))
-      await this.#session.client.delete().key(`${HTTPS_NAMES}${host}`).exec();
+      await this.#session.client.delete().key(`${CERTIFICATE_STATUS_PREFIX}${host}`).exec();
   }
 
   /** Obtains a host's certificate. Reuses a fresh stored or installed one, so that a crash causes no second order. */
@@ -165,7 +169,7 @@ export class PublicCertificates {
     const now = this.#now();
     const { signal } = this.#session;
     const publish = (state: Partial<PublicCertificate>) =>
-      this.#session.client.put(`${HTTPS_NAMES}${host}`).value(JSON.stringify(state)).exec();
+      this.#session.client.put(`${CERTIFICATE_STATUS_PREFIX}${host}`).value(JSON.stringify(state)).exec();
     try {
       const stored = await store.get(certificateObjectName(host));
       const existing = [stored, installed.read(host)].find((one) => isFreshCertificate(one, now));

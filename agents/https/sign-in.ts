@@ -1,7 +1,7 @@
 import { hkdfSync } from 'node:crypto';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { SIGN_IN, SIGN_IN_FILES, type SignInFiles } from '../../domain/machines/sign-in.ts';
-import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
+import { SIGN_IN_SECRET_ID, SIGN_IN_FILES, type SignInFiles } from '../../domain/machines/sign-in.ts';
+import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { SealedSecrets } from '../host/sealed-secrets.ts';
 
@@ -27,7 +27,7 @@ export async function runSignInSecrets(options: SignInSecretsOptions, signal: Ab
       console.error(`cannot update the sign-in secrets: ${(error as Error).message}`);
       return undefined;
     });
-  await runReconcileLoop({ trigger: new Trigger(), signal, everyMs: INTERVAL_MS }, round).catch(
+  await runReconcileLoop({ trigger: new ReconcileTrigger(), signal, everyMs: INTERVAL_MS }, round).catch(
     (error: unknown) => {
       if (!signal.aborted) throw error;
     },
@@ -47,14 +47,14 @@ export class SignInSecrets {
   /** Writes the secrets that are available. If one is still missing, returns when to run again. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, sealed, accountKey, place = SIGN_IN_FILES } = this.#options;
-    const [secret] = await sealed.read(SIGN_IN);
+    const [secret] = await sealed.read(SIGN_IN_SECRET_ID);
     const account = await accountKey();
     const file = { mode: 0o400, owner: place.user };
     if (secret !== undefined) files.write({ ...file, path: place.clientSecret, text: secret.value });
     if (account !== undefined)
       files.write({ ...file, path: place.cookieSecret, text: cookieSecretOf(account) });
     if (now - this.#requestedAt >= this.#retryMs) {
-      await sealed.ask(SIGN_IN);
+      await sealed.ask(SIGN_IN_SECRET_ID);
       this.#requestedAt = now;
       // Request the secret again daily, because an operator may have changed it.
       this.#retryMs = secret === undefined ? Math.min(2 * this.#retryMs, HOUR) : DAY;

@@ -1,9 +1,9 @@
 import type { MachineCertificates } from '../../domain/machine-config.ts';
-import { authorityProfiles, SERVICE_ACCOUNT_KEY, SSH_HOST } from '../../domain/pki/authorities.ts';
+import { authorityProfiles, SERVICE_ACCOUNT_KEY, SSH_HOST_FILES } from '../../domain/pki/authorities.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import { readCertificates, type MissingCertificate } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
-import { openSealed } from '../host/open-sealed.ts';
+import { decryptForMachine } from '../host/open-sealed.ts';
 import { ensureKey, publicKeyPemOf, renewalTimeOf } from '../host/key-pairs.ts';
 import type { MachineStore } from '../host/store.ts';
 
@@ -21,7 +21,12 @@ export async function ensureServiceAccountKey(
     const sealed = (await readCertificates(store))?.serviceAccountKey;
     const decryptionKey = files.read(`${sealedFor.path}.key`) ?? '';
     if (sealed)
-      files.write({ path: `${path}.key`, text: openSealed(sealed, id, decryptionKey), mode: 0o600, owner });
+      files.write({
+        path: `${path}.key`,
+        text: decryptForMachine(sealed, id, decryptionKey),
+        mode: 0o600,
+        owner,
+      });
   }
   const publicKey = publicKeyPemOf(await ensureKey(files, path, owner));
   files.write({ path: `${path}.pub`, text: publicKey });
@@ -29,7 +34,10 @@ export async function ensureServiceAccountKey(
 }
 
 /** Returns when the first of the given certificates is due for renewal, in milliseconds since the epoch. */
-export function nextRenewal(files: MachineFiles, profiles: readonly CertificateProfile[]): number {
+export function nextCertificateRenewalAt(
+  files: MachineFiles,
+  profiles: readonly CertificateProfile[],
+): number {
   const renewable = profiles.filter(({ neededUntil }) => neededUntil === undefined);
   return Math.min(...renewable.map(({ path }) => renewalTimeOf(files.read(`${path}.crt`) ?? '')));
 }
@@ -56,8 +64,8 @@ export function installCertificates(
     }),
   );
   if (document.ssh !== undefined) {
-    files.write({ path: SSH_HOST.certificate, text: `${document.ssh.certificate}\n` });
-    files.write({ path: SSH_HOST.people, text: `${document.ssh.people}\n` });
+    files.write({ path: SSH_HOST_FILES.certificate, text: `${document.ssh.certificate}\n` });
+    files.write({ path: SSH_HOST_FILES.people, text: `${document.ssh.people}\n` });
   }
   if (authorities.includes(true)) return 'authorities';
   return certificates.includes(true) ? 'certificates' : 'nothing';

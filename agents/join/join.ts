@@ -5,17 +5,17 @@ import {
   MACHINE_CONFIG_PATH,
   parseMachineConfig,
   type MachineConfig,
-  type Software,
+  type MachineSoftware,
 } from '../../domain/machine-config.ts';
 import { authorityProfile, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { hostsFact } from '../../domain/machines/host-relay.ts';
-import { monitoringFact } from '../../domain/machines/monitoring.ts';
+import { externalHostsSetting } from '../../domain/machines/host-relay.ts';
+import { monitoringSetting } from '../../domain/machines/monitoring.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { enabledAgents } from '../../domain/machines/agent.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { configFiles } from '../configs/index.ts';
+import { renderConfigFiles } from '../configs/index.ts';
 import {
   ensureKeys,
   writeRenewalMetrics,
@@ -29,14 +29,20 @@ import type { MachineStore } from '../host/store.ts';
 import type { Systemd } from '../host/systemd.ts';
 import {
   type RenewalChange,
-  nextRenewal,
+  nextCertificateRenewalAt,
   ensureServiceAccountKey,
   installCertificates,
 } from './certificates.ts';
 import type { JoinMachine } from './machine.ts';
 import { mountDisks } from './disks.ts';
 import { restoreEtcd } from './restore.ts';
-import { EARLY_UNITS, probe, probesOf, unitsToRestartOnRenewal, unitsOf } from './units.ts';
+import {
+  UNITS_STARTED_BEFORE_CERTIFICATES,
+  probeHealthEndpoint,
+  healthCheckUrlsOf,
+  unitsToRestartOnRenewal,
+  systemdUnitsOf,
+} from './units.ts';
 
 /**
  * Joins a booted machine to its zone. Runs at every boot and keeps existing state, so a rebooted machine rejoins by
@@ -45,7 +51,7 @@ import { EARLY_UNITS, probe, probesOf, unitsToRestartOnRenewal, unitsOf } from '
 export async function joinZone(machine: JoinMachine): Promise<void> {
   const { files, report } = machine;
   const config = parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? 'null');
-  const early = EARLY_UNITS[config.role];
+  const early = UNITS_STARTED_BEFORE_CERTIFICATES[config.role];
   if (early) await machine.systemd.start(early);
   await report.enter('metadata');
   const facts = await machine.readFacts(config);
@@ -59,8 +65,8 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   const decryptionProfile = profiles.find(({ id }) => id === SERVICE_ACCOUNT_KEY.sealedFor);
   if (decryptionProfile) await ensureServiceAccountKey(files, store, decryptionProfile);
   await report.enter('configuration');
-  const changed = configFiles({ config, facts, profiles, read: (path) => files.read(path) }).map((file) =>
-    files.write(file),
+  const changed = renderConfigFiles({ config, facts, profiles, read: (path) => files.read(path) }).map(
+    (file) => files.write(file),
   );
   await mountDisks(machine, config);
   await restoreEtcd(machine, config, facts, store);
@@ -69,10 +75,10 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   await report.enter('health');
   await waitForHealth(machine, config);
   await report.enter('ready');
-  await machine.systemd.joinAgain(Math.max(0, nextRenewal(files, profiles) - Date.now()));
+  await machine.systemd.joinAgain(Math.max(0, nextCertificateRenewalAt(files, profiles) - Date.now()));
 }
 
-function softwareOf(config: MachineConfig): Software {
+function softwareOf(config: MachineConfig): MachineSoftware {
   return {
     release: RELEASE,
     agents: ['join', ...enabledAgents(config, AGENTS).map(([name]) => name)],
@@ -88,8 +94,8 @@ const profilesOf = (config: MachineConfig, facts: NodeFacts) =>
     instanceId: facts.instanceId,
     privateIp: facts.privateIp,
     serviceCidr: config.cluster.serviceCidr,
-    ...monitoringFact(config),
-    ...hostsFact(config),
+    ...monitoringSetting(config),
+    ...externalHostsSetting(config),
   });
 
 /** Resend the signing requests after this many polls without a response. */
@@ -146,7 +152,7 @@ async function startUnits(
   renewed: RenewalChange,
   hasConfigChanged: boolean,
 ): Promise<void> {
-  const units = unitsOf(config);
+  const units = systemdUnitsOf(config);
   if (units.length === 0) return;
   await systemd.enable(units);
   if (hasConfigChanged || renewed === 'authorities') return systemd.restart(units);
@@ -156,7 +162,7 @@ async function startUnits(
 }
 
 async function waitForHealth(machine: JoinMachine, config: MachineConfig): Promise<void> {
-  const units = unitsOf(config);
+  const units = systemdUnitsOf(config);
   const authority = machine.files.at(authorityProfile('kubernetes', config.domain).path);
   const deadline = Date.now() + machine.healthMs;
   for (;;) {
@@ -164,7 +170,9 @@ async function waitForHealth(machine: JoinMachine, config: MachineConfig): Promi
     const problems = units.flatMap((unit, at) =>
       states[at] === 'active' ? [] : [`${unit} is ${states[at] ?? 'unknown'}`],
     );
-    const results = await Promise.all(probesOf(config).map((url) => probe(url, authority)));
+    const results = await Promise.all(
+      healthCheckUrlsOf(config).map((url) => probeHealthEndpoint(url, authority)),
+    );
     problems.push(...results.filter((result) => result !== undefined));
     if (problems.length === 0) return;
     await machine.report.detail(problems.join('; '));

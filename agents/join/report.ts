@@ -1,4 +1,4 @@
-import type { JoinPhase, PhaseReport, Software } from '../../domain/machine-config.ts';
+import type { JoinPhase, PhaseReport, MachineSoftware } from '../../domain/machine-config.ts';
 import type { MachineStore } from '../host/store.ts';
 
 /** Reports the join's progress to the journal, and to the zone store once connected. Upload errors are only logged. */
@@ -8,14 +8,14 @@ export class JoinReport {
   readonly #history: { phase: JoinPhase; at: string }[] = [];
   #store: MachineStore | undefined;
   #detail: string | undefined;
-  #software: Software | undefined;
+  #software: MachineSoftware | undefined;
 
   constructor(bootId: string) {
     this.#bootId = bootId;
   }
 
   /** Starts sending reports to the zone store. */
-  async openTo(store: MachineStore, software?: Software): Promise<void> {
+  async openTo(store: MachineStore, software?: MachineSoftware): Promise<void> {
     this.#software = software;
     this.#store = store;
     await this.#send();

@@ -3,7 +3,11 @@ import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { peerUrl } from '../../domain/etcd/clusters.ts';
-import { BUMP_METADATA, memberName, type MachineConfig } from '../../domain/machine-config.ts';
+import {
+  REVISION_BUMP_METADATA_KEY,
+  etcdMemberName,
+  type MachineConfig,
+} from '../../domain/machine-config.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import type { MachineStore } from '../host/store.ts';
 import type { JoinMachine } from './machine.ts';
@@ -48,7 +52,7 @@ export async function restoreEtcd(
     'restore',
     snapshot,
     `--data-dir=${staging}`,
-    `--name=${memberName(config.slot)}`,
+    `--name=${etcdMemberName(config.slot)}`,
     `--initial-cluster=${initialCluster}`,
     `--initial-cluster-token=${token}`,
     `--initial-advertise-peer-urls=${peerUrl('kubernetes', privateIp)}`,
@@ -62,9 +66,9 @@ export async function restoreEtcd(
 }
 
 /** How far to bump the revision. Without a bump, clients would see revisions go backwards. */
-function bumpOf({ [BUMP_METADATA]: bump = '' }: Readonly<Record<string, string>>): string {
+function bumpOf({ [REVISION_BUMP_METADATA_KEY]: bump = '' }: Readonly<Record<string, string>>): string {
   if (/^\d+$/.test(bump)) return bump;
   throw new Error(
-    `Cannot restore etcd: the snapshot's metadata "${BUMP_METADATA}" is "${bump}", expected a number`,
+    `Cannot restore etcd: the snapshot's metadata "${REVISION_BUMP_METADATA_KEY}" is "${bump}", expected a number`,
   );
 }

@@ -5,15 +5,18 @@ import { type Agents, enabledAgents, unitName } from '../../domain/machines/agen
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
-import { minorOf } from '../../domain/zone/spec/versions.ts';
+import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 
 /** Slow units that need no certificate. They start while the join waits for its certificates. */
-export const EARLY_UNITS: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
+export const UNITS_STARTED_BEFORE_CERTIFICATES: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
   worker: ['zonewright-images.service'],
 };
 
 /** A machine's units in start order: the agents marked `first`, then the servers, then the other agents. */
-export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AGENTS): readonly string[] {
+export function systemdUnitsOf(
+  config: Pick<MachineConfig, 'role'>,
+  agents: Agents = AGENTS,
+): readonly string[] {
   const [before = [], after = []] = [true, false].map((first) =>
     enabledAgents(config, agents)
       .filter(([, agent]) => (agent.first ?? false) === first)
@@ -33,13 +36,13 @@ export function unitsToRestartOnRenewal(
   // Before 1.36 a kubelet serves its old certificate to clients that dial its IP address, as the API server does:
   // https://github.com/kubernetes/kubernetes/pull/133654. Pods keep running while it restarts.
   const version = config.cluster.versions['kubernetes'];
-  const kubeletReloads = version !== undefined && minorOf(version) >= 36;
+  const kubeletReloads = version !== undefined && minorVersionOf(version) >= 36;
   const servers = SERVER_UNITS[config.role].filter((unit) => unit === 'kubelet.service' && !kubeletReloads);
   return [...servers, ...agentUnits];
 }
 
 /** Local health endpoints that must return 200 before the machine reports that it is ready. */
-export function probesOf({ role }: Pick<MachineConfig, 'role'>): readonly string[] {
+export function healthCheckUrlsOf({ role }: Pick<MachineConfig, 'role'>): readonly string[] {
   switch (role) {
     case 'director':
       return ['http://127.0.0.1:2381/readyz', 'https://127.0.0.1:6443/readyz'];
@@ -53,7 +56,7 @@ export function probesOf({ role }: Pick<MachineConfig, 'role'>): readonly string
 const TIMEOUT_MS = 5000;
 
 /** Probes an endpoint. Returns the problem, or undefined if it responds with 200. */
-export async function probe(url: string, authorityPath: string): Promise<string | undefined> {
+export async function probeHealthEndpoint(url: string, authorityPath: string): Promise<string | undefined> {
   try {
     const status = url.startsWith('https:') ? await httpsStatus(url, authorityPath) : await httpStatus(url);
     return status === 200 ? undefined : `${url} responded with ${status}`;

@@ -12,7 +12,7 @@ const cloudConfig = z.object({ write_files: z.array(z.object({ path: z.string(),
  * @returns false if the machine belongs to no zone, as in a boot test
  * @throws the error of `readUserData`; systemd then restarts the join
  */
-export async function ensureConfiguration(
+export async function ensureMachineConfig(
   files: MachineFiles,
   readUserData: () => Promise<string | undefined>,
 ): Promise<boolean> {

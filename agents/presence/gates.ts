@@ -1,6 +1,6 @@
 import type { KubernetesApi } from '../host/kubernetes.ts';
 import type { Pod } from '../host/pods.ts';
-import { gatePatch } from './pod.ts';
+import { readinessGatePatch } from './pod.ts';
 
 /** Keeps each pod's readiness gate in sync with whether it is serving. Pods are patched concurrently. */
 export class ReadinessGates {
@@ -19,7 +19,7 @@ export class ReadinessGates {
   reconcile(pods: readonly Pod[]): void {
     for (const pod of pods) {
       const { uid, resourceVersion } = pod.metadata;
-      const patch = gatePatch(pod, new Date());
+      const patch = readinessGatePatch(pod, new Date());
       // A patch counts as in flight until the watch delivers a new resource version.
       if (patch === undefined || this.#patching.get(uid) === resourceVersion) continue;
       this.#patching.set(uid, resourceVersion);

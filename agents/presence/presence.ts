@@ -2,8 +2,13 @@ import type { Lease } from 'etcd3';
 import { agentKey, nodePrefix, parseNodeKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
 import { agentSchema, LEASE_SECONDS, type InstanceRegistration } from '../../domain/discovery/values.ts';
 import { commitInBatches, deleteOp } from '../discovery/transactions.ts';
-import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
-import { holdLease, runEtcdSessions, type Session, type SessionOptions } from '../discovery/session.ts';
+import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
+import {
+  holdLease,
+  runEtcdSessions,
+  type EtcdSession,
+  type EtcdSessionOptions,
+} from '../discovery/session.ts';
 import { readPrefixes } from '../discovery/snapshot.ts';
 import { ReadinessGates } from './gates.ts';
 import type { MachineFiles } from '../host/files.ts';
@@ -12,7 +17,7 @@ import { NodePods, type Pod } from '../host/pods.ts';
 import { podRegistrationOf, isServing } from './pod.ts';
 import { ServiceUnits } from './units.ts';
 
-export interface RegistrationAgentOptions extends Omit<SessionOptions, 'name'> {
+export interface RegistrationAgentOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** The Kubernetes node name. */
   readonly node: string;
   /** The current boot id. Registrations from an earlier boot are not taken over. */
@@ -32,7 +37,7 @@ const INTERVAL_MS = 10_000;
  */
 export async function runRegistrationAgent(options: RegistrationAgentOptions): Promise<void> {
   const { signal, api, node, files } = options;
-  const trigger = new Trigger();
+  const trigger = new ReconcileTrigger();
   const pods = new NodePods(api, node);
   const gates = new ReadinessGates(api, signal, () => pods.onChange());
   const units = new ServiceUnits(files, node, () => pods.onChange());
@@ -60,13 +65,13 @@ export async function runRegistrationAgent(options: RegistrationAgentOptions): P
 /** Manages the keys under `/nodes/<node>/` for one session. */
 class RegistrationKeys {
   readonly #options: RegistrationAgentOptions;
-  readonly #client: Session['client'];
+  readonly #client: EtcdSession['client'];
   readonly #lease: Lease;
   /** The keys that are attached to this session's lease. */
   readonly #leasedKeys = new Map<string, string>();
   #lastLogged = '';
 
-  constructor(options: RegistrationAgentOptions, { client }: Session, lease: Lease) {
+  constructor(options: RegistrationAgentOptions, { client }: EtcdSession, lease: Lease) {
     this.#options = options;
     this.#client = client;
     this.#lease = lease;

@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { RESERVED_VARIABLE_PREFIX } from '../../domain/services/spec/attributes.ts';
-import { CREDENTIALS } from '../../domain/services/spec/credentials.ts';
-import { SECRETS } from '../../domain/services/spec/secrets.ts';
-import { templatePath, UNIT_LABEL, unitName } from '../../domain/services/kubernetes/unit.ts';
+import { NODE_CREDENTIALS_DIR } from '../../domain/services/spec/credentials.ts';
+import { NODE_SECRETS_DIR } from '../../domain/services/spec/secrets.ts';
+import { unitTemplatePath, UNIT_LABEL, unitName } from '../../domain/services/kubernetes/unit.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { Pod } from '../host/pods.ts';
 import { podRegistrationOf, type PodRegistration } from './pod.ts';
@@ -89,8 +89,8 @@ export class ServiceUnits {
 
   /** Renders the drop-in that configures the template unit for this instance. */
   async #renderDropIn({ service, number, address, pod }: Instance): Promise<string> {
-    if (this.#files.read(templatePath(service)) === undefined)
-      throw new Error(`the image of this machine has no ${templatePath(service)}`);
+    if (this.#files.read(unitTemplatePath(service)) === undefined)
+      throw new Error(`the image of this machine has no ${unitTemplatePath(service)}`);
     const about = { SERVICE: service, INSTANCE: number, NODE: this.#node, ADDRESS: address.split(':')[0] };
     return [
       '[Unit]',
@@ -141,7 +141,7 @@ const PLAIN = /^[\w./-]+$/;
 const isAllowedSource = (path: string): boolean =>
   PLAIN.test(path) &&
   !path.includes('..') &&
-  [CREDENTIALS, SECRETS].some((one) => path.startsWith(`${one}/`));
+  [NODE_CREDENTIALS_DIR, NODE_SECRETS_DIR].some((one) => path.startsWith(`${one}/`));
 
 /** The pod's credential and secret mounts as `source:target`. The sources exist once the pod has an address. */
 const bindMountsOf = ({ spec }: Pod): string[] =>

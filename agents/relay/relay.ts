@@ -7,8 +7,8 @@ import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { servicesAuthorityKey } from '../../domain/zone/steps/access-steps.ts';
-import { hostKeys, invitationSchema, isHost } from '../../domain/hosts.ts';
-import { OWN_KEYS } from '../host/relayed-store.ts';
+import { hostKeys, hostJoinRecordSchema, isExternalHostId } from '../../domain/hosts.ts';
+import { RELAYED_STORE_KEYS } from '../host/relayed-store.ts';
 import type { MachineStore } from '../host/store.ts';
 
 export interface RelayRequest {
@@ -34,14 +34,14 @@ export async function handleRelayRequest(
   const { path, from, bearer, body } = request;
   const [, id = '', key = ''] = /^\/([^/]+)\/(.+)$/.exec(path) ?? [];
   const keys = hostKeys(zone, id);
-  const text = isHost(id) ? await store.get(keys.invitation) : undefined;
+  const text = isExternalHostId(id) ? await store.get(keys.invitation) : undefined;
   if (text === undefined)
     return [410, `${zone} expects no such host: its join has not begun or has failed, or it was removed`];
-  const invitation = readStored(invitationSchema, text, keys.invitation);
+  const invitation = readStored(hostJoinRecordSchema, text, keys.invitation);
   if (from !== invitation.address) return [403, `the host was invited at another address than ${from}`];
   if (key === 'claim') return claim(store, keys.claim, invitation, request);
   if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'wrong secret for this host'];
-  const own = key.startsWith(OWN_KEYS.prefix) ? key.slice(OWN_KEYS.prefix.length) : '';
+  const own = key.startsWith(RELAYED_STORE_KEYS.prefix) ? key.slice(RELAYED_STORE_KEYS.prefix.length) : '';
   if (body !== undefined && WRITABLE_KEYS.test(own))
     return store.put(invitation.prefix + own, body).then(() => [200, '']);
   const isCommon = key === servicesAuthorityKey({ facts: { storePrefix }, zone });

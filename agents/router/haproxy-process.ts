@@ -65,7 +65,7 @@ export class HaproxyProcess {
 
   /** Reads the state of HAProxy's processes. @throws {Error} if the master does not respond, e.g. during a reload */
   async loaded(): Promise<HaproxyState> {
-    const { workers, former } = readProcesses(await this.#send('show proc'));
+    const { workers, former } = parseHaproxyProcesses(await this.#send('show proc'));
     const [current] = workers;
     return {
       current: current === undefined ? undefined : await this.#readProcess(current),
@@ -103,7 +103,7 @@ export class HaproxyProcess {
   async #readProcess(pid: string): Promise<RouterProcess> {
     const response = await this.#send(`@!${pid}; show info; show stat -1 4 -1`);
     const [, description] = /^description: (.*)$/m.exec(response) ?? [];
-    return { pid, description, servers: readServers(response) };
+    return { pid, description, servers: parseHaproxyServers(response) };
   }
 
   #send(command: string): Promise<string> {
@@ -127,7 +127,10 @@ export class HaproxyProcess {
 }
 
 /** Parses `show proc` into the pids of the current workers and of the old ones that are finishing after a reload. */
-export function readProcesses(response: string): { readonly workers: string[]; readonly former: string[] } {
+export function parseHaproxyProcesses(response: string): {
+  readonly workers: string[];
+  readonly former: string[];
+} {
   const workers: string[] = [];
   const former: string[] = [];
   let section: string[] | undefined;
@@ -144,7 +147,7 @@ export function readProcesses(response: string): { readonly workers: string[]; r
 const SERVICE_BACKEND = /^service_/;
 
 /** Parses the CSV output of `show stat`. */
-export function readServers(response: string): ReadonlyMap<string, ServerState> {
+export function parseHaproxyServers(response: string): ReadonlyMap<string, ServerState> {
   const lines = response.split('\n');
   const head = lines.findIndex((line) => line.startsWith('# pxname,'));
   const names = (lines[head] ?? '').slice(2).split(',');

@@ -9,7 +9,7 @@ export interface HttpsOptions extends Pick<RouterHttps, 'port' | 'hstsSeconds' |
 }
 
 /** Reads the router's current HTTPS settings: this border's certificates, and the thumbprint for ACME challenges. */
-export function readHttps(
+export function readRouterHttpsSettings(
   { folder, ...settings }: HttpsOptions,
   thumbprint: string | undefined,
 ): RouterHttps {

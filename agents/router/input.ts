@@ -1,7 +1,12 @@
 /** Reads a router's input from the discovery etcd at a single revision. */
 import type { Etcd3 } from 'etcd3';
-import { CHANGED_KEY, HTTPS, HTTPS_ACCOUNT, SERVICES } from '../../domain/discovery/keys.ts';
-import type { EtcdEntry, ServiceViews } from '../../domain/discovery/values.ts';
+import {
+  ROUTING_CHANGED_KEY,
+  HTTPS_PREFIX,
+  ACME_ACCOUNT_KEY,
+  SERVICES_PREFIX,
+} from '../../domain/discovery/keys.ts';
+import type { EtcdEntry, ServiceRoutes } from '../../domain/discovery/values.ts';
 import { readPrefixes } from '../discovery/snapshot.ts';
 
 export interface RouterInput {
@@ -26,12 +31,12 @@ export interface RouterInput {
  */
 export async function readRouterInput(client: Etcd3, prefixes: readonly string[]): Promise<RouterInput> {
   const { revision, byPrefix: below } = await readPrefixes(client, prefixes);
-  const { kvs } = await client.get(CHANGED_KEY).revision(revision).exec();
+  const { kvs } = await client.get(ROUTING_CHANGED_KEY).revision(revision).exec();
   const changed = Number(kvs[0]?.mod_revision ?? 0);
-  const https = below.get(HTTPS) ?? [];
-  const account = https.find(({ key }) => key === HTTPS_ACCOUNT);
+  const https = below.get(HTTPS_PREFIX) ?? [];
+  const account = https.find(({ key }) => key === ACME_ACCOUNT_KEY);
   return {
-    services: below.get(SERVICES) ?? [],
+    services: below.get(SERVICES_PREFIX) ?? [],
     https,
     thumbprint: account?.value,
     revision: Math.max(changed, account?.created ?? 0),
@@ -40,7 +45,10 @@ export async function readRouterInput(client: Etcd3, prefixes: readonly string[]
 }
 
 /** Drops the host ports that are in use, so that one service's port conflict does not block the others. */
-export const withoutPorts = (services: ServiceViews, taken: readonly number[]): ServiceViews =>
+export const withoutConflictingHostPorts = (
+  services: ServiceRoutes,
+  taken: readonly number[],
+): ServiceRoutes =>
   new Map(
     [...services].map(([name, { hostPort, ...view }]) => [
       name,

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { Gauge, Registry } from 'prom-client';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
-import { CERTIFICATE_LATE, renewalLateAt } from '../../domain/machines/monitoring.ts';
+import { CERTIFICATE_LATE_METRIC, renewalLateAt } from '../../domain/machines/monitoring.ts';
 
 export class RouterMetrics {
   readonly #registry = new Registry();
@@ -13,7 +13,7 @@ export class RouterMetrics {
     registers: [this.#registry],
   });
   readonly #late = new Gauge({
-    name: CERTIFICATE_LATE,
+    name: CERTIFICATE_LATE_METRIC,
     help: 'When the renewal of the certificate of a public host name becomes overdue',
     labelNames: ['certificate'],
     registers: [this.#registry],

@@ -4,9 +4,9 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeRouterKey } from '../../domain/discovery/keys.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { ROUTER_FILE, ROUTER_SOCKETS } from '../../domain/machines/haproxy.ts';
+import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR } from '../../domain/machines/haproxy.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { openDiscovery } from '../discovery/client.ts';
+import { connectToDiscoveryEtcd } from '../discovery/client.ts';
 import { discoveryAccess } from '../host/settings.ts';
 import { HaproxyProcess } from './haproxy-process.ts';
 import { runRouter } from './router.ts';
@@ -30,16 +30,16 @@ export interface NodeRouterOptions {
 
 export async function runNodeRouter({ signal, config, node, privateIp }: NodeRouterOptions): Promise<void> {
   // HAProxy's unit creates the folder, then waits for the config file.
-  while (!existsSync(dirname(ROUTER_FILE)) && !signal.aborted) await sleep(100);
+  while (!existsSync(dirname(ROUTER_CONFIG_PATH)) && !signal.aborted) await sleep(100);
   if (signal.aborted) return;
   const options = nodeRouterSettings(node, privateIp);
   await runRouter({
     ...options,
     signal,
-    file: ROUTER_FILE,
-    open: () => openDiscovery(discoveryAccess(config, 'discovery-node'), options.key),
-    haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKETS}/master.sock`),
-    settings: { ...options.settings, statsSocket: `${ROUTER_SOCKETS}/stats.sock` },
+    file: ROUTER_CONFIG_PATH,
+    open: () => connectToDiscoveryEtcd(discoveryAccess(config, 'discovery-node'), options.key),
+    haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKET_DIR}/master.sock`),
+    settings: { ...options.settings, statsSocket: `${ROUTER_SOCKET_DIR}/stats.sock` },
     servicesAuthority: authorityProfile('services', config.domain).path,
   });
 }

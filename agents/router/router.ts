@@ -1,25 +1,25 @@
 import type { Lease } from 'etcd3';
 import { existsSync } from 'node:fs';
-import { HTTPS, SERVICES } from '../../domain/discovery/keys.ts';
+import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
 import { renderHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import { LEASE_SECONDS, type RouterReport } from '../../domain/discovery/values.ts';
-import { Trigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
+import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import {
   holdLease,
   runEtcdSessions,
   watchPrefixes,
-  type Session,
-  type SessionOptions,
+  type EtcdSession,
+  type EtcdSessionOptions,
 } from '../discovery/session.ts';
 import { RouterConfiguration } from './configuration.ts';
 import type { HaproxyProcess } from './haproxy-process.ts';
 import { DrainTracker } from './drain-tracker.ts';
-import { readHttps, type HttpsOptions } from './https.ts';
+import { readRouterHttpsSettings, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
-import { readRouterInput, withoutPorts, type RouterInput } from './input.ts';
+import { readRouterInput, withoutConflictingHostPorts, type RouterInput } from './input.ts';
 
-export interface RouterOptions extends Omit<SessionOptions, 'name'> {
+export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** The etcd key for the router's status report, which is written under a lease. */
   readonly key: string;
   readonly leaseSeconds?: number;
@@ -57,20 +57,21 @@ export async function runRouter(options: RouterOptions): Promise<void> {
   await runEtcdSessions({ ...options, name: 'router' }, async (session) => {
     const lease = await holdLease(session, leaseSeconds);
     const router = new Router(options, configuration, drained, session, lease);
-    const trigger = new Trigger();
+    const trigger = new ReconcileTrigger();
     await watchPrefixes(session, prefixesOf(options), trigger.fire);
     await runReconcileLoop({ trigger: trigger, signal: session.signal, everyMs }, () => router.round());
   });
 }
 
-const prefixesOf = ({ https }: RouterOptions): readonly string[] => (https ? [SERVICES, HTTPS] : [SERVICES]);
+const prefixesOf = ({ https }: RouterOptions): readonly string[] =>
+  https ? [SERVICES_PREFIX, HTTPS_PREFIX] : [SERVICES_PREFIX];
 
 /** Reconciles HAProxy during one etcd session. */
 class Router {
   readonly #options: RouterOptions;
   readonly #configuration: RouterConfiguration;
   readonly #drained: DrainTracker;
-  readonly #session: Session;
+  readonly #session: EtcdSession;
   readonly #lease: Lease;
   #reported = '';
   /** The config that HAProxy rejected. It is not retried until the desired config changes. */
@@ -85,7 +86,7 @@ class Router {
     options: RouterOptions,
     configuration: RouterConfiguration,
     drained: DrainTracker,
-    session: Session,
+    session: EtcdSession,
     lease: Lease,
   ) {
     this.#options = options;
@@ -99,7 +100,10 @@ class Router {
   async round(): Promise<number | undefined> {
     const { https, metrics } = this.#options;
     const input = await readRouterInput(this.#session.client, prefixesOf(this.#options));
-    const config = await this.#desiredConfig(input, https && readHttps(https, input.thumbprint));
+    const config = await this.#desiredConfig(
+      input,
+      https && readRouterHttpsSettings(https, input.thumbprint),
+    );
     const due = this.#dueAt(this.#rejected?.config !== config && this.#configuration.needsReload(config));
     if (due > Date.now()) return due;
     const error = await this.#load(config, input.revision);
@@ -126,7 +130,7 @@ class Router {
     const { services } = readServices(input.services);
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
     this.#portsInUse = await this.#configuration.portsInUse(ports, settings.bind);
-    return renderHaproxy(withoutPorts(services, this.#portsInUse), {
+    return renderHaproxy(withoutConflictingHostPorts(services, this.#portsInUse), {
       ...settings,
       https,
       servicesAuthority: existsSync(servicesAuthority) ? servicesAuthority : undefined,

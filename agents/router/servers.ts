@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { digestInConfig } from '../../domain/discovery/haproxy.ts';
-import { serversIn } from '../../domain/discovery/haproxy-servers.ts';
+import { parseHaproxyServers } from '../../domain/discovery/haproxy-servers.ts';
 import type { HaproxyProcess, HaproxyState, RouterProcess } from './haproxy-process.ts';
 
 /** After this delay, a request that was just assigned to a server shows up in that server's connection count. */
@@ -9,7 +9,7 @@ const SETTLE_MS = 20;
 /** True if a process routes to exactly the servers in this config. */
 export function matchesConfig(process: RouterProcess | undefined, config: string): boolean {
   if (process === undefined || process.description !== digestInConfig(config)) return false;
-  const wanted = serversIn(config);
+  const wanted = parseHaproxyServers(config);
   const existing = [...process.servers].filter(([, { isOut }]) => !isOut);
   return (
     existing.length === wanted.size &&
@@ -31,7 +31,7 @@ export async function changeServers(
   const process = before.current;
   if (process === undefined || process.description !== digestInConfig(config)) return undefined;
   if (matchesConfig(process, config)) return before;
-  const wanted = serversIn(config);
+  const wanted = parseHaproxyServers(config);
   const hasAddressChanged = [...wanted].some(([name, { address }]) => {
     const existing = process.servers.get(name);
     return existing !== undefined && existing.address !== address;

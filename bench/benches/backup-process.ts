@@ -4,13 +4,13 @@ import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
 import { retentionMutations } from '../../activities/etcd/retention-mutations.ts';
 import { createAwsClients, type ConnectionOptions } from '../../activities/cloud/aws/clients.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
-import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
+import type { ScratchEtcdSettings } from '../../activities/etcd/scratch.ts';
 import { inActivity } from '../../test/activities/run-effect.ts';
 
 export interface BackupTask {
   readonly access: EtcdAccess;
   readonly store: ConnectionOptions;
-  readonly scratch: ScratchSettings;
+  readonly scratch: ScratchEtcdSettings;
   readonly bucket: string;
   readonly backup: string;
 }

@@ -5,7 +5,7 @@ import { createReadStream, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { uploadStream } from '../../activities/cloud/store/upload.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../../test/activities/etcd-fixture.ts';
 import { REGION, startS3 } from '../../test/sandbox/aws-front.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
@@ -98,7 +98,7 @@ async function measureEtcdctl(
     `--key=${keyFile}`,
     `--endpoints=${endpoints[0]}`,
   ];
-  const etcdctl = await obtain('etcdctl');
+  const etcdctl = await obtainToolByName('etcdctl');
   const { signal } = new AbortController();
   await figures.time(BASELINE, async () => {
     execFileSync(etcdctl, [...access, 'snapshot', 'save', file], { stdio: 'ignore' });

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { EC2Client } from '@aws-sdk/client-ec2';
-import { diskOf } from '../../sandbox/machines/disk.ts';
+import { machineDiskPaths } from '../../sandbox/machines/disk.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { bareBoot } from '../bare-boot.ts';
 import type { Bench } from '../bench.ts';
@@ -50,7 +50,7 @@ async function bootOnce(ec2: EC2Client, target: LaunchTarget, figures: Measureme
     figures.add(name, (performance.now() - began) / 1000, { unit: 's', baseline: BASELINE });
   const id = await runInstance(ec2, target, USER_DATA);
   note('RunInstances returned');
-  const { console } = diskOf(sandboxHome(), id);
+  const { console } = machineDiskPaths(sandboxHome(), id);
   const consoleShows = (text: string) => (): Promise<boolean> =>
     Promise.resolve(textOf(console).includes(text));
   await until(`${id} to run`, LIMIT_MS, async () => (await stateOf(ec2, id)) === 'running');

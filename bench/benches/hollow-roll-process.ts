@@ -5,7 +5,7 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';
-import { Laboratory } from '../../test/services/laboratory.ts';
+import { ServiceHarness } from '../../test/services/laboratory.ts';
 import { measureRegistrations } from '../registrations.ts';
 import { readOperationFigures } from '../history.ts';
 import { DEPLOYMENT, KubernetesUpdates, ROLLOUT } from '../kubernetes-updates.ts';
@@ -21,7 +21,7 @@ const TARGETS: Readonly<Record<number, number>> = { 5: 3, 20: 4 };
 
 const { sizes, repeat, withArgo } = JSON.parse(process.argv[2] ?? '') as HollowRolls;
 const figures = new Measurements();
-const lab = await Laboratory.open(await HollowZone.make(POD_RANGES));
+const lab = await ServiceHarness.open(await HollowZone.make(POD_RANGES));
 try {
   const kinds = withArgo ? [DEPLOYMENT, ROLLOUT] : [DEPLOYMENT];
   const updates = await KubernetesUpdates.start(lab.zone, kinds);
@@ -52,7 +52,7 @@ process.send?.(figures.all(), () => process.exit(0));
 async function measure(size: number, image: string, group: string): Promise<void> {
   const load = startLoad({
     url: `http://127.0.0.1:${lab.zone.border.httpPort}/`,
-    host: `web-${size}.${lab.ground.domain}`,
+    host: `web-${size}.${lab.zoneState.domain}`,
     rate: RATE,
     keepAlive: true,
   });

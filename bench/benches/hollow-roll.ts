@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { obtain, obtainOptional } from '../../toolchain/index.ts';
+import { obtainToolByName, obtainOptionalTool } from '../../toolchain/index.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import type { Measurement } from '../measurement.ts';
 import { inOwnNetwork } from '../own-network.ts';
@@ -18,8 +18,8 @@ const PROCESS = join(import.meta.dirname, 'hollow-roll-process.ts');
 
 async function measure(task: HollowRolls, { say }: BenchOptions): Promise<readonly Measurement[]> {
   // The benchmark's network namespace reaches no registry, so its tools are obtained first.
-  await obtain('kube-proxy');
-  const argo = task.withArgo ? await obtainOptional('argo-rollouts') : undefined;
+  await obtainToolByName('kube-proxy');
+  const argo = task.withArgo ? await obtainOptionalTool('argo-rollouts') : undefined;
   if (argo && 'unavailable' in argo) say(`skipping the comparison with Argo Rollouts: ${argo.unavailable}`);
   const withArgo = argo !== undefined && 'path' in argo;
   return inOwnNetwork<readonly Measurement[]>(PROCESS, { ...task, withArgo }, say);

@@ -96,7 +96,7 @@ function container(machine: TestMachine): Writer {
 }
 
 function unit(machine: TestMachine): Writer {
-  const [program = '', ...args] = [...machine.entering, 'systemd-cat', '-t', 'web', 'cat'];
+  const [program = '', ...args] = [...machine.commandPrefix, 'systemd-cat', '-t', 'web', 'cat'];
   const { stdin } = spawn(program, args, { stdio: ['pipe', 'ignore', 'inherit'] });
   return {
     write: (lines) => void stdin.write(lines.map((line) => `${line}\n`).join('')),

@@ -4,8 +4,8 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOG_AGENTS } from '../../domain/machines/logs.ts';
 import { agentsForRole, unitName } from '../../domain/machines/agent.ts';
-import { MONITORS } from '../../domain/machines/monitoring.ts';
-import { ROLES } from '../../domain/pki/facts.ts';
+import { MONITORING_AGENTS } from '../../domain/machines/monitoring.ts';
+import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
 import { inside, machinesOf, type Machine } from '../../test/system/machines.ts';
 import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
@@ -32,7 +32,7 @@ export const monitoring: Bench = {
         await runCli(['zone', 'create', file, '--yes']);
         await sleep(MINUTE * 1_000);
         const machines = await machinesOf(ZONE);
-        for (const role of ROLES) await addMachine(figures, role, machines.get(`${role}-0`)!);
+        for (const role of MACHINE_ROLES) await addMachine(figures, role, machines.get(`${role}-0`)!);
       } finally {
         rmSync(folder, { recursive: true });
       }
@@ -48,10 +48,10 @@ const monitored = (text: string): string =>
 
 async function addMachine(
   figures: Measurements,
-  role: (typeof ROLES)[number],
+  role: (typeof MACHINE_ROLES)[number],
   machine: Machine,
 ): Promise<void> {
-  const agents = agentsForRole(role, { ...MONITORS, ...LOG_AGENTS });
+  const agents = agentsForRole(role, { ...MONITORING_AGENTS, ...LOG_AGENTS });
   const sample = () => Promise.all(agents.map(([name, agent]) => unitUsage(machine, unitName(name, agent))));
   const before = await sample();
   await sleep(MINUTE * 1_000);

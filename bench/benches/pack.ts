@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { packRecipe } from '../../clients/recipes/pack.ts';
 import { bundleAgents } from '../../clients/recipes/bundle-agents.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../toolchain/index.ts';
+import { obtainToolByName, SANDBOX_KUBERNETES, type ToolName } from '../../toolchain/index.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 
@@ -19,7 +19,7 @@ export const pack: Bench = {
     const tools = new Set<string>();
     const agents = await bundleAgents();
     const resolveTool = async (name: string): Promise<string> => {
-      const path = name === 'zonewright-agents' ? agents : await obtain(name as ToolName);
+      const path = name === 'zonewright-agents' ? agents : await obtainToolByName(name as ToolName);
       tools.add(path);
       return path;
     };

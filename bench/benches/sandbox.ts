@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { stopSandbox } from '../../sandbox/down.ts';
-import { up } from '../../sandbox/up.ts';
+import { bringSandboxUp } from '../../sandbox/up.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 
@@ -22,7 +22,7 @@ export const sandbox: Bench = {
 };
 
 async function upByStep(figures: Measurements): Promise<void> {
-  await up({
+  await bringSandboxUp({
     onProgress: ({ step, state, elapsedMs }) => {
       if (state === 'done') figures.add(`up: ${step}`, elapsedMs / 1000, { unit: 's' });
     },

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DAY, MINUTE } from '../../domain/durations.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
@@ -34,7 +34,9 @@ export const watch: Bench = {
 /** Reads Temporal's action counter. The server picks its metrics port at random, so try all of its listening ports. */
 async function actionsOf({ processes, namespace }: SandboxState): Promise<number> {
   const pid = processes.find(({ name }) => name === 'temporal')?.pid;
-  const sockets = (await run('ss', ['-Hltnp'])).split('\n').filter((line) => line.includes(`pid=${pid},`));
+  const sockets = (await runHostCommand('ss', ['-Hltnp']))
+    .split('\n')
+    .filter((line) => line.includes(`pid=${pid},`));
   const pages = await Promise.allSettled(
     sockets.map(async (line) =>
       (await fetch(`http://${line.split(/\s+/)[3]}/metrics`, { signal: AbortSignal.timeout(5_000) })).text(),

@@ -8,9 +8,14 @@ import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { noPollerError } from '../../connections/pollers.ts';
 import { withTemporal } from '../../connections/session.ts';
-import { PROOF_HEADER, proofSubject, type AccessRequest, type AccessPass } from '../../domain/access.ts';
+import {
+  IDENTITY_PROOF_HEADER,
+  accessRequestSignedText,
+  type AccessRequest,
+  type AccessPass,
+} from '../../domain/access.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
 export interface ZoneCredentials extends AccessPass {
@@ -36,7 +41,7 @@ export async function requestZoneCredentials(zone: string): Promise<ZoneCredenti
       throw error instanceof WorkflowFailedError ? accessDeniedError(error) : error;
     });
   });
-  if (pass === undefined) throw noPollerError(QUEUES.pki);
+  if (pass === undefined) throw noPollerError(TASK_QUEUES.pki);
   return { ...pass, privateKey };
 }
 
@@ -58,7 +63,9 @@ export async function signIdentityProof(
   let signed: AccessRequest['proof'] = {};
   command.middlewareStack.add(
     (next) => (args) => {
-      (args.request as HttpRequest).headers[PROOF_HEADER] = sha256Hex(proofSubject(request));
+      (args.request as HttpRequest).headers[IDENTITY_PROOF_HEADER] = sha256Hex(
+        accessRequestSignedText(request),
+      );
       return next(args);
     },
     { name: 'sayWhatFor', step: 'build' },

@@ -5,10 +5,10 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { INSTANCE_NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
-import { linesOf } from './lines.ts';
+import { readStreamLines } from './lines.ts';
 import type { ZoneCredentials } from './credentials.ts';
 
 export interface InstanceLogOptions extends LogFilter {
@@ -19,7 +19,7 @@ export interface InstanceLogOptions extends LogFilter {
 }
 
 /** The API server's address and the credentials for it. */
-export interface ApiServer {
+export interface ApiServerConnection {
   /** Host and port, e.g. `127.0.0.1:16003`. */
   readonly address: string;
   readonly entry: ZoneCredentials;
@@ -27,7 +27,7 @@ export interface ApiServer {
 
 /** How often to poll for new service instances while following the logs. */
 const POLL_MS = 1_000;
-const PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
+const PODS = `/api/v1/namespaces/${SERVICES_NAMESPACE}/pods`;
 
 /**
  * Streams the logs of all containers of a service. An unreadable container does not affect the others.
@@ -36,7 +36,7 @@ const PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
  * @param signal stops following; without `follow`, the call ends at the end of the logs
  */
 export async function streamInstanceLogs(
-  server: ApiServer,
+  server: ApiServerConnection,
   service: string,
   options: InstanceLogOptions,
   sink: { readonly line: (line: LogLine) => void; readonly problem: (text: string) => void },
@@ -94,7 +94,7 @@ async function listContainerRuns(
     items: V1Pod[];
   };
   return items.flatMap(({ metadata, spec, status }) => {
-    const number = metadata?.labels?.[NUMBER_LABEL] ?? '';
+    const number = metadata?.labels?.[INSTANCE_NUMBER_LABEL] ?? '';
     if (options.instance !== undefined && Number(number) !== options.instance) return [];
     const instance = `${service}@${number}`;
     return (status?.containerStatuses ?? []).flatMap(({ name, containerID, restartCount, state }) => {
@@ -147,7 +147,7 @@ async function read(
   path: string,
   onLine: (line: Pick<LogLine, 'at' | 'text'>) => void,
 ): Promise<void> {
-  for await (const line of linesOf(await request(path))) {
+  for await (const line of readStreamLines(await request(path))) {
     const end = line.indexOf(' ');
     onLine({ at: line.slice(0, end), text: line.slice(end + 1) });
   }
@@ -155,7 +155,7 @@ async function read(
 
 /** @throws {ClientError} with the API server's message if the request fails */
 async function apiGet(
-  { address, entry }: ApiServer,
+  { address, entry }: ApiServerConnection,
   path: string,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {

@@ -15,7 +15,7 @@ const schema = z.looseObject({ clusters: named, users: named, contexts: named })
 type Kubeconfig = z.output<typeof schema>;
 
 /** Returns the local port on which `zone tunnel` exposes a zone's API server. It is unique per environment and zone. */
-export const apiPort = ({ spec }: Pick<ZoneManifest, 'spec'>): number =>
+export const apiTunnelPort = ({ spec }: Pick<ZoneManifest, 'spec'>): number =>
   16_000 + spec.environment.index * 16 + spec.zone;
 
 /** The kubeconfig that kubectl uses: https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/ */

@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { waitForShutdownSignal } from '../shutdown-signal.ts';
 import { waitForExit } from './foreground.ts';
-import { linesOf } from './lines.ts';
+import { readStreamLines } from './lines.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
-import { shellLine, type SshAccess } from './ssh.ts';
+import { quoteShellCommand, type SshAccess } from './ssh.ts';
 
 export interface MachineLogOptions extends LogFilter {
   /** Read only this systemd unit, e.g. `kubelet`. */
@@ -36,12 +36,12 @@ export async function streamMachineLogs(
   options: MachineLogOptions,
   onLine: (line: LogLine) => void,
 ): Promise<void> {
-  const command = [...sshArgs, machine.machine, '--', shellLine(commandOf(options))];
+  const command = [...sshArgs, machine.machine, '--', quoteShellCommand(commandOf(options))];
   let isInterrupted = false;
   void waitForShutdownSignal().then(() => (isInterrupted = true));
   const child = spawn('ssh', command, { stdio: ['ignore', 'pipe', 'inherit'] });
   const read = async () => {
-    for await (const line of linesOf(child.stdout)) onLine(entryOf(line));
+    for await (const line of readStreamLines(child.stdout)) onLine(entryOf(line));
   };
   const [code] = await Promise.all([waitForExit(child), read()]);
   // journalctl exits with 1 if nothing matches, which is not an error.

@@ -27,14 +27,14 @@ export function requireSsh(): void {
 }
 
 /** Returns the executable to run for a program. If `kubectl` is not on PATH, installs the zone's version of it. */
-export async function programFor(
+export async function resolveExecutable(
   name: string,
   kubernetesVersion: string,
   report: (line: string) => void,
 ): Promise<string> {
   if (name !== 'kubectl' || isOnPath(name)) return name;
-  const { obtain, createProgressEstimator } = await import('../../toolchain/index.ts');
-  return obtain('kubectl', {
+  const { obtainToolByName, createProgressEstimator } = await import('../../toolchain/index.ts');
+  return obtainToolByName('kubectl', {
     kubernetes: kubernetesVersion,
     onProgress: createProgressEstimator((line) => report(`tools: ${line}`)),
   });

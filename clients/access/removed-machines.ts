@@ -2,8 +2,8 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { findRecord } from '../operations/records.ts';
-import { findMachine, machinesOf } from '../zones/machines.ts';
+import { findOperationRecord } from '../operations/records.ts';
+import { findMachine, listZoneMachines } from '../zones/machines.ts';
 
 /**
  * Resolves the instance id of a removed machine, given as an instance id or a machine name (the most recent removal).
@@ -18,7 +18,7 @@ export async function findRemovedInstance(
 ): Promise<string | undefined> {
   const { zone, spec } = manifest;
   if (
-    machinesOf(manifest).some((one) =>
+    listZoneMachines(manifest).some((one) =>
       [one.machine, one.instanceId, one.node, `${one.instanceId}.${one.machine}.zone.local`].includes(name),
     )
   )
@@ -40,7 +40,9 @@ async function lastRemoved(
 ): Promise<string | undefined> {
   const found = await withAws(context, (aws) =>
     Promise.all(
-      ['remove', 'replace'].map((verb) => findRecord(aws, context.store.bucket, `${verb}-${zone}-${name}`)),
+      ['remove', 'replace'].map((verb) =>
+        findOperationRecord(aws, context.store.bucket, `${verb}-${zone}-${name}`),
+      ),
     ),
   );
   const [latest] = found

@@ -8,7 +8,12 @@ import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
+import {
+  findMachine,
+  listZoneMachines,
+  describeMachineStates,
+  type MachineState,
+} from '../zones/machines.ts';
 import { requestZoneCredentials, type ZoneCredentials } from './credentials.ts';
 import { requireSsh } from './programs.ts';
 
@@ -49,7 +54,7 @@ export async function withSsh<T>(
         expectation: 'a user with the role "cluster-admin"; use "zone tunnel" to reach the API server',
       },
     );
-  const machines = await withAws(context, (aws) => machineStates(aws, machinesOf(manifest)));
+  const machines = await withAws(context, (aws) => describeMachineStates(aws, listZoneMachines(manifest)));
   const border = firstRunning(machines.filter(({ role }) => role === 'border'));
   const machine = name === undefined ? border : firstRunning(machines.filter((one) => one.machine === name));
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-ssh-'));
@@ -74,7 +79,7 @@ function firstRunning(machines: readonly MachineState[]): MachineState {
 }
 
 /** Quotes arguments so that the remote shell passes them on unchanged. */
-export const shellLine = (words: readonly string[]): string => shellJoin([...words]);
+export const quoteShellCommand = (words: readonly string[]): string => shellJoin([...words]);
 
 /** @throws {ClientError} if the zone allows SSH from no address range */
 function assertSshOpen({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {

@@ -3,10 +3,10 @@ import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
-import { neededText } from '../../domain/logs/required-text.ts';
-import { POD_LOGS } from '../../domain/machines/logs.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { linesOf } from './lines.ts';
+import { requiredSubstrings } from '../../domain/logs/required-text.ts';
+import { POD_LOGS_DIR } from '../../domain/machines/logs.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { readStreamLines } from './lines.ts';
 
 /** Selects the logs of a machine's units, of a service's instances, or of the whole zone. */
 export type LogSource =
@@ -35,7 +35,7 @@ export async function streamStoredLogs(
     const response = await httpGet(`http://${address}/select/logsql/${pathOf(source, filter)}`, signal);
     if (response.statusCode !== 200)
       throw new ClientError(EXIT.usage, `Cannot search the logs: ${(await text(response)).trim()}`);
-    for await (const line of linesOf(response)) onLine(lineOf(JSON.parse(line) as Row, machines));
+    for await (const line of readStreamLines(response)) onLine(lineOf(JSON.parse(line) as Row, machines));
   } catch (error) {
     if (!signal.aborted) throw error;
   }
@@ -78,7 +78,7 @@ function queryOf(source: LogSource, { grep }: LogFilter): string {
  */
 function withNeededText(grep: string): readonly string[] {
   const ignoresCase = grep.startsWith('(?i)');
-  const needed = neededText(ignoresCase ? grep.slice(4) : grep);
+  const needed = requiredSubstrings(ignoresCase ? grep.slice(4) : grep);
   if (needed.length === 0) return [];
   const contains = ignoresCase
     ? (text: string) => `lower:*${JSON.stringify(inLowerCase(text))}*`
@@ -100,8 +100,8 @@ const inLowerCase = (text: string): string =>
 function streamsOf(source: LogSource): string {
   if (source === 'all') return '*';
   if ('service' in source) {
-    const pod = `${NAMESPACE}_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;
-    return `{file=~${JSON.stringify(`${POD_LOGS}/${pod}.+`)}}`;
+    const pod = `${SERVICES_NAMESPACE}_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;
+    return `{file=~${JSON.stringify(`${POD_LOGS_DIR}/${pod}.+`)}}`;
   }
   const { machine, unit } = source;
   const unitFilter = unit === undefined ? '' : ` _SYSTEMD_UNIT:~${JSON.stringify(unitPattern(unit))}`;
@@ -133,9 +133,9 @@ function lineOf(row: Row, machines: ReadonlyMap<string, string> | undefined): Lo
 
 /** Names a line's source: `web@7` or `web@7/redis` for a service, `kube-system/coredns-x7k2` for any other pod. */
 function containerOf(file: string): string {
-  const [pods = '', container = ''] = file.slice(POD_LOGS.length + 1).split('/');
+  const [pods = '', container = ''] = file.slice(POD_LOGS_DIR.length + 1).split('/');
   const [namespace = '', pod = ''] = pods.split('_');
   const [, service, number] = /^(.+)-g\d+-(\d+)$/.exec(pod) ?? [];
-  if (namespace !== NAMESPACE || service === undefined) return `${namespace}/${pod}`;
+  if (namespace !== SERVICES_NAMESPACE || service === undefined) return `${namespace}/${pod}`;
   return container === service ? `${service}@${number}` : `${service}@${number}/${container}`;
 }

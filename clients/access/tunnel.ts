@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { waitForExit } from './foreground.ts';
-import { apiPort, addZoneToKubeconfig, writeKubeconfig } from './kubeconfig.ts';
+import { apiTunnelPort, addZoneToKubeconfig, writeKubeconfig } from './kubeconfig.ts';
 import type { SshAccess } from './ssh.ts';
 
 const POLL_MS = 100;
@@ -19,7 +19,7 @@ const POLL_MS = 100;
 export async function openTunnel(
   access: SshAccess,
   remotePort: number | undefined,
-  localPort = apiPort(access.manifest),
+  localPort = apiTunnelPort(access.manifest),
 ) {
   const { machine, sshArgs, folder, manifest, entry } = access;
   if (await isOpen(localPort))

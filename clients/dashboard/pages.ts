@@ -12,10 +12,10 @@ export interface CommandOutput {
   /** The command's progress and error output. */
   readonly said: string;
 }
-export type RunCommand = (...args: readonly string[]) => Promise<CommandOutput>;
+export type CliCommandRunner = (...args: readonly string[]) => Promise<CommandOutput>;
 
 /** Renders the page for a URL path. Returns `undefined` for an unknown path. */
-export async function renderDashboardPage(path: string, run: RunCommand): Promise<string | undefined> {
+export async function renderDashboardPage(path: string, run: CliCommandRunner): Promise<string | undefined> {
   const [, noun = '', name = ''] = /^\/(?:(zones|operations)\/([^/]+))?$/.exec(path) ?? [undefined, 'none'];
   if (noun === 'none') return undefined;
   if (noun === '') return home(run);
@@ -23,7 +23,7 @@ export async function renderDashboardPage(path: string, run: RunCommand): Promis
   return noun === 'zones' ? zonePage(wanted, run) : operationPage(wanted, run);
 }
 
-async function home(run: RunCommand): Promise<string> {
+async function home(run: CliCommandRunner): Promise<string> {
   const [zones, open, past] = await Promise.all([
     run('zone', 'list'),
     run('op', 'list'),
@@ -49,7 +49,7 @@ async function home(run: RunCommand): Promise<string> {
   ]);
 }
 
-async function zonePage(zone: string, run: RunCommand): Promise<string> {
+async function zonePage(zone: string, run: CliCommandRunner): Promise<string> {
   const [shown, backups] = await Promise.all([
     run('zone', 'show', '--', zone),
     run('etcd', 'backups', '--', zone),
@@ -62,7 +62,7 @@ async function zonePage(zone: string, run: RunCommand): Promise<string> {
   );
 }
 
-async function operationPage(operation: string, run: RunCommand): Promise<string> {
+async function operationPage(operation: string, run: CliCommandRunner): Promise<string> {
   const [picture, text] = await Promise.all([
     run('op', 'show', '--timeline=svg', '--', operation),
     run('op', 'explain', '--', operation),

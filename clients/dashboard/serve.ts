@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { escapeXml } from '../pictures/svg.ts';
-import { renderDashboardPage, type RunCommand } from './pages.ts';
+import { renderDashboardPage, type CliCommandRunner } from './pages.ts';
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
@@ -22,7 +22,7 @@ const HEADERS = {
  * @throws {ClientError} if the port is in use
  */
 export async function serveDashboard(
-  run: RunCommand,
+  run: CliCommandRunner,
   port: number,
 ): Promise<{ server: Server; url: string }> {
   const server = createServer((request, response) => void handleRequest(request, response, run));
@@ -37,7 +37,7 @@ export async function serveDashboard(
 async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
-  run: RunCommand,
+  run: CliCommandRunner,
 ): Promise<void> {
   const end = (status: number, body: string) => response.writeHead(status, HEADERS).end(body);
   const { method = '', url = '/', headers } = request;

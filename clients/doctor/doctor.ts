@@ -3,30 +3,30 @@ import { asClientError, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { missingWorkerAdvice, versionsWithoutWorkers } from '../../connections/pollers.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
-import { remedyOf } from '../../domain/failures/remedies.ts';
-import { accountIssues, getCallerIdentity, type Caller } from '../account.ts';
-import { availabilityZones } from '../offers.ts';
+import { awsErrorRemedy } from '../../domain/failures/remedies.ts';
+import { accountMismatchIssues, getCallerIdentity, type AwsCallerIdentity } from '../account.ts';
+import { listAvailabilityZones } from '../offers.ts';
 import { validateZoneFile } from '../zones/prepare.ts';
-import { storeIssues } from '../zone-store.ts';
-import { delegationIssues } from '../delegation.ts';
+import { zoneStoreIssues } from '../zone-store.ts';
+import { dnsDelegationIssues } from '../delegation.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
-import { permissionIssues, principalsOf, type DoctorContext } from './permissions.ts';
+import { workerPermissionIssues, workerPrincipalArns, type DoctorContext } from './permissions.ts';
 import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 import { volumeKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../quotas.ts';
-import { temporalIssues } from '../temporal-identity.ts';
+import { temporalTlsIssues } from '../temporal-identity.ts';
 
 export interface DoctorIssue extends InputIssue {
   /** Name of the check that failed, e.g. `store`. */
   readonly check: string;
 }
 
-export interface Diagnosis {
+export interface DoctorReport {
   /** The AWS identity that ran the checks. Absent if it could not be determined. */
-  readonly caller?: Caller;
+  readonly caller?: AwsCallerIdentity;
   readonly checks: readonly { readonly check: string; readonly passed: boolean }[];
   readonly shortfalls: readonly DoctorIssue[];
   /** The checks, or parts of checks, that these credentials could not run. A fully skipped check is not in `checks`. */
@@ -51,14 +51,14 @@ type Check = readonly [check: string, run: (skip: ReportSkipped) => Promise<read
 export async function runDoctorChecks(
   context: ZonewrightContext,
   { roles, file, onWorker = false }: DoctorOptions,
-): Promise<Diagnosis> {
+): Promise<DoctorReport> {
   return withAws(context, async (aws) => {
-    const temporal = runCheck(context, ['temporal', () => temporalIssues(context)]);
+    const temporal = runCheck(context, ['temporal', () => temporalTlsIssues(context)]);
     const versions = checkWorkerVersions(context);
-    let caller: Caller | undefined;
+    let caller: AwsCallerIdentity | undefined;
     const credentials = await runCheck(context, [
       'credentials',
-      async () => accountIssues(context, (caller = await getCallerIdentity(aws))),
+      async () => accountMismatchIssues(context, (caller = await getCallerIdentity(aws))),
     ]);
     const others = caller === undefined ? [] : checksOf({ aws, context, caller, onWorker }, roles, file);
     const outcomes = [
@@ -87,18 +87,18 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
   return [
     ...roles.map((role): Check => [
       `permissions of ${role}`,
-      (skip) => permissionIssues(examiner, role, skip),
+      (skip) => workerPermissionIssues(examiner, role, skip),
     ]),
     ['store', () => checkStore(examiner, roles)],
     ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
-    ['availability zones', () => availabilityZones(aws).then(noIssues)],
-    ['delegation', () => delegationIssues(aws, context)],
+    ['availability zones', () => listAvailabilityZones(aws).then(noIssues)],
+    ['delegation', () => dnsDelegationIssues(aws, context)],
     [
       'volume keys',
       async (skip) => {
         // Ignore an invalid file here: the file's own check reports it.
         const read = file === undefined ? undefined : await readZoneSpec(file).catch(() => undefined);
-        const principals = () => principalsOf(examiner, 'aws');
+        const principals = () => workerPrincipalArns(examiner, 'aws');
         return volumeKeyIssues(aws, { accountId: caller.accountId, principals, spec: read?.spec }, skip);
       },
     ],
@@ -114,9 +114,9 @@ async function checkStore(
   { aws, context, caller, onWorker }: DoctorContext,
   [role]: readonly WorkerRole[],
 ): Promise<InputIssue[]> {
-  const issues = await storeIssues(aws, context, caller.accountId);
+  const issues = await zoneStoreIssues(aws, context, caller.accountId);
   if (!onWorker || !issues.some(({ path }) => path === 'store.bucket')) return issues;
-  return withAws(context, (asRole) => storeIssues(asRole, context, caller.accountId), role);
+  return withAws(context, (asRole) => zoneStoreIssues(asRole, context, caller.accountId), role);
 }
 
 /**
@@ -127,7 +127,7 @@ async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[
   const client = await connectTemporal(context).catch(() => undefined);
   if (client === undefined) return [];
   const issues = async (): Promise<InputIssue[]> =>
-    (await versionsWithoutWorkers(client, QUEUES.workflows)).map((one) => ({
+    (await versionsWithoutWorkers(client, TASK_QUEUES.workflows)).map((one) => ({
       path: 'worker version',
       value: one.version,
       expected: `a running worker: ${missingWorkerAdvice(one)}`,
@@ -165,6 +165,6 @@ async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip
     const { name, message } = error as Error;
     const translated = asClientError(context, error) as Error;
     const value = translated === error ? `${name}: ${message}` : `${translated.message}: ${message}`;
-    return outcome([{ path: check, value, expected: remedyOf(name) ?? 'a successful response' }]);
+    return outcome([{ path: check, value, expected: awsErrorRemedy(name) ?? 'a successful response' }]);
   }
 }

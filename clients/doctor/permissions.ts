@@ -1,20 +1,20 @@
 /** Checks the Temporal workers' AWS permissions: with EC2 dry runs where possible, otherwise with IAM's simulator. */
 import type { Role } from '@aws-sdk/client-iam';
-import { loadEc2, loadIam, withAws, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, loadIamSdk, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { workerRole } from '../../domain/aws/account-names.ts';
+import { workerRoleName } from '../../domain/aws/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { partitionOf } from '../../domain/aws/partitions.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import { workerPolicy, type PolicyTarget, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
-import { getCallerIdentity, type Caller } from '../account.ts';
+import { getCallerIdentity, type AwsCallerIdentity } from '../account.ts';
 import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 
 export interface DoctorContext {
   readonly aws: AwsClients;
   readonly context: ZonewrightContext;
-  readonly caller: Caller;
+  readonly caller: AwsCallerIdentity;
   /** Set when running with a Temporal worker's credentials, which have few read permissions. */
   readonly onWorker: boolean;
 }
@@ -23,7 +23,7 @@ export interface DoctorContext {
  * Finds the actions that a worker needs but its principal is denied. The principal is the role named in the context. If
  * none is named, a worker runs as the caller or with the instance profile from `aws setup`, and both are checked.
  */
-export async function permissionIssues(
+export async function workerPermissionIssues(
   doctor: DoctorContext,
   host: WorkerRole,
   skip: ReportSkipped,
@@ -48,7 +48,7 @@ export async function permissionIssues(
     return value.length === 0 ? [] : [{ path: `permissions of ${principal}`, value, expected }];
   };
   try {
-    const [principal = caller.arn, stackRole] = await principalsOf(doctor, host);
+    const [principal = caller.arn, stackRole] = await workerPrincipalArns(doctor, host);
     return [
       ...issues,
       ...lacking(principal, [...refused, ...(await simulateAll(aws, place, principal, untested))]),
@@ -91,13 +91,13 @@ async function refusedRole(
     );
     return [];
   }
-  const expected = `a role that ${caller.arn} may assume: name that principal in "zonewright aws setup --trust", or remove this setting and give the worker the instance profile "${workerRole(host)}"`;
+  const expected = `a role that ${caller.arn} may assume: name that principal in "zonewright aws setup --trust", or remove this setting and give the worker the instance profile "${workerRoleName(host)}"`;
   return [{ path: `aws.roles.${host}`, value: arn, expected }];
 }
 
 /** Reads an IAM role. Returns undefined if it does not exist or the caller is not allowed to read it. */
 async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role | undefined> {
-  const { GetRoleCommand, NoSuchEntityException } = loadIam();
+  const { GetRoleCommand, NoSuchEntityException } = loadIamSdk();
   try {
     return (await iam.send(new GetRoleCommand({ RoleName }))).Role;
   } catch (error) {
@@ -110,14 +110,14 @@ async function readableRole({ iam }: AwsClients, RoleName: string): Promise<Role
  * Returns the ARNs that a Temporal worker might run as: the role that the context names, or otherwise the caller and
  * the role from the `aws setup` stack, if that exists.
  */
-export async function principalsOf(
+export async function workerPrincipalArns(
   { aws, context, caller }: DoctorContext,
   host: WorkerRole,
 ): Promise<string[]> {
   const named = context.aws.roles?.[host];
   if (named !== undefined) return [named];
   const own = await principalOf(aws, caller.arn);
-  return [...new Set([own, (await readableRole(aws, workerRole(host)))?.Arn ?? own])];
+  return [...new Set([own, (await readableRole(aws, workerRoleName(host)))?.Arn ?? own])];
 }
 
 /** Dry-runs the EC2 actions. Skips conditional statements: a dry run names no real resource, so it meets no condition. */
@@ -140,7 +140,7 @@ async function dryRuns(
 async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
   const [, RoleName] = /:assumed-role\/([^/]+)\//.exec(arn) ?? [];
   if (RoleName === undefined) return arn;
-  const { Role } = await iam.send(new (loadIam().GetRoleCommand)({ RoleName }));
+  const { Role } = await iam.send(new (loadIamSdk().GetRoleCommand)({ RoleName }));
   return Role?.Arn ?? arn;
 }
 
@@ -185,7 +185,7 @@ async function simulate(
       return value === 'true' ? [] : entry(key, 'any');
     }),
   );
-  const command = new (loadIam().SimulatePrincipalPolicyCommand)({
+  const command = new (loadIamSdk().SimulatePrincipalPolicyCommand)({
     PolicySourceArn,
     ActionNames: [...Action],
     ResourceArns: [...Resource],
@@ -237,7 +237,7 @@ const INPUT = {
  * @returns undefined if inconclusive: the action has no dry run, or EC2 validated the parameters first
  */
 async function dryRun(ec2: AwsClients['ec2'], action: string): Promise<boolean | undefined> {
-  const commands = loadEc2() as unknown as Readonly<Record<string, DryCommand | undefined>>;
+  const commands = loadEc2Sdk() as unknown as Readonly<Record<string, DryCommand | undefined>>;
   const Command = commands[`${action}Command`];
   if (Command === undefined) return undefined;
   const association = action === 'DisassociateAddress' ? id('eipassoc') : id('rtbassoc');

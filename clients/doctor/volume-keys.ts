@@ -1,12 +1,12 @@
 /** Checks that EC2 can use a zone's KMS keys for volumes. With an unusable key, instances terminate after launch. */
 import { z } from 'zod';
-import { loadEc2, loadKms, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, loadKmsSdk, type AwsClients } from '../../connections/aws.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { VOLUME_KEY_ACTIONS } from '../../domain/aws/volume-keys.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { isAccessDenied, type ReportSkipped } from './skipping.ts';
 
-export interface KeyUse {
+export interface VolumeKeyUsage {
   readonly accountId: string;
   /** Returns the ARNs of the IAM users or roles that might launch the zone's machines. */
   readonly principals: () => Promise<readonly string[]>;
@@ -16,11 +16,11 @@ export interface KeyUse {
 /** Checks the account's default key for EBS and every `kmsKey` of the zone file. */
 export async function volumeKeyIssues(
   aws: AwsClients,
-  use: KeyUse,
+  use: VolumeKeyUsage,
   skip: ReportSkipped,
 ): Promise<InputIssue[]> {
   const ofAccount = await aws.ec2
-    .send(new (loadEc2().GetEbsDefaultKmsKeyIdCommand)({}))
+    .send(new (loadEc2Sdk().GetEbsDefaultKmsKeyIdCommand)({}))
     .catch((error: unknown) => {
       if (!isAccessDenied(error)) throw error;
       skip('these credentials may not read the default KMS key for EBS');
@@ -65,10 +65,10 @@ function keysOf({
 async function whyUnusable(
   { kms }: AwsClients,
   KeyId: string,
-  use: KeyUse,
+  use: VolumeKeyUsage,
   skip: ReportSkipped,
 ): Promise<string | undefined> {
-  const { DescribeKeyCommand, GetKeyPolicyCommand, NotFoundException } = loadKms();
+  const { DescribeKeyCommand, GetKeyPolicyCommand, NotFoundException } = loadKmsSdk();
   const described = await kms.send(new DescribeKeyCommand({ KeyId })).catch((error: unknown) => {
     if (error instanceof NotFoundException) return undefined;
     throw error;

@@ -34,7 +34,7 @@ const storeOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
 });
 
 /** The name that users can type instead of a backup's name, to select the newest suitable backup. */
-export const LATEST = 'latest';
+export const LATEST_BACKUP_ALIAS = 'latest';
 
 /**
  * Selects a backup by its name, by a unique substring of its name, or as `latest`.
@@ -48,7 +48,7 @@ export function chooseBackup(
   zone: string,
   wanted: { readonly isFit: (backup: Backup) => boolean; readonly what: string },
 ): Backup {
-  if (name === LATEST) {
+  if (name === LATEST_BACKUP_ALIAS) {
     const latest = backups.find(wanted.isFit);
     if (latest) return latest;
     throw new ClientError(EXIT.usage, `Cannot find a ${wanted.what} of zone "${zone}"`, {
@@ -61,6 +61,6 @@ export function chooseBackup(
   if (found && matching.length === 1) return found;
   const problem = found ? `${matching.length} backups match` : 'no backup has this name';
   throw new ClientError(EXIT.usage, `Cannot tell which backup of zone "${zone}" is "${name}": ${problem}`, {
-    expectation: `"${LATEST}" or a name that "zonewright etcd backups ${zone}" shows`,
+    expectation: `"${LATEST_BACKUP_ALIAS}" or a name that "zonewright etcd backups ${zone}" shows`,
   });
 }

@@ -3,11 +3,11 @@ import type { Image } from '@aws-sdk/client-ec2';
 import { collectPages } from '../../domain/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { loadEc2, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { describeInstances } from '../instances.ts';
 
-const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2();
+const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2Sdk();
 
 export interface BakedImage {
   readonly id: string;
@@ -110,7 +110,7 @@ async function unlessGone(removal: Promise<unknown>): Promise<void> {
 }
 
 /** Selects the images that `image gc` removes: unverified ones, and all but the newest `keep` of each recipe. */
-export function imagesToCollect(images: readonly BakedImage[], keep: number): BakedImage[] {
+export function imagesToGarbageCollect(images: readonly BakedImage[], keep: number): BakedImage[] {
   const kept = new Map<string, number>();
   const newestFirst = images.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
   return newestFirst.filter((image) => {

@@ -1,18 +1,18 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
+import { bakeId, bakeWorkflowId, type BakeInputs } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { testedKubernetesVersion, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { verifyAccount } from '../account.ts';
-import { mustHaveQuota } from '../quotas.ts';
-import { placeMachines } from '../offers.ts';
+import { assertWithinQuotas } from '../quotas.ts';
+import { chooseAvailabilityZones } from '../offers.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
 import { findVerifiedImage, type BakedImage } from './catalog.ts';
-import { debianImage, findSourceImage, type SourceImage } from './source-image.ts';
+import { debianImagePattern, findSourceImage, type SourceImage } from './source-image.ts';
 
 export interface BakeRequest {
   readonly workflowId: string;
@@ -23,7 +23,7 @@ export interface BakeRequest {
   /** The input of the `BakeAmi` workflow, except for actor and reason. */
   readonly input: {
     readonly environment: string;
-    readonly content: BakeContent;
+    readonly content: BakeInputs;
     readonly bucket: string;
     readonly availabilityZone: string;
   };
@@ -41,7 +41,7 @@ export interface BakeRequestOptions extends BuilderOptions {
   readonly folder: string;
   readonly resolveTool: ToolResolver;
   readonly extras?: readonly ImageFeature[];
-  /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
+  /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES_VERSION`. */
   readonly kubernetes?: string | undefined;
   /** The source AMI for recipes that specify none, in `findSourceImage` syntax. Default: Debian's official image. */
   readonly defaultSource?: string;
@@ -49,7 +49,7 @@ export interface BakeRequestOptions extends BuilderOptions {
 }
 
 /** Packs a recipe and computes its bake request. Starts nothing and changes nothing in AWS. */
-export async function requestBake(
+export async function prepareBakeRequest(
   context: ZonewrightContext,
   options: BakeRequestOptions,
 ): Promise<BakeRequest> {
@@ -57,7 +57,7 @@ export async function requestBake(
   onProgress('packing the recipe');
   const packed = await packRecipe(folder, { resolveTool, extras, kubernetes: options.kubernetes });
   const { recipe, lacks, digest, archiveSha256 } = packed;
-  const source = recipe.source?.image ?? defaultSource ?? debianImage(recipe.architecture);
+  const source = recipe.source?.image ?? defaultSource ?? debianImagePattern(recipe.architecture);
   const { name, architecture, rootVolume, options: imageOptions } = recipe;
   const { instanceType = recipe.instanceType, availabilityZone: place } = options;
   const builder = { instanceType, ...(place === undefined ? {} : { availabilityZone: place }) };
@@ -65,7 +65,7 @@ export async function requestBake(
     resolveInAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
   );
   const kubernetes = testedKubernetesVersion(recipe);
-  const content: BakeContent = {
+  const content: BakeInputs = {
     accountId,
     region: context.aws.region,
     sourceImageId: sourceImage.id,
@@ -85,7 +85,7 @@ export async function requestBake(
   const baked = await withAws(context, async (aws) => {
     const existing = await findVerifiedImage(aws, { bake: bakeId(content) });
     const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
-    if (existing === undefined) await mustHaveQuota(aws, context, `${folder}/recipe.yaml`, needs);
+    if (existing === undefined) await assertWithinQuotas(aws, context, `${folder}/recipe.yaml`, needs);
     return existing;
   });
   const { environment, store } = context;
@@ -114,7 +114,7 @@ async function resolveInAws(
   const [accountId, sourceImage, [availabilityZone = '']] = await Promise.all([
     verifyAccount(aws, context),
     findSourceImage(aws, source, architecture),
-    placeMachines(aws, file, architecture, [{ path: 'instanceType', ...builder }]),
+    chooseAvailabilityZones(aws, file, architecture, [{ path: 'instanceType', ...builder }]),
   ]);
   if ('expected' in sourceImage)
     throw new InvalidInput(file, [{ path: 'source.image', value: source, expected: sourceImage.expected }]);
@@ -122,7 +122,7 @@ async function resolveInAws(
 }
 
 /** Uploads a bake's recipe to the zone store for the builder. Must be called before the bake starts. */
-export async function sendRecipe(
+export async function uploadBakeRecipe(
   context: ZonewrightContext,
   { packed }: Pick<BakeRequest, 'packed'>,
   onProgress: (what: string) => void = () => undefined,
@@ -135,10 +135,10 @@ export async function sendRecipe(
  * Uploads the image's recipe if the zone has non-EC2 hosts, which install from it, and no bake will upload it. An
  * existing image might have been baked with another zone store.
  */
-export async function sendRecipeForHosts(
+export async function uploadRecipeForHosts(
   context: ZonewrightContext,
   { hosts }: Pick<ZoneSpec, 'hosts'>,
   bake: BakeRequest | undefined,
 ): Promise<void> {
-  if (hosts !== undefined && bake?.baked !== undefined) await sendRecipe(context, bake);
+  if (hosts !== undefined && bake?.baked !== undefined) await uploadBakeRecipe(context, bake);
 }

@@ -1,14 +1,14 @@
 import type { DescribeImagesCommandInput, Image } from '@aws-sdk/client-ec2';
-import { loadEc2, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../domain/pagination.ts';
-import { outdatedImage, type Tags } from '../../domain/zone/state/releases.ts';
+import { outdatedImageProblem, type Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';
 
-const { paginateDescribeImages } = loadEc2();
+const { paginateDescribeImages } = loadEc2Sdk();
 
 /** An AMI as EC2 describes it. */
 export interface SourceImage {
@@ -42,7 +42,7 @@ const DEBIAN_ARCHITECTURES = { x86_64: 'amd64', arm64: 'arm64' } as const;
  * `debian-12-amd64-20231013-1532`. The pattern includes the start of the date so that it matches neither
  * `debian-12-amd64-daily-…` nor `debian-12-backports-amd64-…`.
  */
-export function debianImage(architecture: keyof typeof DEBIAN_ARCHITECTURES): string {
+export function debianImagePattern(architecture: keyof typeof DEBIAN_ARCHITECTURES): string {
   return `${DEBIAN_ACCOUNT}/debian-12-${DEBIAN_ARCHITECTURES[architecture]}-20*`;
 }
 
@@ -89,7 +89,8 @@ export async function findZoneImage(
   const image = await findSourceImage(aws, id);
   if ('expected' in image) return image;
   const { agents, kubernetes } = image;
-  const expected = outdatedImage(id, image.tags) ?? kubernetesMismatch(kubernetes, spec.kubernetes.version);
+  const expected =
+    outdatedImageProblem(id, image.tags) ?? kubernetesMismatch(kubernetes, spec.kubernetes.version);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>

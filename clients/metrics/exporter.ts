@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:http';
 import type { Client } from '@temporalio/client';
 import { Gauge, Registry } from 'prom-client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { Session } from '../../connections/session.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { checkTaskQueues } from '../operations/queues.ts';
 import { BackupMetrics } from './backups.ts';
 import { CertificateMetrics } from './certificates.ts';
@@ -27,10 +27,10 @@ export class MetricsExporter {
   readonly #backups: BackupMetrics;
   readonly #certificates: CertificateMetrics;
   readonly #queues: QueueMetrics;
-  readonly #session: Session;
+  readonly #session: TemporalSession;
   readonly #log: (line: string) => void;
 
-  constructor(session: Session, log: (line: string) => void) {
+  constructor(session: TemporalSession, log: (line: string) => void) {
     const { client, context } = session;
     this.#session = session;
     this.#operations = new OperationMetrics(client);

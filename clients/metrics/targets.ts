@@ -1,9 +1,9 @@
-import type { Session } from '../../connections/session.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import {
   hasDynamicTargets,
   scrapeTargets,
-  type TargetGroup,
+  type PrometheusTargetGroup,
 } from '../../domain/services/state/metrics-targets.ts';
 import { readZoneState } from '../services/zone-state.ts';
 import { queryDiscovery } from '../zones/inspect.ts';
@@ -14,7 +14,10 @@ import { queryDiscovery } from '../zones/inspect.ts';
  * @throws {ClientError} if the zone does not exist, or if per-instance targets are needed and the zone does not
  * respond. Prometheus then keeps its previous targets.
  */
-export async function readScrapeTargets({ client, context }: Session, name: string): Promise<TargetGroup[]> {
+export async function readScrapeTargets(
+  { client, context }: TemporalSession,
+  name: string,
+): Promise<PrometheusTargetGroup[]> {
   const zoneState = await readZoneState(context, name);
   if (!hasDynamicTargets(zoneState)) return scrapeTargets(zoneState, {});
   const found = await queryDiscovery(client, zoneState.zone);

@@ -2,7 +2,7 @@
 import type { Question } from '../../domain/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
-import type { NeededQueue } from '../operations/queues.ts';
+import type { RequiredTaskQueue } from '../operations/queues.ts';
 
 export const NOTIFICATION_EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as const;
 export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];
@@ -27,5 +27,5 @@ export interface Notification {
   readonly question?: Question;
   /** Why the operation failed. */
   readonly error?: OperationFailure;
-  readonly queue?: Omit<NeededQueue, 'zone'>;
+  readonly queue?: Omit<RequiredTaskQueue, 'zone'>;
 }

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AwsClients } from '../../connections/aws.ts';
-import { uiLink } from '../../connections/contexts.ts';
-import type { Session } from '../../connections/session.ts';
+import { temporalUiLink } from '../../connections/contexts.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { MINUTE } from '../../domain/durations.ts';
@@ -35,7 +35,7 @@ const MAX_OPERATIONS = 10_000;
 const MAX_TEXT_LENGTH = 500;
 
 export interface NotifierOptions {
-  readonly session: Session;
+  readonly session: TemporalSession;
   readonly aws: Pick<AwsClients, 's3'>;
   readonly receivers: readonly NotificationReceiver[];
   readonly log: (line: string) => void;
@@ -107,7 +107,7 @@ export class Notifier {
   async #notificationOf({ key: _key, ...detected }: DetectedEvent, at: string): Promise<Notification> {
     const { client, context } = this.#options.session;
     const { event, operation, text } = detected;
-    const link = operation && uiLink(context, operation);
+    const link = operation && temporalUiLink(context, operation);
     const error =
       event === 'failed' && operation
         ? (await waitForOperationEnd(client, operation.id, operation.runId)).failure

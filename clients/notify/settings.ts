@@ -92,7 +92,7 @@ export type NotificationReceiver = z.output<typeof receiver> & {
  * @throws {InvalidInput} if the file or a secret is invalid; the error names a secret's variable, never its value
  * @throws {ClientError} if a `_FILE` variable names a file that does not exist
  */
-export async function readReceivers(
+export async function readNotificationReceivers(
   path: string,
   env: ProcessEnvironment = process.env,
 ): Promise<NotificationReceiver[]> {

@@ -15,7 +15,7 @@ import { withRedactedReason } from '../../domain/text/actors.ts';
 import { currentActor } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
 
-export type Control = 'pause' | 'resume' | 'abort' | 'decide';
+export type OperationControl = 'pause' | 'resume' | 'abort' | 'decide';
 
 export interface ControlRequest {
   /** The user making the request (default: the local user). */
@@ -41,7 +41,7 @@ const STARTED = 2;
 export async function controlOperation(
   client: Client,
   name: string,
-  control: Control,
+  control: OperationControl,
   request: ControlRequest,
   updateId: string = crypto.randomUUID(),
 ): Promise<string> {
@@ -78,7 +78,7 @@ const isUpdateTimeout = (error: unknown): boolean =>
 
 /** Builds the error for an update that no worker has picked up. The Temporal server keeps it queued in memory. */
 const queuedError = (
-  control: Control,
+  control: OperationControl,
   name: string,
   { taskQueue }: WorkflowExecutionDescription,
 ): ClientError =>

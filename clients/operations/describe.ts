@@ -2,8 +2,8 @@
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { operationOf } from '../../domain/operations/operation-id.ts';
-import { queryMatch } from '../../domain/text/visibility-query.ts';
+import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
+import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
 
 /** Matches `roll-zone03-web.c2ca84dc`: the workflow id, then the last eight characters of the first run id. */
 const NAME_WITH_RUN = /^(.+)\.([0-9a-f]{8})$/;
@@ -29,7 +29,7 @@ export async function describeWorkflow(
     runId === undefined ? parseOperationName(name) : { workflowId: name, run: undefined };
   try {
     const found = await client.workflow.getHandle(workflowId, runId).describe();
-    if (run === undefined || operationOf(found) === name) return found;
+    if (run === undefined || operationIdOfRun(found) === name) return found;
     const earlier = await earlierRun(client, workflowId, name);
     if (earlier !== undefined) return await client.workflow.getHandle(workflowId, earlier).describe();
   } catch (error) {
@@ -53,8 +53,9 @@ export class UnknownOperation extends ClientError {
 export const LAST_RUN_QUERY_TERM = "ExecutionStatus != 'ContinuedAsNew'";
 
 async function earlierRun(client: Client, workflowId: string, name: string): Promise<string | undefined> {
-  const query = `${queryMatch('WorkflowId', workflowId)} AND ${LAST_RUN_QUERY_TERM}`;
-  for await (const info of client.workflow.list({ query })) if (operationOf(info) === name) return info.runId;
+  const query = `${visibilityEqualsCondition('WorkflowId', workflowId)} AND ${LAST_RUN_QUERY_TERM}`;
+  for await (const info of client.workflow.list({ query }))
+    if (operationIdOfRun(info) === name) return info.runId;
   return undefined;
 }
 

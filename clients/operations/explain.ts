@@ -3,7 +3,7 @@ import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription }
 import { DefaultFailureConverter, defaultPayloadConverter } from '@temporalio/common';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { canBeQueried, unpolledQueues } from '../../connections/pollers.ts';
-import type { Explanation, Progress, Retry, StepView } from '../../domain/explain.ts';
+import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { describeWorkflow } from './describe.ts';
 import { waitForOperationEnd, type OperationFailure } from './outcome.ts';
@@ -59,7 +59,7 @@ export async function explainOperation(client: Client, name: string, run?: strin
 }
 
 /** Returns how an operation ended, from its memo and last event, without a worker. Undefined if it wrote no memo. */
-export async function explainEnded(
+export async function explainEndedOperation(
   client: Client,
   id: string,
   runId: string,
@@ -87,7 +87,7 @@ export interface OperationSnapshot {
   /** The status from the memo; undefined until the operation has written one. */
   readonly explanation: Explanation | undefined;
   /** The steps; undefined while no worker responds. */
-  readonly progress: Progress | undefined;
+  readonly progress: OperationProgress | undefined;
   /** Task queues that the operation is waiting on and that no worker polls. */
   readonly unpolled: readonly string[];
   /** Length of the workflow history. */
@@ -127,18 +127,21 @@ export async function pollOperation(
 }
 
 /** Queries an operation's steps; undefined if no worker responds. */
-export const queryProgress = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
-  queryWorkflow<Progress>(client, 'progress', id, runId);
+export const queryProgress = (
+  client: Client,
+  id: string,
+  runId?: string,
+): Promise<OperationProgress | undefined> => queryWorkflow<OperationProgress>(client, 'progress', id, runId);
 
 /** Queries the steps of a finished operation. Returns undefined if no worker runs the operation's version any more. */
 export async function queryFinalProgress(
   client: Client,
   id: string,
   runId?: string,
-): Promise<Progress | undefined> {
+): Promise<OperationProgress | undefined> {
   const description = await client.workflow.getHandle(id, runId).describe();
   return (await canBeQueried(client, description))
-    ? queryWorkflow<Progress>(client, 'progress', id, runId, REPLAY_TIMEOUT_MS)
+    ? queryWorkflow<OperationProgress>(client, 'progress', id, runId, REPLAY_TIMEOUT_MS)
     : undefined;
 }
 
@@ -210,7 +213,7 @@ function heartbeatProgress({ heartbeatDetails }: Pending): string[] {
   return typeof reported?.progress === 'string' ? [reported.progress] : [];
 }
 
-function retryOf(pending: Pending): Retry[] {
+function retryOf(pending: Pending): ActivityRetry[] {
   const { activityType, activityOptions, attempt, lastFailure, expirationTime } = pending;
   if (!lastFailure) return [];
   const until = msOf(expirationTime);

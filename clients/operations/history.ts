@@ -1,14 +1,19 @@
 /** Reads past operations from Temporal, and from their records in the zone store once Temporal has deleted them. */
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { Session } from '../../connections/session.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { UnknownOperation } from './describe.ts';
 import { listOperations, type OperationFilter, type OperationSummary } from './operations.ts';
-import { findRecord, readOperationRecords, summaryOfRecord, type OperationRecord } from './records.ts';
+import {
+  findOperationRecord,
+  readOperationRecords,
+  summaryOfRecord,
+  type OperationRecord,
+} from './records.ts';
 
 /** Lists matching operations from their records in the zone store, except those that are already in `known`. */
 export async function listArchivedOperations(
-  { context }: Session,
+  { context }: TemporalSession,
   filter: OperationFilter,
   known: readonly OperationSummary[],
 ): Promise<OperationSummary[]> {
@@ -44,7 +49,7 @@ export type ExportedOperation = OperationSummary & { readonly record?: Operation
 
 /** Calls `take` for every matching operation: first those recorded in the zone store, newest first, then the others. */
 export async function exportOperations(
-  { client, context }: Session,
+  { client, context }: TemporalSession,
   filter: OperationFilter,
   take: (operation: ExportedOperation) => void,
 ): Promise<void> {
@@ -62,11 +67,11 @@ export async function exportOperations(
 
 /** Reads an operation's record. Returns the error, instead of throwing it, if the zone store cannot be read. */
 export async function tryReadRecord(
-  { context }: Session,
+  { context }: TemporalSession,
   name: string,
 ): Promise<OperationRecord | Error | undefined> {
   try {
-    return await withAws(context, (aws) => findRecord(aws, context.store.bucket, name));
+    return await withAws(context, (aws) => findOperationRecord(aws, context.store.bucket, name));
   } catch (error) {
     return error as Error;
   }
@@ -74,7 +79,7 @@ export async function tryReadRecord(
 
 /** Awaits `lookup`. If Temporal does not know the operation, returns its zone store record, or throws if it has none. */
 export async function withRecordFallback<T>(
-  session: Session,
+  session: TemporalSession,
   name: string,
   lookup: Promise<T>,
 ): Promise<T | OperationRecord> {

@@ -1,11 +1,11 @@
 /** Lists and describes operations through Temporal's visibility API. */
 import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import type { Explanation } from '../../domain/explain.ts';
-import { operationOf, type Run } from '../../domain/operations/operation-id.ts';
+import { operationIdOfRun, type WorkflowRunInfo } from '../../domain/operations/operation-id.ts';
 import { operations } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/operations/states.ts';
-import { queryMatch } from '../../domain/text/visibility-query.ts';
+import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
 import { describeWorkflow, LAST_RUN_QUERY_TERM } from './describe.ts';
 
 export interface OperationSummary {
@@ -69,20 +69,21 @@ const OPEN = "ExecutionStatus = 'Running'";
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {
   const terms = [IS_OPERATION, LAST_RUN_QUERY_TERM];
   const add = (what: string, value: string | undefined) => {
-    if (value !== undefined) terms.push(queryMatch(what, value));
+    if (value !== undefined) terms.push(visibilityEqualsCondition(what, value));
   };
   add(SEARCH_ATTRIBUTES.zone, zone);
   add('WorkflowType', type);
   add(SEARCH_ATTRIBUTES.actor, by);
   if (since !== undefined) terms.push(`(${OPEN} OR CloseTime >= '${since.toISOString()}')`);
   if (until !== undefined) terms.push(`StartTime <= '${until.toISOString()}'`);
-  if (state !== undefined) terms.push(`${OPEN} AND ${queryMatch(SEARCH_ATTRIBUTES.state, state)}`);
+  if (state !== undefined)
+    terms.push(`${OPEN} AND ${visibilityEqualsCondition(SEARCH_ATTRIBUTES.state, state)}`);
   else if (outcome !== undefined) terms.push(OUTCOME_TERMS[outcome]);
   else if (all !== true && since === undefined && until === undefined) terms.push(OPEN);
   return terms.join(' AND ');
 }
 
-type WorkflowSummaryInfo = Run &
+type WorkflowSummaryInfo = WorkflowRunInfo &
   Pick<WorkflowExecutionInfo, 'type' | 'status' | 'searchAttributes' | 'startTime' | 'memo'> & {
     readonly closeTime?: Date | undefined;
   };
@@ -100,7 +101,7 @@ function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
   return {
     id: info.workflowId,
     runId: info.runId,
-    operation: operationOf(info),
+    operation: operationIdOfRun(info),
     type: info.type,
     ...(zone === undefined ? {} : { zone }),
     ...(by === undefined ? {} : { actor: by }),

@@ -1,10 +1,10 @@
 /** Checks that a worker polls each task queue that an environment needs, even if the queue is idle. */
 import type { Client } from '@temporalio/client';
 import { workerVersions } from '../../connections/deployments.ts';
-import { isPolled } from '../../connections/pollers.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { isTaskQueuePolled } from '../../connections/pollers.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 
-export interface NeededQueue {
+export interface RequiredTaskQueue {
   readonly queue: string;
   /** Worker version, for the workflow queue only. Operations are pinned to their version. */
   readonly version?: string;
@@ -12,7 +12,7 @@ export interface NeededQueue {
   readonly zone?: string;
 }
 
-export interface QueueStatus extends NeededQueue {
+export interface QueueStatus extends RequiredTaskQueue {
   /** Whether a worker has polled the queue within the last minute. */
   readonly polled: boolean;
 }
@@ -23,10 +23,10 @@ export interface QueueStatus extends NeededQueue {
  * @param zones the existing zones; each has its own task queue, which its border polls
  */
 export async function checkTaskQueues(client: Client, zones: readonly string[]): Promise<QueueStatus[]> {
-  const { workflows, ...others } = QUEUES;
+  const { workflows, ...others } = TASK_QUEUES;
   const { versions } = await workerVersions(client);
   const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
-  const queues: readonly NeededQueue[] = [
+  const queues: readonly RequiredTaskQueue[] = [
     ...(needed.length === 0 ? [{ queue: workflows }] : []),
     ...needed.map(({ version }) => ({ queue: workflows, version })),
     ...Object.values(others).map((queue) => ({ queue })),
@@ -35,7 +35,7 @@ export async function checkTaskQueues(client: Client, zones: readonly string[]):
   return Promise.all(
     queues.map(async (one) => {
       const tasks = one.queue === workflows ? 'workflows' : 'activities';
-      return { ...one, polled: await isPolled(client, one.queue, tasks, one.version) };
+      return { ...one, polled: await isTaskQueuePolled(client, one.queue, tasks, one.version) };
     }),
   );
 }

@@ -8,7 +8,7 @@ import type { OperationSummary } from './operations.ts';
 import { skipUnreadable } from '../../domain/store/formats.ts';
 import { warnUnreadable } from '../unreadable.ts';
 
-export const recordSchema = z.looseObject({
+export const operationRecordSchema = z.looseObject({
   /** Workflow id and the last eight characters of its first run's id. */
   operation: z.string(),
   workflowId: z.string(),
@@ -25,7 +25,7 @@ export const recordSchema = z.looseObject({
   decisions: z.array(z.custom<Decision>((one) => typeof one === 'object' && one !== null)).default([]),
   steps: z.array(z.custom<StepView>((step) => typeof step === 'object' && step !== null && 'step' in step)),
 });
-export type OperationRecord = z.output<typeof recordSchema>;
+export type OperationRecord = z.output<typeof operationRecordSchema>;
 
 const PREFIX = 'operations/';
 /** Matches a record's key, but not the plan that is stored in the same folder. */
@@ -67,7 +67,7 @@ export async function* readOperationRecords(
     const batch = newest.slice(at, at + READ_CONCURRENCY);
     const read = await Promise.all(
       batch.map(({ key }) =>
-        skipUnreadable(readDocument(aws, { bucket, key }, recordSchema, 'record'), onUnreadable),
+        skipUnreadable(readDocument(aws, { bucket, key }, operationRecordSchema, 'record'), onUnreadable),
       ),
     );
     // The prefix also matches longer workflow ids that start with this id and a dot.
@@ -76,7 +76,7 @@ export async function* readOperationRecords(
 }
 
 /** Returns the latest record for a workflow id, or for one run if the name has a run suffix. */
-export async function findRecord(
+export async function findOperationRecord(
   aws: Store,
   bucket: string,
   name: string,

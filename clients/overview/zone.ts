@@ -14,20 +14,20 @@ import { withTemporal } from '../../connections/session.ts';
 import { listZoneBackups, readZoneRetention } from '../etcd/backups.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
-import { readEnvironment } from '../zones/environment.ts';
-import { readZoneStateIn } from '../services/zone-state.ts';
+import { readEnvironmentRecord } from '../zones/environment.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { diagnoseZone, type ZoneDiagnosis } from './health.ts';
 import { queryClusterState } from '../zones/inspect.ts';
 import {
-  machinesOf,
-  machineStates,
+  listZoneMachines,
+  describeMachineStates,
   withUnknownState,
-  withNodes,
+  withKubernetesNodeStatus,
   type MachineView,
 } from '../zones/machines.ts';
 import { machineReleases } from '../zones/releases.ts';
 import { summarizeServices, type ZoneService } from './services.ts';
-import { readWatch } from '../zones/watch.ts';
+import { readZoneWatchStatus } from '../zones/watch.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { PartialReader, type UnavailableSource } from './partial-reader.ts';
 
@@ -79,16 +79,17 @@ export async function readZoneOverview(
     await Promise.all([
       readMachines(context, manifest, reader),
       reader.query('services', () =>
-        withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)),
+        withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest)),
       ),
       reader.query('backups', () =>
         Promise.all([listZoneBackups(context, zone), readZoneRetention(context, zone)]),
       ),
       reader.query('names', async () => ({
         promoted:
-          (await withAws(context, (aws) => readEnvironment(aws, context.store.bucket)))?.promoted === zone,
+          (await withAws(context, (aws) => readEnvironmentRecord(aws, context.store.bucket)))?.promoted ===
+          zone,
       })),
-      reader.query('its watch', () => withTemporal(({ client }) => readWatch(client, zone))),
+      reader.query('its watch', () => withTemporal(({ client }) => readZoneWatchStatus(client, zone))),
       reader.query('operations', () =>
         withTemporal(({ client }) => listOperations(client, { zone, limit: MAX_OPERATIONS })),
       ),
@@ -101,7 +102,7 @@ export async function readZoneOverview(
   );
   const releases = reader.unseen.some(({ what }) => what === 'EC2')
     ? undefined
-    : await readReleases(context, manifest, reader);
+    : await readMachineReleases(context, manifest, reader);
   const services = zoneState === undefined ? [] : summarizeServices(zoneState, cluster?.nodes);
   const [backups, retention] = stored ?? [];
   return {
@@ -124,7 +125,7 @@ export async function readZoneOverview(
   };
 }
 
-export const readReleases = (
+export const readMachineReleases = (
   context: ZonewrightContext,
   manifest: ZoneManifest,
   reader: PartialReader,
@@ -137,9 +138,9 @@ export async function readMachines(
   manifest: ZoneManifest,
   reader: PartialReader,
 ): Promise<{ readonly machines: readonly MachineView[]; readonly cluster: ClusterState | undefined }> {
-  const listed = machinesOf(manifest);
+  const listed = listZoneMachines(manifest);
   const [states, cluster] = await Promise.all([
-    reader.query('EC2', () => withAws(context, (aws) => machineStates(aws, listed))),
+    reader.query('EC2', () => withAws(context, (aws) => describeMachineStates(aws, listed))),
     // A zone that is being created or destroyed may have no Temporal worker to respond.
     manifest.state === 'active'
       ? reader.query('Kubernetes', () =>
@@ -148,7 +149,7 @@ export async function readMachines(
       : undefined,
   ]);
   if (cluster?.nodesUnseen !== undefined) reader.markUnavailable('Kubernetes', cluster.nodesUnseen);
-  return { machines: withNodes(states ?? withUnknownState(listed), cluster?.nodes), cluster };
+  return { machines: withKubernetesNodeStatus(states ?? withUnknownState(listed), cluster?.nodes), cluster };
 }
 
 const toOpenOperation = ({ said: status, ...operation }: OperationSummary): OpenOperation => ({

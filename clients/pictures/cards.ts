@@ -1,12 +1,17 @@
 /** SVG cards that are stacked vertically. Each has a title, a status, a subtitle and rows of chips (small labels). */
 import { truncateToWidth, TEXT_COLOR, BACKGROUND_COLOR, MUTED_COLOR, svgText, textWidth } from './svg.ts';
 
-export const TONES = { good: '#0f7b3f', doubtful: '#9a5b00', bad: '#b42318', quiet: MUTED_COLOR } as const;
-export type Tone = keyof typeof TONES;
+export const STATUS_COLORS = {
+  good: '#0f7b3f',
+  doubtful: '#9a5b00',
+  bad: '#b42318',
+  quiet: MUTED_COLOR,
+} as const;
+export type StatusTone = keyof typeof STATUS_COLORS;
 
 export interface Chip {
   readonly words: string;
-  readonly tone?: Tone;
+  readonly tone?: StatusTone;
 }
 
 export interface Card {
@@ -73,7 +78,7 @@ export function drawCard({ card, x, y, width, height }: PlacedCard): string {
   return [
     `<rect x="${x}" y="${y}" width="${width}" height="${height}" rx="8" fill="${BACKGROUND_COLOR}" stroke="${TEXT_COLOR}" stroke-opacity=".25"/>`,
     svgText(x + PADDING, y + 18, 13, TEXT_COLOR, name, ' font-weight="bold"'),
-    svgText(x + width - PADDING, y + 18, 11, TONES[is?.tone ?? 'quiet'], state, ' text-anchor="end"'),
+    svgText(x + width - PADDING, y + 18, 11, STATUS_COLORS[is?.tone ?? 'quiet'], state, ' text-anchor="end"'),
     svgText(x + PADDING, y + 34, 11, MUTED_COLOR, truncateToWidth(about, 11, available)),
     ...flow(chips, available).map((chip) => drawChip(chip, x + PADDING, y + HEAD + 2)),
   ].join('\n');
@@ -85,7 +90,7 @@ const drawChip = ({ words, tone, x, y, width }: PlacedChip, left: number, top: n
     left + x + width / 2,
     top + y + 13.5,
     11,
-    tone ? TONES[tone] : TEXT_COLOR,
+    tone ? STATUS_COLORS[tone] : TEXT_COLOR,
     words,
     ' text-anchor="middle"',
   );

@@ -1,9 +1,9 @@
 /** Draws a plan: the resulting zone, and what happens to each machine. */
 import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
-import { natLetters } from '../../domain/zone/steps/network-steps.ts';
+import { natGatewayAzLetters } from '../../domain/zone/steps/network-steps.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { Card, Chip } from './cards.ts';
-import { drawLayout } from './zone.ts';
+import { drawZoneLayout } from './zone.ts';
 
 const CHANGE_CHIPS = {
   created: { words: '+ created', tone: 'good' },
@@ -19,7 +19,7 @@ export type MachineChange = readonly [
 ];
 
 export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): string {
-  const [domain, nats] = [zoneDomain(spec), natLetters({ spec })];
+  const [domain, nats] = [zoneDomain(spec), natGatewayAzLetters({ spec })];
   const cards = new Map<string, Card[]>();
   const add = (subnet: string, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
   for (const [{ name, subnet, privateIp, instanceType }, change] of changes)
@@ -27,7 +27,7 @@ export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): str
   for (const letter of nats)
     add(`public-${letter}`, { title: `NAT gateway ${letter}`, about: '', chips: [] });
   const by = spec.border.loadBalancer ? ', through a load balancer' : '';
-  return drawLayout({
+  return drawZoneLayout({
     domain,
     spec,
     cards,

@@ -1,6 +1,6 @@
 /** Draws an operation's timeline: its steps, decisions, waits, retries and open question. */
 import { formatDuration } from '../../domain/durations.ts';
-import { pausedBy, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
+import { formatPausingActor, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { formatActor } from '../../domain/text/actors.ts';
 import { isErrorRetry } from '../operations/retries.ts';
@@ -24,7 +24,7 @@ const WIDTH = LEFT + BAR_WIDTH + STATUS_WIDTH + MARGIN;
 const TOP = 86;
 const [ROW, INDENT] = [22, 14];
 
-const COLORS: Readonly<Record<RowKind, string>> = {
+const COLORS: Readonly<Record<TimelineRowKind, string>> = {
   done: '#3f9d6b',
   running: '#3b7ddd',
   waits: '#e0a100',
@@ -33,7 +33,7 @@ const COLORS: Readonly<Record<RowKind, string>> = {
   decided: TEXT_COLOR,
 };
 
-interface Line extends Row {
+interface Line extends TimelineRow {
   readonly y: number;
 }
 
@@ -125,10 +125,10 @@ function drawTick(x: number, ms: number, span: number, bottom: number): string {
 export type ShownOperation = Documents['operation/1'];
 
 /** Determines the colour of a row's bar. */
-export type RowKind = 'done' | 'running' | 'waits' | 'failed' | 'undone' | 'decided';
+export type TimelineRowKind = 'done' | 'running' | 'waits' | 'failed' | 'undone' | 'decided';
 
-export interface Row {
-  readonly kind: RowKind;
+export interface TimelineRow {
+  readonly kind: TimelineRowKind;
   readonly words: string;
   /** Start of the row's bar, in milliseconds since the epoch; absent for a step that has not started. */
   readonly from?: number;
@@ -139,7 +139,7 @@ export interface Row {
   readonly note?: string;
 }
 
-const KINDS: Readonly<Record<StepView['state'], RowKind>> = {
+const KINDS: Readonly<Record<StepView['state'], TimelineRowKind>> = {
   waiting: 'waits',
   running: 'running',
   done: 'done',
@@ -150,7 +150,7 @@ const KINDS: Readonly<Record<StepView['state'], RowKind>> = {
 };
 
 /** Builds an operation's timeline rows. Steps that are still running end at `now` (milliseconds since the epoch). */
-function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: number): Row[] {
+function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: number): TimelineRow[] {
   const decided = decisions ?? explanation?.decisions ?? record?.decisions ?? [];
   return [
     ...steps.map((step) => stepRow(step, now)),
@@ -159,14 +159,14 @@ function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: 
   ];
 }
 
-function decisionRow({ question, choice, reason, at, ...by }: Decision): Row {
+function decisionRow({ question, choice, reason, at, ...by }: Decision): TimelineRow {
   const [from, to] = [Date.parse(at), Date.parse(at)];
   const row = { kind: 'decided', from, to, status: `${formatTime(at)} UTC` } as const;
   const because = reason === '' ? {} : { note: `${reason} (${question})` };
   return { ...row, words: `${formatActor(by)} decided: ${choice}`, ...because };
 }
 
-function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: number): Row {
+function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: number): TimelineRow {
   const because = error === undefined ? {} : { note: error.split('\n')[0] ?? '' };
   const about = { kind: KINDS[state], words: summary, ...because };
   if (startedAt === undefined) return { ...about, status: state };
@@ -176,8 +176,8 @@ function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: n
 }
 
 /** Rows that only an open operation has: waits, retries, a question and a pause. Each extends to `now`. */
-function openRows({ waits, retries = [], question, paused }: Explanation, now: number): Row[] {
-  const since = (kind: RowKind, words: string, at: string, error?: string): Row => ({
+function openRows({ waits, retries = [], question, paused }: Explanation, now: number): TimelineRow[] {
+  const since = (kind: TimelineRowKind, words: string, at: string, error?: string): TimelineRow => ({
     kind,
     words,
     from: Date.parse(at),
@@ -193,6 +193,6 @@ function openRows({ waits, retries = [], question, paused }: Explanation, now: n
         at === undefined ? [] : since('failed', `${activity}, attempt ${attempt}`, at, error),
       ),
     ...(question ? [since('waits', `asks: ${question.text}`, question.askedAt)] : []),
-    ...(paused ? [since('waits', `paused by ${pausedBy(paused)}`, paused.since)] : []),
+    ...(paused ? [since('waits', `paused by ${formatPausingActor(paused)}`, paused.since)] : []),
   ];
 }

@@ -12,7 +12,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { natGatewayFor, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../zones/machines.ts';
-import { drawCard, stackCards, TONES, type Card, type Chip, type PlacedCard } from './cards.ts';
+import { drawCard, stackCards, STATUS_COLORS, type Card, type Chip, type PlacedCard } from './cards.ts';
 import { svgArrow, truncateToWidth, TEXT_COLOR, MUTED_COLOR, svgDocument, svgText } from './svg.ts';
 
 const MARGIN = 20;
@@ -50,7 +50,7 @@ export function drawZone(
   const tone = health === 'healthy' ? 'good' : health === 'unhealthy' ? 'bad' : 'quiet';
   const words =
     health === undefined ? state : health === 'unknown' ? `${state}, health unknown` : `${state}, ${health}`;
-  return drawLayout({
+  return drawZoneLayout({
     domain,
     spec,
     cards: cardsIn(addressesOf(spec), overview),
@@ -60,7 +60,7 @@ export function drawZone(
   });
 }
 
-export function drawLayout(drawing: ZoneDrawing): string {
+export function drawZoneLayout(drawing: ZoneDrawing): string {
   const { domain, spec, cards } = drawing;
   const addresses = addressesOf(spec);
   const tier = (name: string): SubnetPlan[] => addresses.subnets.filter((one) => one.name.startsWith(name));
@@ -97,7 +97,7 @@ function placeRow(
 function drawHead({ domain, is: { words: is, tone = 'quiet' }, reached }: ZoneDrawing): string[] {
   return [
     svgText(MARGIN, 36, 18, TEXT_COLOR, domain, ' font-weight="bold"'),
-    svgText(WIDTH - MARGIN, 36, 14, TONES[tone], is, ' text-anchor="end"'),
+    svgText(WIDTH - MARGIN, 36, 14, STATUS_COLORS[tone], is, ' text-anchor="end"'),
     `<rect x="${MARGIN}" y="52" width="${WIDTH - 2 * MARGIN}" height="${INTERNET_BOTTOM - 52}" rx="10" fill="#fef3c7"/>`,
     svgText(
       MARGIN + 20,

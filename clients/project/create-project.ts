@@ -10,13 +10,13 @@ import { zoneDomain, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import {
   CONTEXT_OPTIONS,
-  flagOf,
+  optionToFlag,
   projectSettings,
   type ProjectOptions,
   type ProjectSettings,
   type ZoneSettings,
 } from './settings.ts';
-import { contextText, SERVICES_TEXT, zoneText } from './templates.ts';
+import { renderContextFile, STARTER_SERVICES_YAML, renderZoneFile } from './templates.ts';
 
 export interface Project {
   /** Name of the context that the project belongs to. */
@@ -44,7 +44,7 @@ const zoneFileIn = (directory: string): string => resolve(directory, 'zone.yaml'
 const servicesFileIn = (directory: string): string => resolve(directory, 'services.yml');
 
 /** @throws {ClientError} when the directory already has a zone file or a services file */
-export function checkDirectory(directory: string): void {
+export function assertNoProjectFiles(directory: string): void {
   const existing = [zoneFileIn(directory), servicesFileIn(directory)].filter(exists);
   if (existing.length === 0) return;
   const names = existing.map((path) => `"${path}"`).join(' and ');
@@ -69,7 +69,7 @@ export function createAwsProject(directory: string, options: ProjectOptions): Pr
     checkReusable(contextFile, settings, options);
     return createProject(directory, settings, project, []);
   }
-  const text = contextText(settings);
+  const text = renderContextFile(settings);
   parse(contextSchema, parseYaml(text, contextFile, contextSchema), 'the new context');
   return createProject(directory, settings, project, [{ path: contextFile, text }]);
 }
@@ -87,10 +87,14 @@ function createProject(
 ): Project {
   const zoneFile = zoneFileIn(directory);
   const servicesFile = servicesFileIn(directory);
-  const text = zoneText(settings);
+  const text = renderZoneFile(settings);
   const spec = parse(zoneSpecSchema, parseYaml(text, zoneFile, zoneSpecSchema), 'the new zone file');
-  checkDirectory(directory);
-  const files = [...otherFiles, { path: zoneFile, text }, { path: servicesFile, text: SERVICES_TEXT }];
+  assertNoProjectFiles(directory);
+  const files = [
+    ...otherFiles,
+    { path: zoneFile, text },
+    { path: servicesFile, text: STARTER_SERVICES_YAML },
+  ];
   writeAll(files);
   return {
     ...context,
@@ -118,7 +122,7 @@ function checkReusable(path: string, settings: ProjectSettings, options: Project
     (option) => options[option] !== undefined && options[option] !== existing[option],
   );
   if (differing.length === 0) return;
-  const values = differing.map((option) => `${flagOf(option)} ${existing[option] ?? '(not set)'}`);
+  const values = differing.map((option) => `${optionToFlag(option)} ${existing[option] ?? '(not set)'}`);
   throw new ClientError(
     EXIT.refused,
     `Cannot create context "${settings.name}": "${path}" already exists with other settings`,

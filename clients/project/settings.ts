@@ -1,12 +1,12 @@
 /** The settings of a new project: the user's options plus defaults, validated with the schemas of the target files. */
 import { z } from 'zod';
-import { SANDBOX } from '../../connections/contexts.ts';
+import { SANDBOX_CONTEXT_NAME } from '../../connections/contexts.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { text } from '../../domain/zone/spec/fields.ts';
+import { patternSchema } from '../../domain/zone/spec/fields.ts';
 import { zoneFileSchema } from '../../domain/zone/spec/spec.ts';
-import { DEFAULT_KUBERNETES } from '../../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 
 /** The flags of `zonewright init` for a project on AWS. */
 export interface ProjectOptions {
@@ -62,30 +62,30 @@ const RULES = {
   region: zoneFields.region,
   domain: zoneFields.environment.shape.domain,
   name: zoneFields.environment.shape.name.refine(
-    (name) => name !== SANDBOX,
-    `another name: "${SANDBOX}" is the context of the local sandbox (see --sandbox)`,
+    (name) => name !== SANDBOX_CONTEXT_NAME,
+    `another name: "${SANDBOX_CONTEXT_NAME}" is the context of the local sandbox (see --sandbox)`,
   ),
   availabilityZones: zoneFields.availabilityZones,
   sshFrom: zoneFields.border.shape.sshFrom,
   bucket: contextSchema.shape.store.shape.bucket,
-  profile: text(/^\S(.*\S)?$/, 'the name of an AWS profile'),
+  profile: patternSchema(/^\S(.*\S)?$/, 'the name of an AWS profile'),
   temporal: hostAndPort,
-  namespace: text(/^\S+$/, 'the name of a Temporal namespace'),
+  namespace: patternSchema(/^\S+$/, 'the name of a Temporal namespace'),
   zoneProxy: hostAndPort,
 } as const satisfies Record<keyof ProjectOptions, z.ZodType>;
 
 export const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
 
 /** Converts an option name to its flag, e.g. `zoneProxy` to `--zone-proxy`. */
-export const flagOf = (option: string): string =>
+export const optionToFlag = (option: string): string =>
   `--${option.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
 /** Validates the options of `zonewright init`. Each returned issue names its command-line flag. */
-export function optionIssues(options: Partial<ProjectOptions>): InputIssue[] {
+export function projectOptionIssues(options: Partial<ProjectOptions>): InputIssue[] {
   return Object.entries(RULES).flatMap(([option, rule]) => {
     const value = options[option as keyof ProjectOptions];
     if (value === undefined) return [];
-    const flag = flagOf(option);
+    const flag = optionToFlag(option);
     try {
       parse(z.object({ [flag]: rule }), { [flag]: value }, flag);
       return [];
@@ -97,21 +97,21 @@ export function optionIssues(options: Partial<ProjectOptions>): InputIssue[] {
 }
 
 /** @throws {InvalidInput} naming every flag that is wrong */
-export function checkOptions(options: Partial<ProjectOptions>): void {
-  const issues = optionIssues(options);
+export function assertValidProjectOptions(options: Partial<ProjectOptions>): void {
+  const issues = projectOptionIssues(options);
   if (issues.length > 0) throw new InvalidInput('the options of "init"', issues);
 }
 
 /** Validates the options of `init` and fills in defaults. @throws {InvalidInput} naming every invalid flag */
 export function projectSettings(options: ProjectOptions): ProjectSettings {
-  checkOptions(options);
+  assertValidProjectOptions(options);
   const { region, domain } = options;
   return {
     name: options.name ?? defaultName(domain),
     domain,
     region,
     availabilityZones: options.availabilityZones ?? defaultAvailabilityZones(region),
-    kubernetesVersion: DEFAULT_KUBERNETES,
+    kubernetesVersion: DEFAULT_KUBERNETES_VERSION,
     sshFrom: options.sshFrom ?? [],
     bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}`,
     profile: options.profile,

@@ -3,8 +3,8 @@ import { stringify } from 'yaml';
 import { portOf, type ProjectSettings, type ZoneSettings } from './settings.ts';
 
 /** The zone number in a new project's zone file. It differs from the demo's, so that both can run in one sandbox. */
-export const FIRST_ZONE = 1;
-export const FIRST_SERVICE = 'hello';
+export const STARTER_ZONE_NUMBER = 1;
+export const STARTER_SERVICE_NAME = 'hello';
 
 /** Formats a string as a YAML scalar, quoting it if YAML would otherwise read another type, as for `1.10`. */
 const scalar = (value: string): string => stringify(value, { lineWidth: 0 }).trimEnd();
@@ -12,7 +12,7 @@ const list = (values: readonly string[]): string => `[${values.map(scalar).join(
 
 const isLoopback = (address: string): boolean => /^(127\.[\d.]+|localhost|\[::1\]):/.test(address);
 
-export function contextText(settings: ProjectSettings): string {
+export function renderContextFile(settings: ProjectSettings): string {
   const { name, domain, region, bucket, profile, temporal, namespace, zoneProxy } = settings;
   return `# How the zonewright CLI and its Temporal workers reach this environment. Both read this file.
 
@@ -47,7 +47,7 @@ zoneProxy:
 `;
 }
 
-export function zoneText(settings: ZoneSettings): string {
+export function renderZoneFile(settings: ZoneSettings): string {
   const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom } = settings;
   const ssh = sshFrom.length > 0 ? `sshFrom: ${list(sshFrom)}` : '# sshFrom: [192.0.2.0/24]';
   return `# A zone: one Kubernetes cluster with its own VPC, DNS names, certificate authorities and machines.
@@ -58,7 +58,7 @@ environment:
   domain: ${scalar(domain)} # each zone gets a subdomain
   index: 0 # 0 to 127: selects the environment's /19 in 172.16.0.0/12
 
-zone: ${FIRST_ZONE} # 0 to 15: selects the zone's name and its /23 in that range
+zone: ${STARTER_ZONE_NUMBER} # 0 to 15: selects the zone's name and its /23 in that range
 
 region: ${scalar(region)}
 availabilityZones: ${list(availabilityZones)}
@@ -89,12 +89,12 @@ workers:
 `;
 }
 
-export const SERVICES_TEXT = `# The services that run in a zone. "zonewright service apply" starts them and rolls out changes.
-${FIRST_SERVICE}:
+export const STARTER_SERVICES_YAML = `# The services that run in a zone. "zonewright service apply" starts them and rolls out changes.
+${STARTER_SERVICE_NAME}:
   num_instances: 2
   min_available: 1 # instances that stay up while a node is drained
   public_endpoints:
-    - name: ${FIRST_SERVICE} # the border routes requests for ${FIRST_SERVICE}.<any domain> to it
+    - name: ${STARTER_SERVICE_NAME} # the border routes requests for ${STARTER_SERVICE_NAME}.<any domain> to it
       port: 8080
       scheme: http
   health:

@@ -10,17 +10,17 @@ import {
 } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../../bin/installation.ts';
+import { CODE_ROOT, installedDependencies, modulePath, listModulesIn } from '../../bin/installation.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import type { Agents } from '../../domain/machines/agent.ts';
-import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
+import { renderAgentUnitFiles, renderAgentSysusersFile } from '../../machine/agent-files.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { bundlePrograms, ETCD_PROTO_FOLDER } from './bundle-programs.ts';
 
 const BUNDLERS = ['clients/recipes/bundle-agents.ts', 'clients/recipes/bundle-programs.ts'];
 
 /** Maps each agent program's name to its entry module. */
-export const programsOf = (agents: Agents): Readonly<Record<string, string>> =>
+export const agentEntryModules = (agents: Agents): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(agents).flatMap(([name, { program }]) => (program === undefined ? [] : [[name, program]])),
   );
@@ -45,7 +45,8 @@ export interface BundleOptions {
  * @returns the folder, which holds `<program>.mjs` and their runtime files, systemd units in `units/`, and `users.conf`
  */
 export async function bundleAgents(options: BundleOptions = {}): Promise<string> {
-  const { programs = { ...programsOf(AGENTS), ...ON_DEMAND_PROGRAMS }, architecture = 'x86_64' } = options;
+  const { programs = { ...agentEntryModules(AGENTS), ...ON_DEMAND_PROGRAMS }, architecture = 'x86_64' } =
+    options;
   const cache = options.cache ?? cacheRoot();
   const folder = join(cache, 'agents', sourcesHash(programs, architecture));
   if (existsSync(folder)) return folder;
@@ -65,13 +66,16 @@ export async function bundleAgents(options: BundleOptions = {}): Promise<string>
 }
 
 const unitFiles = (): readonly { readonly name: string; readonly contents: string }[] => [
-  ...Object.entries(agentUnits(AGENTS)).map(([unit, contents]) => ({ name: `units/${unit}`, contents })),
-  { name: 'users.conf', contents: agentUsers(AGENTS) },
+  ...Object.entries(renderAgentUnitFiles(AGENTS)).map(([unit, contents]) => ({
+    name: `units/${unit}`,
+    contents,
+  })),
+  { name: 'users.conf', contents: renderAgentSysusersFile(AGENTS) },
 ];
 
 /** Hashes every source that could be bundled, as the cache key. Hashing is fast, while bundling takes seconds. */
 function sourcesHash(programs: Readonly<Record<string, string>>, architecture: string): string {
-  const own = modulesIn(['agents', 'activities', 'connections', 'domain', 'machine', 'workers']);
+  const own = listModulesIn(['agents', 'activities', 'connections', 'domain', 'machine', 'workers']);
   const files = [...own, ...Object.values(programs), ...BUNDLERS];
   const hash = createHash('sha256').update(JSON.stringify([architecture, programs, installedDependencies()]));
   for (const file of files) {

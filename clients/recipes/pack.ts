@@ -7,23 +7,23 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { pack, type Pack } from 'tar-stream';
 import { AGENTS } from '../../domain/agents.ts';
-import { byPath, canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
+import { compareEntriesByPath, canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { unitName } from '../../domain/machines/agent.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import { IMAGE_FEATURES, type ImageFeature, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
-import { recipeForBuilder } from '../credentials-in-files.ts';
+import { withoutRecipeCredentials } from '../credentials-in-files.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './validate.ts';
 import { readRecipe } from './read-recipe.ts';
-import { collectSources, type ToolResolver } from './sources.ts';
+import { collectRecipeFiles, type ToolResolver } from './sources.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
   /** Optional features to include in the image. */
   readonly extras?: readonly ImageFeature[];
-  /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
+  /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES_VERSION`. */
   readonly kubernetes?: string | undefined;
   /** Cache folder for packed archives. Default: zonewright's cache root. */
   readonly cache?: string;
@@ -54,11 +54,11 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   const { recipe: whole, kubernetes } = read;
   writableCacheFolder(join(cache, 'recipes'));
   const hashes = await FileHashes.open(cache);
-  const recipe = recipeForBuilder(withExtras(whole, extras), join(folder, 'recipe.yaml'));
+  const recipe = withoutRecipeCredentials(withExtras(whole, extras), join(folder, 'recipe.yaml'));
   const lacks = IMAGE_FEATURES.filter(
     (extra) => !extras.includes(extra) && whole.files.some((file) => file.for === extra),
   );
-  const sources = await collectSources(
+  const sources = await collectRecipeFiles(
     read.layers.map((layer) => withExtras(layer, extras)),
     { image: { architecture: recipe.architecture, kubernetes }, cache, hashes, resolveTool },
   );
@@ -94,7 +94,7 @@ async function listEntries(
     const sha256 = await hashes.of(file);
     entries.push({ path, mode, bytes: (await stat(file)).size, sha256, content: { file } });
   }
-  return entries.sort(byPath);
+  return entries.sort(compareEntriesByPath);
 }
 
 function textEntry(path: string, mode: number, text: string): EntryToWrite {

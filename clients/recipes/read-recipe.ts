@@ -10,9 +10,9 @@ import {
   testedKubernetesVersion,
   type Recipe,
 } from '../../domain/recipe.ts';
-import { DEFAULT_KUBERNETES, minorOf } from '../../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION, minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import { readYamlFile } from '../yaml-file.ts';
-import { checkSources, type RecipeLayer, type ToolResolver } from './sources.ts';
+import { assertRecipeSourcesExist, type RecipeLayer, type ToolResolver } from './sources.ts';
 
 const BUILTIN_FOLDER = join(import.meta.dirname, '../../examples/images/zone');
 
@@ -28,7 +28,7 @@ export interface LoadedRecipe {
   readonly kubernetes: string;
 }
 
-export interface ReadOptions {
+export interface ReadRecipeOptions {
   readonly toolNames: ToolResolver['names'];
   /** Kubernetes version that overrides the one in the recipe. */
   readonly kubernetes?: string | undefined;
@@ -39,11 +39,11 @@ export interface ReadOptions {
  *
  * @throws {InvalidInput} listing every problem in the recipe file and the files that it references
  */
-export async function readRecipe(name: string, options: ReadOptions): Promise<LoadedRecipe> {
+export async function readRecipe(name: string, options: ReadRecipeOptions): Promise<LoadedRecipe> {
   const folder = recipeFolderOf(name);
   const { recipe, layers, kubernetes: own } = await readLayers(folder, options.toolNames);
   const requested = options.kubernetes ?? own;
-  const kubernetes = requested ?? DEFAULT_KUBERNETES;
+  const kubernetes = requested ?? DEFAULT_KUBERNETES_VERSION;
   const commands = recipe.test.commands.map(({ run, expect }) =>
     expect === undefined ? { run } : { run, expect: expect.replaceAll('${KUBERNETES_VERSION}', kubernetes) },
   );
@@ -56,7 +56,7 @@ export async function readRecipe(name: string, options: ReadOptions): Promise<Lo
 function mustExpectVersion(recipe: Recipe, version: string, folder: string): void {
   const expected = testedKubernetesVersion(recipe);
   const takesKubelet = recipe.files.some(({ tool }) => tool === 'kubelet');
-  if (!takesKubelet || expected === undefined || minorOf(expected) === minorOf(version)) return;
+  if (!takesKubelet || expected === undefined || minorVersionOf(expected) === minorVersionOf(version)) return;
   throw new InvalidInput(join(folder, 'recipe.yaml'), [
     {
       path: 'test.commands',
@@ -76,7 +76,7 @@ async function readLayers(folder: string, toolNames: ToolResolver['names']): Pro
   const whole = base === undefined ? document : { ...inheritedSettings(base), ...(document as object) };
   const [{ extends: _, kubernetes, ...own }] = await validateAll(path, [
     () => parse(recipeFileSchema, whole, path),
-    () => checkSources(recipeSources.parse(document), folder, toolNames),
+    () => assertRecipeSourcesExist(recipeSources.parse(document), folder, toolNames),
   ]);
   if (base === undefined) return { recipe: own, layers: [{ ...own, folder }], kubernetes };
   const kept = withoutReplaced(base, own);

@@ -10,7 +10,7 @@ import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.
 import type { Recipe, RecipeFile, RecipeSources } from '../../domain/recipe.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
-import { archiveIssues, mustBeRunnable, type ArchiveSource } from './validate.ts';
+import { archiveIssues, assertUnixScripts, type ArchiveSource } from './validate.ts';
 
 /** The properties of a machine image that determine which build of a tool it needs. */
 export interface ImageTarget {
@@ -28,7 +28,7 @@ export interface RecipeLayer extends Pick<Recipe, 'files' | 'units' | 'install'>
   readonly folder: string;
 }
 
-export interface SourceOptions {
+export interface RecipeSourceOptions {
   readonly image: ImageTarget;
   readonly cache: string;
   readonly hashes: FileHashes;
@@ -42,7 +42,7 @@ const RUN_INSTALL_SCRIPTS = join(import.meta.dirname, 'run-install-scripts.sh');
  *
  * @throws {InvalidInput} listing everything that is missing or lies outside the folder
  */
-export async function checkSources(
+export async function assertRecipeSourcesExist(
   { files, units, install }: RecipeSources,
   folder: string,
   toolNames: ToolResolver['names'],
@@ -67,9 +67,9 @@ export async function checkSources(
  *
  * @throws {InvalidInput} listing the files that cannot be obtained, installed or executed
  */
-export async function collectSources(
+export async function collectRecipeFiles(
   layers: readonly RecipeLayer[],
-  options: SourceOptions,
+  options: RecipeSourceOptions,
 ): Promise<readonly ArchiveSource[]> {
   const hasSeveralScripts = layers.filter(({ install }) => install !== undefined).length > 1;
   let sources: readonly ArchiveSource[] = hasSeveralScripts
@@ -89,14 +89,14 @@ export async function collectSources(
 async function sourcesOf(
   { folder, files, units, install }: RecipeLayer,
   installPath: string,
-  options: SourceOptions,
+  options: RecipeSourceOptions,
 ): Promise<readonly ArchiveSource[]> {
   const sources = await validateAll(join(folder, 'recipe.yaml'), [
     ...files.map((file, at) => async () => {
       const from = await locate(file, `files[${at}]`, folder, options);
       const entries = await entriesOf(from, file, `files[${at}]`);
       // Check only the user's own files: tools and downloads are pinned, so the user could not fix them.
-      if (file.path !== undefined) await mustBeRunnable(entries, `files[${at}].path`);
+      if (file.path !== undefined) await assertUnixScripts(entries, `files[${at}].path`);
       return entries;
     }),
     ...units.map(({ path }, at) => async () => {
@@ -115,7 +115,7 @@ async function locate(
   file: RecipeFile,
   where: string,
   folder: string,
-  options: SourceOptions,
+  options: RecipeSourceOptions,
 ): Promise<string> {
   if (file.path !== undefined) return inFolder(folder, file.path, `${where}.path`);
   if (file.url !== undefined) return fetchRemoteFile(file.url, file.sha256 ?? '', options, where);

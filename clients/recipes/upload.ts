@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { HeadObjectCommand, PutObjectCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
 import { recipeKey } from '../../domain/image/archive.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { FORMAT_METADATA, refuseNewerObject } from '../../domain/store/formats.ts';
+import { FORMAT_METADATA, refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 import type { PackedRecipe } from './pack.ts';
 
 /** The location and checksum of an uploaded recipe. Small enough for a workflow history. */
@@ -25,7 +25,7 @@ export async function uploadRecipe(
 ): Promise<UploadedRecipe> {
   const { digest, archiveSha256, bytes } = packed;
   const key = recipeKey(digest);
-  const stored = (await storedChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed));
+  const stored = (await readStoredArchiveChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed));
   if (stored !== archiveSha256) {
     throw new ZonewrightError(
       'Conflict',
@@ -36,14 +36,14 @@ export async function uploadRecipe(
 }
 
 /** The hex SHA-256 of the archive at a key, or `undefined` if the object does not exist. */
-export async function storedChecksum(
+export async function readStoredArchiveChecksum(
   s3: Pick<S3Client, 'send'>,
   bucket: string,
   key: string,
 ): Promise<string | undefined> {
   try {
     const head = await s3.send(new HeadObjectCommand({ Bucket: bucket, Key: key }));
-    refuseNewerObject(head.Metadata, bucket, key);
+    refuseNewerObjectFormat(head.Metadata, bucket, key);
     return head.Metadata?.['sha256'] ?? 'no checksum';
   } catch (error) {
     if (error instanceof S3ServiceException && error.$metadata.httpStatusCode === 404) return undefined;
@@ -76,6 +76,6 @@ async function put(
   } catch (error) {
     // Another client uploaded it concurrently, so return that object's checksum.
     if (!(error instanceof S3ServiceException) || error.$metadata.httpStatusCode !== 412) throw error;
-    return (await storedChecksum(s3, bucket, key)) ?? 'nothing';
+    return (await readStoredArchiveChecksum(s3, bucket, key)) ?? 'nothing';
   }
 }

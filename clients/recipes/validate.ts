@@ -88,7 +88,7 @@ async function shebangIssues({ file }: ArchiveSource): Promise<InputIssue[]> {
  *
  * @throws {InvalidInput} naming each such script
  */
-export async function mustBeRunnable(sources: readonly ArchiveSource[], where: string): Promise<void> {
+export async function assertUnixScripts(sources: readonly ArchiveSource[], where: string): Promise<void> {
   const issues: InputIssue[] = [];
   for (const { path, file, mode } of sources) {
     if (path.endsWith('/')) continue;

@@ -1,23 +1,23 @@
 import {
   applyPlanText,
   changedServices,
-  changesAnything,
+  applyPlanHasChanges,
   applyOutlineOf,
   planApply,
 } from '../../domain/services/plan/apply.ts';
 import { withAws } from '../../connections/aws.ts';
-import { withRegistrations } from '../../domain/services/state/registrations.ts';
+import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { requireService, readZoneState } from '../services/zone-state.ts';
-import { sendServices } from '../services/send-services.ts';
+import { uploadServicesSpec } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
-import { refuseServiceCredentials } from '../credentials-in-files.ts';
+import { assertNoUrlCredentialsInServices } from '../credentials-in-files.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
-import { withOldApplyFields } from '../terminal/deprecated-fields.ts';
+import { withDeprecatedApplyFields } from '../terminal/deprecated-fields.ts';
 
 export interface ApplyOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -40,10 +40,14 @@ export async function prepareApplyServices(
 ): Promise<OperationRequest<'ApplyServices'>> {
   const services = await readServices(file);
   const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
-  refuseServiceCredentials(services, zoneState.recorded, file, sources.progress);
+  assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);
   const known = { ...zoneState.recorded, ...services };
   for (const service of flags.only ?? []) requireService(known, service, `${zoneState.zone} or "${file}"`);
-  const versioned = await withSecretVersions(sources.context, withRegistrations(zoneState, services), file);
+  const versioned = await withSecretVersions(
+    sources.context,
+    withOAuth2ClientVersions(zoneState, services),
+    file,
+  );
   const { zone, domain } = zoneState;
   const naming = { id: `services-${zone}`, question: `Change services of ${domain}?` };
   return requestApply(sources, zoneState, versioned, flags, naming);
@@ -90,9 +94,9 @@ function requestApply(
     type: 'ApplyServices',
     ...naming,
     plan: applyPlanText(plan, zoneState),
-    document: { plan: withOldApplyFields(plan), hash: plan.hash },
+    document: { plan: withDeprecatedApplyFields(plan), hash: plan.hash },
     hash: plan.hash,
-    already: changesAnything(plan) ? undefined : noChangeResult,
+    already: applyPlanHasChanges(plan) ? undefined : noChangeResult,
     input: {
       environment,
       zone,
@@ -103,7 +107,7 @@ function requestApply(
       options,
       ...(changes.length > 0 ? { changes } : {}),
     },
-    provide: () => withAws(context, (aws) => sendServices(aws, bucket, services)),
+    provide: () => withAws(context, (aws) => uploadServicesSpec(aws, bucket, services)),
     done: appliedText,
   });
 }

@@ -3,10 +3,15 @@ import { bakeId } from '../../domain/image/bake.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { supportedKubernetesVersion } from '../../domain/zone/spec/fields.ts';
 import { followBakeLog } from '../images/bake-log.ts';
-import { requestBake, sendRecipe, type BakeRequest, type BuilderOptions } from '../images/request-bake.ts';
+import {
+  prepareBakeRequest,
+  uploadBakeRecipe,
+  type BakeRequest,
+  type BuilderOptions,
+} from '../images/request-bake.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { withOldBakeFields } from '../terminal/deprecated-fields.ts';
+import { withDeprecatedBakeFields } from '../terminal/deprecated-fields.ts';
 
 export interface BakeOptions extends BuilderOptions {
   /** Id or name of the source AMI, for recipes that specify none. Default: the context's `sourceImage`. */
@@ -34,9 +39,9 @@ export async function prepareBakeAmi(
     ...(availabilityZone === undefined ? {} : { availabilityZone }),
   };
   try {
-    return bakeRequest(
+    return buildBakeOperationRequest(
       sources,
-      await requestBake(context, { folder, resolveTool, onProgress, ...overrides }),
+      await prepareBakeRequest(context, { folder, resolveTool, onProgress, ...overrides }),
     );
   } catch (error) {
     throw asClientError(context, error);
@@ -44,7 +49,7 @@ export async function prepareBakeAmi(
 }
 
 /** Builds the request to bake a packed recipe. The recipe is uploaded only when the request is started. */
-export function bakeRequest(
+export function buildBakeOperationRequest(
   { context, progress }: Pick<RequestDependencies, 'context' | 'progress'>,
   bake: BakeRequest,
 ): OperationRequest<'BakeAmi'> {
@@ -58,14 +63,14 @@ export function bakeRequest(
     plan: planText(id, bake),
     document: {
       bake: id,
-      content: withOldBakeFields(content, bake.sourceImage.rootDevice, bake.packed.recipe.test),
+      content: withDeprecatedBakeFields(content, bake.sourceImage.rootDevice, bake.packed.recipe.test),
       image: existing?.id ?? null,
     },
     hash: id,
     input: bake.input,
     provide: async () => {
       try {
-        await sendRecipe(context, bake, progress);
+        await uploadBakeRecipe(context, bake, progress);
       } catch (error) {
         throw asClientError(context, error);
       }

@@ -3,14 +3,14 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { printPlan, type PlanContext } from '../../domain/zone/operations/print-plan.ts';
+import { formatZonePlan, type PlanPrintContext } from '../../domain/zone/operations/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { refuseZoneCredentials } from '../credentials-in-files.ts';
-import { sendRecipeForHosts } from '../images/request-bake.ts';
+import { assertNoUrlCredentialsInZone } from '../credentials-in-files.ts';
+import { uploadRecipeForHosts } from '../images/request-bake.ts';
 import { drawPlan } from '../pictures/plan.ts';
 import { readPrices } from '../prices.ts';
-import { quotasText } from '../quotas.ts';
-import { sendResourceSecrets } from '../secrets/resource-secrets.ts';
+import { formatQuotaUsage } from '../quotas.ts';
+import { uploadResourceSecrets } from '../secrets/resource-secrets.ts';
 import { firstFreeZoneIndex, assertZoneHostedHere } from '../zones/zone-index.ts';
 import { uploadInitialResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
@@ -23,7 +23,7 @@ import {
   type PreparedZone,
 } from '../zones/prepare.ts';
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
-import { bakeRequest } from './bake-ami.ts';
+import { buildBakeOperationRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
@@ -50,7 +50,7 @@ export async function prepareCreateZoneFromSpec(
 ): Promise<OperationRequest<'CreateZone'>> {
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const prices = await readPrices(context.prices);
-  refuseZoneCredentials(read.spec, file);
+  assertNoUrlCredentialsInZone(read.spec, file);
   // Check this first: another environment may have a zone with the same name.
   assertSpecMatchesContext(read.spec, context, file);
   assertZoneHostedHere(read.spec, context, file);
@@ -85,10 +85,10 @@ function mustBeNew(existing: ZoneManifest | undefined): void {
   });
 }
 
-const surroundingsOf = ({ naming, quotas, spec }: PricedZone): PlanContext => ({
+const surroundingsOf = ({ naming, quotas, spec }: PricedZone): PlanPrintContext => ({
   version: spec.kubernetes.version,
   naming,
-  quotas: quotasText(quotas),
+  quotas: formatQuotaUsage(quotas),
 });
 
 function pricedPlan(prepared: PricedZone, imageId: string) {
@@ -108,7 +108,7 @@ function requestOf(
     type: 'CreateZone',
     id: `create-${zone}`,
     question: `Create zone ${domain}?`,
-    plan: `${printPlan(plan, costs, surroundingsOf(prepared))}${notesOn(prepared)}`,
+    plan: `${formatZonePlan(plan, costs, surroundingsOf(prepared))}${notesOn(prepared)}`,
     document: { plan, hash, costs, naming, quotas, bake: null },
     picture: () =>
       drawPlan(
@@ -119,10 +119,10 @@ function requestOf(
     input: { environment, zone, spec, facts: { ...facts, imageId } },
     provide: async () => {
       await withAws(context, async (aws) => {
-        await sendResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
+        await uploadResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
         await uploadInitialResources(aws, context.store.bucket, prepared.resources);
       });
-      await sendRecipeForHosts(context, spec, prepared.bake);
+      await uploadRecipeForHosts(context, spec, prepared.bake);
     },
     done: createdText,
   });
@@ -134,9 +134,9 @@ function requestBeforeBake(
   prepared: PricedZone,
 ): OperationRequest<'CreateZone'> {
   if (prepared.bake === undefined) throw new Error('Cannot bake: the zone has neither an image nor a recipe');
-  const bake = bakeRequest(sources, prepared.bake);
+  const bake = buildBakeOperationRequest(sources, prepared.bake);
   const { plan, costs } = pricedPlan(prepared, UNBAKED_IMAGE_ID);
-  const text = printPlan(plan, costs, surroundingsOf(prepared))
+  const text = formatZonePlan(plan, costs, surroundingsOf(prepared))
     .replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`)
     .replace(`, plan ${plan.hash.slice(0, 12)}`, '; the plan can be approved once the image is baked');
   return {

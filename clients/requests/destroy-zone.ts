@@ -1,21 +1,21 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { whyZoneGetsTraffic } from '../../domain/environment.ts';
+import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
 import { destroyHash, planDestroy } from '../../domain/zone/operations/destroy.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   liveRecordsText,
   uncheckedRecordsText,
-  type LiveRecords,
+  type LiveDnsRecords,
 } from '../../domain/zone/dns/live-records.ts';
 import { formatTable } from '../terminal/output.ts';
-import { findNamesPointingAt, readEnvironment } from '../zones/environment.ts';
+import { findNamesPointingAt, readEnvironmentRecord } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
-import { readZoneStateIn } from '../services/zone-state.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
 
 /**
  * Plans the destruction of a zone.
@@ -36,7 +36,7 @@ export async function prepareDestroyZone(
     servicesIn(context, manifest),
     tryListClusterResources(sources, zone),
   ]);
-  const layers = deletionLayers(manifest);
+  const layers = zoneDeletionLayers(manifest);
   const parts = layers.flat();
   const hash = destroyHash(manifest);
   return operationRequest({
@@ -44,7 +44,7 @@ export async function prepareDestroyZone(
     id: `destroy-${zone}`,
     question: `Destroy zone ${domain} and its ${parts.length} resources?`,
     plan: [
-      deletionTable(layers),
+      formatDeletionTable(layers),
       ...destructionImpactLines(manifest, services, inCluster),
       ...(uncheckedNote === undefined ? [] : [uncheckedNote]),
     ].join('\n'),
@@ -58,7 +58,7 @@ export async function prepareDestroyZone(
 
 /** Lists a zone's service names. Never rejects: a zone with a damaged services record must still be destroyable. */
 const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise<string[]> =>
-  withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)).then(
+  withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest)).then(
     ({ recorded }) => Object.keys(recorded).toSorted(),
     (error: Error) => [`unknown (${error.message})`],
   );
@@ -71,12 +71,12 @@ interface ResourceToDelete {
 }
 
 /** The resources to delete with a zone, in layers. Each layer is deleted before the next starts. */
-export const deletionLayers = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
+export const zoneDeletionLayers = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
   planDestroy(manifest).map((layer) =>
     layer.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
   );
 
-export const deletionTable = (layers: readonly (readonly ResourceToDelete[])[]): string =>
+export const formatDeletionTable = (layers: readonly (readonly ResourceToDelete[])[]): string =>
   formatTable(
     ['step', 'kind', 'id'],
     layers.flat().map(({ step, kind, id }) => [step, kind, id]),
@@ -86,14 +86,17 @@ export const deletionTable = (layers: readonly (readonly ResourceToDelete[])[]):
 async function assertNoDnsPointsAtZone(
   context: ZonewrightContext,
   manifest: ZoneManifest,
-): Promise<LiveRecords> {
+): Promise<LiveDnsRecords> {
   const { zone, domain } = manifest;
   const [record, dnsRecords] = await withAws(context, (aws) =>
-    Promise.all([readEnvironment(aws, context.store.bucket), findNamesPointingAt(aws, context, manifest)]),
+    Promise.all([
+      readEnvironmentRecord(aws, context.store.bucket),
+      findNamesPointingAt(aws, context, manifest),
+    ]),
   );
   const refuse = (why: string, expectation: string) =>
     new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": ${why}`, { expectation });
-  const why = whyZoneGetsTraffic(zone, record);
+  const why = trafficBlockingDestroyReason(zone, record);
   if (why !== undefined)
     throw refuse(why, `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`);
   const records = liveRecordsText(dnsRecords);

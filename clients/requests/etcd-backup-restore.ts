@@ -31,7 +31,7 @@ export async function prepareEtcdBackup(
   ]);
   const hasNewRules = Object.keys(rules).length > 0;
   const next = hasNewRules ? withRules(now, rules) : now;
-  const { keep, remove } = retentionAfterNext(backups, next);
+  const { keep, remove } = retentionAfterNextBackup(backups, next);
   const frequency = everyMs === undefined ? 'once' : `every ${formatDuration(everyMs)}`;
   const change = hasNewRules ? `, as requested (currently ${rulesText(now.rules)})` : '';
   const rows = [
@@ -66,7 +66,7 @@ const deletionWarning = (zone: string, remove: readonly string[]): string =>
   ].join('\n');
 
 /** Computes which backups retention would keep and delete if a new backup were proven now. */
-export function retentionAfterNext(backups: readonly Backup[], record: RetentionRecord) {
+export function retentionAfterNextBackup(backups: readonly Backup[], record: RetentionRecord) {
   // The new backup must sort last, even if the local clock is behind.
   const at = Math.max(Date.now(), ...backups.map(({ startedAt }) => Date.parse(startedAt) + 1));
   const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date(at).toISOString() };

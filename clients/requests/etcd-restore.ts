@@ -7,10 +7,10 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
-import { readZoneStateIn } from '../services/zone-state.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { formatDuration } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { assertBordersSupport, mustHaveUsableImage } from '../zones/releases.ts';
+import { assertBordersSupport, assertZoneImageUsable } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { deprecatedRestoreFields } from '../terminal/deprecated-fields.ts';
@@ -34,7 +34,7 @@ export async function prepareEtcdRestore(
     const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
     throw new ClientError(EXIT.refused, message, { expectation });
   }
-  await mustHaveUsableImage(context, manifest);
+  await assertZoneImageUsable(context, manifest);
   const plan = planRestore(manifest, backup, nodeUserData);
   const { steps, ...shown } = plan;
   return operationRequest({
@@ -59,9 +59,9 @@ async function servicesLines(
   manifest: ZoneManifest,
   { startedAt }: Backup,
 ): Promise<string[]> {
-  const found = await withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)).catch(
-    (error: Error) => error,
-  );
+  const found = await withAws(context, (aws) =>
+    readZoneStateForManifest(aws, context.store.bucket, manifest),
+  ).catch((error: Error) => error);
   if (found instanceof Error) return [`services  unknown (${found.message})`];
   const all = Object.keys(found.recorded).toSorted();
   const changed = all.filter((name) => Date.parse(found.recorded[name]?.at ?? '') >= Date.parse(startedAt));

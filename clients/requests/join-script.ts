@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { readText } from '../../connections/zone-store.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
 import { displayText } from '../../domain/display-text.ts';
 import { recipeKey } from '../../domain/image/archive.ts';
 import { HOUR } from '../../domain/durations.ts';
@@ -19,19 +19,23 @@ import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { HOST_ID, hostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/operations/join.ts';
 import { zoneOverview, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { RECIPE_ARCHIVE_NAME, joinScript, type JoinScript } from '../../machine/join-script.ts';
+import {
+  RECIPE_ARCHIVE_NAME,
+  renderJoinScript,
+  type JoinScriptParameters,
+} from '../../machine/join-script.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findImage } from '../images/catalog.ts';
-import { storedChecksum } from '../recipes/upload.ts';
+import { readStoredArchiveChecksum } from '../recipes/upload.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertVersionSkew } from '../zones/skew.ts';
-import { assertBordersSupport, mustHaveUsableImage } from '../zones/releases.ts';
+import { assertBordersSupport, assertZoneImageUsable } from '../zones/releases.ts';
 import { joinResultText } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 
-export interface ScriptOptions {
+export interface JoinScriptOptions {
   readonly address?: string;
   readonly via?: string;
   /** Output folder for the script. Default: `join-<zone>-<machine>`. */
@@ -48,7 +52,7 @@ const MAX_EXPIRY_MS = 2 * HOUR;
 export async function prepareJoinScript(
   { context, progress }: RequestDependencies,
   zone: string,
-  { address, via, out, machine, expires = HOUR / 2 }: ScriptOptions,
+  { address, via, out, machine, expires = HOUR / 2 }: JoinScriptOptions,
 ): Promise<OperationRequest<'NodeJoin'>> {
   const [token, expiresAt] = [randomBytes(32).toString('hex'), new Date(Date.now() + expires).toISOString()];
   const id = HOST_ID.prefix + randomBytes(HOST_ID.digits / 2).toString('hex');
@@ -64,7 +68,7 @@ export async function prepareJoinScript(
   const { name, podCidr } = plan.machine;
   const folder = out ?? `join-${plan.zone}-${name}`;
   validateScriptOptions(folder, expires);
-  await mustHaveUsableImage(context, manifest);
+  await assertZoneImageUsable(context, manifest);
   await withAws(context, (aws) => assertVersionSkew(aws, manifest, [plan]));
   const recipe = await withAws(context, (aws) => recipeOf(aws, context.store.bucket, manifest));
   return operationRequest({
@@ -110,7 +114,7 @@ function validateScriptOptions(folder: string, expires: number): void {
 async function recipeOf(aws: AwsClients, bucket: string, { zone, imageId }: ZoneManifest) {
   const { recipeDigest, architecture } = await findImage(aws, imageId);
   const key = recipeKey(recipeDigest);
-  const archiveSha256 = await storedChecksum(aws.s3, bucket, key);
+  const archiveSha256 = await readStoredArchiveChecksum(aws.s3, bucket, key);
   if (archiveSha256 !== undefined) return { key, architecture, archiveSha256 };
   const message = `Cannot write a script for "${zone}": store "${bucket}" lacks the recipe of its image "${imageId}"`;
   throw new ClientError(EXIT.refused, message, {
@@ -122,11 +126,15 @@ async function writeFolder(
   aws: AwsClients,
   folder: string,
   { layout, machine }: JoinSteps,
-  { key, ...given }: Omit<JoinScript, 'config' | 'hosts' | 'authority'> & { readonly key: string },
+  { key, ...given }: Omit<JoinScriptParameters, 'config' | 'hosts' | 'authority'> & { readonly key: string },
 ): Promise<void> {
   const { bucket } = layout.facts;
   const { hosts } = layout.spec;
-  const authority = await readText(aws, bucket, `${authoritiesFolder(layout)}/kubernetes/certificate.pem`);
+  const authority = await readObjectText(
+    aws,
+    bucket,
+    `${authoritiesFolder(layout)}/kubernetes/certificate.pem`,
+  );
   if (hosts === undefined || authority === undefined)
     throw new ZonewrightError(
       'Conflict',
@@ -135,7 +143,7 @@ async function writeFolder(
   const { Body } = await aws.s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }), {
     requestTimeout: 0,
   });
-  const script = joinScript({ ...given, config: machineConfig(layout, machine), hosts, authority });
+  const script = renderJoinScript({ ...given, config: machineConfig(layout, machine), hosts, authority });
   await mkdir(folder, { recursive: true, mode: 0o700 });
   await writeFile(join(folder, RECIPE_ARCHIVE_NAME), Body as Readable);
   await writeFile(join(folder, 'join'), script, { mode: 0o700 });

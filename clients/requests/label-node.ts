@@ -8,7 +8,7 @@ import {
   labelChangesSchema,
   type LabelPlan,
 } from '../../domain/zone/operations/label.ts';
-import { readZoneStateIn } from '../services/zone-state.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
@@ -33,7 +33,7 @@ export async function prepareLabelNode(
   await assertBordersSupport(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
-  const zoneState = await withAws(context, (aws) => readZoneStateIn(aws, bucket, manifest));
+  const zoneState = await withAws(context, (aws) => readZoneStateForManifest(aws, bucket, manifest));
   const plan = planLabels(manifest, zoneState, { machine, labels });
   const { environment, domain, hash, admission: _, ...document } = plan;
   return operationRequest({

@@ -3,13 +3,13 @@ import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { temporalForBorders } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { readText } from '../../connections/zone-store.ts';
-import { keeperId } from '../../domain/lock/leases.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
+import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
-import { ruleChanges } from '../../domain/zone/operations/amend.ts';
-import { isOlder } from '../../domain/zone/state/border-activities.ts';
+import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
+import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   planMigration,
@@ -18,17 +18,17 @@ import {
 } from '../../domain/zone/operations/migrate.ts';
 import { imageRelease } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { sendRecipeForHosts } from '../images/request-bake.ts';
+import { uploadRecipeForHosts } from '../images/request-bake.ts';
 import { listOperations } from '../operations/operations.ts';
 import { listSchedules, showSchedule } from '../operations/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { assertTemporalTlsTrusted } from '../temporal-identity.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { machinesOf, machineStates } from '../zones/machines.ts';
+import { listZoneMachines, describeMachineStates } from '../zones/machines.ts';
 import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
-import { imageTags } from '../zones/releases.ts';
-import { bakeRequest } from './bake-ami.ts';
+import { describeImageTags } from '../zones/releases.ts';
+import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertMachinesAvailable } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -42,7 +42,7 @@ export interface MigrateOptions {
 /** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
 interface Findings {
   readonly oldKeeper: boolean;
-  readonly oldOperations: readonly OldOperation[];
+  readonly oldOperations: readonly UnversionedOperation[];
 }
 
 /**
@@ -61,7 +61,7 @@ export async function prepareMigrateZone(
   const client = await sources.temporal();
   const findings = {
     oldKeeper: await hasOldKeeper(client, zone),
-    oldOperations: await oldOperations(client, zone),
+    oldOperations: await listUnversionedOperations(client, zone),
   };
   await assertTemporalTlsTrusted(context);
   return withAws(context, async (aws) => {
@@ -71,7 +71,7 @@ export async function prepareMigrateZone(
       schedules: await oldSchedules(client, aws, { bucket: context.store.bucket, zone }),
       directorsDown: options.directorsDown ?? (await areDirectorsDown(aws, manifest)),
     };
-    const provide = () => sendRecipeForHosts(context, manifest.spec, image?.bake);
+    const provide = () => uploadRecipeForHosts(context, manifest.spec, image?.bake);
     const request = (imageId: string) =>
       requestOf(sources, manifest, { ...wanted, imageId }, findings, provide);
     const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
@@ -80,7 +80,7 @@ export async function prepareMigrateZone(
     if (joins.length > 0) await assertMachinesAvailable(aws, { ...manifest, imageId }, joins, image);
     const initial = request(imageId);
     if (image?.bake === undefined || image.imageId !== undefined) return initial;
-    const bake = bakeRequest(sources, image.bake);
+    const bake = buildBakeOperationRequest(sources, image.bake);
     const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
@@ -106,7 +106,7 @@ async function chooseImage(
   const image = given ?? BUILTIN_RECIPE;
   const isAmi = /^ami-[0-9a-f]+$/.test(image);
   const release = isAmi ? await releaseOfImage(aws, image) : undefined;
-  if (release !== undefined && isOlder(release, RELEASE))
+  if (release !== undefined && isOlderRelease(release, RELEASE))
     throw new ClientError(EXIT.usage, `Cannot migrate to image "${image}": zonewright ${release} baked it`, {
       expectation: `an image of ${RELEASE}, or a recipe`,
     });
@@ -117,12 +117,12 @@ async function chooseImage(
 }
 
 const releaseOfImage = async (aws: AwsClients, imageId: string): Promise<string | undefined> =>
-  imageRelease((await imageTags(aws, [imageId])).get(imageId) ?? {});
+  imageRelease((await describeImageTags(aws, [imageId])).get(imageId) ?? {});
 
 /** True if too few directors are running for etcd to have a quorum. */
 async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promise<boolean> {
-  const directors = machinesOf(manifest).filter(({ role }) => role === 'director');
-  const running = (await machineStates(aws, directors)).filter(({ state }) => state === 'running');
+  const directors = listZoneMachines(manifest).filter(({ role }) => role === 'director');
+  const running = (await describeMachineStates(aws, directors)).filter(({ state }) => state === 'running');
   return running.length <= directors.length / 2;
 }
 
@@ -181,7 +181,7 @@ function changeLines(
       `new borders reach Temporal at ${wanted.temporal.address} instead of ${facts?.temporal.address}`,
     );
   for (const group of rules)
-    lines.push(`security group of ${group.owner.role}s:`, ...ruleChanges(group).map((line) => `  ${line}`));
+    lines.push(`security group of ${group.owner.role}s:`, ...ruleDiffLines(group).map((line) => `  ${line}`));
   if (imageId !== wanted.imageId)
     lines.push(
       `new image of the zone: ${wanted.imageId}; it was ${imageId}`,
@@ -197,7 +197,7 @@ function changeLines(
   return lines;
 }
 
-function operationLines(operations: readonly OldOperation[]): string[] {
+function operationLines(operations: readonly UnversionedOperation[]): string[] {
   if (operations.length === 0) return [];
   return [
     '0.1.0 left these operations open. They cannot continue, and the migration revokes their zone lock.',
@@ -213,7 +213,7 @@ function operationLines(operations: readonly OldOperation[]): string[] {
 // have no versioning behavior.
 
 /** An operation whose history the current Temporal workers cannot replay. */
-export interface OldOperation {
+export interface UnversionedOperation {
   readonly id: string;
   readonly type: string;
   /** What the user should do after terminating the operation. */
@@ -222,8 +222,11 @@ export interface OldOperation {
 
 const MAX_OPERATIONS = 200;
 
-export async function oldOperations(client: Client, zone: string): Promise<OldOperation[]> {
-  const found: OldOperation[] = [];
+export async function listUnversionedOperations(
+  client: Client,
+  zone: string,
+): Promise<UnversionedOperation[]> {
+  const found: UnversionedOperation[] = [];
   // Only an operation that has had a workflow task is listed under its zone.
   for (const { id, type } of await listOperations(client, { zone, limit: MAX_OPERATIONS }))
     if (await runsUnversioned(client, id)) found.push({ id, type, remedy: remedyFor(type, zone) });
@@ -231,7 +234,7 @@ export async function oldOperations(client: Client, zone: string): Promise<OldOp
 }
 
 const hasOldKeeper = (client: Client, zone: string): Promise<boolean> =>
-  runsUnversioned(client, keeperId(zone));
+  runsUnversioned(client, lockManagerWorkflowId(zone));
 
 async function runsUnversioned(client: Client, workflowId: string): Promise<boolean> {
   try {
@@ -263,7 +266,7 @@ async function oldSchedules(
   for (const { id } of (await listSchedules(client)).filter((schedule) => schedule.zone === zone)) {
     const { input } = await showSchedule(client, id);
     const hasRetention = input instanceof Object && 'retention' in input;
-    if (hasRetention || (await readText(aws, bucket, scheduleKey(id))) === undefined) found.push(id);
+    if (hasRetention || (await readObjectText(aws, bucket, scheduleKey(id))) === undefined) found.push(id);
   }
   return found;
 }

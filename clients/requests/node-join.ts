@@ -11,9 +11,9 @@ import {
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
-import { placeMachines } from '../offers.ts';
+import { chooseAvailabilityZones } from '../offers.ts';
 import { readPrices } from '../prices.ts';
-import { mustHaveQuota, quotaNeedsOf, type QuotaUse } from '../quotas.ts';
+import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../quotas.ts';
 import { formatTable } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { assertBordersSupport } from '../zones/releases.ts';
@@ -73,7 +73,7 @@ export async function assertMachinesAvailable(
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected: image.expected }]);
   await (await import('../zones/skew.ts')).assertVersionSkew(aws, manifest, plans, image.kubernetes);
   const machines = plans.map(({ machine }) => ({ ...machine, path: `${machine.name}: instanceType` }));
-  await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
+  await chooseAvailabilityZones(aws, `zone "${zone}"`, image.architecture, machines);
 }
 
 /** Returns the quota usage for new machines. @throws {InvalidInput} if they would exceed the account's quotas */
@@ -82,10 +82,10 @@ export async function assertQuotaForJoins(
   { context }: RequestDependencies,
   { zone, made }: ZoneManifest,
   plans: readonly JoinPlan[],
-): Promise<QuotaUse[]> {
+): Promise<QuotaUsage[]> {
   if (plans.length === 0) return [];
   const steps = plans.flatMap((plan) => plan.steps);
-  return mustHaveQuota(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, made));
+  return assertWithinQuotas(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, made));
 }
 
 /** Plans the join of a single machine. */

@@ -1,16 +1,21 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
 import { zoneOverview, selectEntries } from '../../domain/zone/state/manifest.ts';
-import { planRemove, type RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { planMachineRemoval, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { queryNodeLoad } from '../zones/inspect.ts';
-import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
+import {
+  findMachine,
+  listZoneMachines,
+  describeMachineStates,
+  type MachineState,
+} from '../zones/machines.ts';
 import { assertBordersSupport } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
-import { isHost } from '../../domain/hosts.ts';
+import { isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
 
@@ -63,15 +68,15 @@ async function planRemoval(
   const manifest = await findZone(zone, context);
   await assertBordersSupport(context, manifest, { type: 'NodeRemove' });
   const { machine, role, instanceId } = findMachine(manifest, name);
-  const ofRole = machinesOf(manifest).filter((other) => other.role === role);
+  const ofRole = listZoneMachines(manifest).filter((other) => other.role === role);
   if (ofRole.length === 1 && !last) {
     const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
     throw new ClientError(EXIT.refused, message, { expectation: '--last to confirm' });
   }
   const parts = selectEntries(manifest, machineSelector(machine));
-  const plan = planRemove(zoneOverview(manifest), parts, { machine, instanceId, force, last });
+  const plan = planMachineRemoval(zoneOverview(manifest), parts, { machine, instanceId, force, last });
   const wanted = ofRole.filter((one) => one.machine === machine);
-  const [state] = await withAws(context, (aws) => machineStates(aws, wanted));
+  const [state] = await withAws(context, (aws) => describeMachineStates(aws, wanted));
   if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
   return { plan, state };
 }
@@ -80,7 +85,7 @@ async function planRemoval(
 export function removalPlanText(
   plan: RemovePlan,
   { state }: Pick<MachineState, 'state'>,
-  load: NodeLoad | undefined,
+  load: NodeDrainSummary | undefined,
 ): string {
   const { machine, domain, instanceId, node, parts, hash, force } = plan;
   const list = (title: string, items: readonly string[]) =>
@@ -117,6 +122,8 @@ export const removalResultText = ({
 }: OperationResult<'NodeRemove'>): string =>
   [
     `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} ${evicted === 1 ? 'pod' : 'pods'} evicted, ${removed} resources deleted`,
-    ...(isHost(instanceId) ? ['the host still has its keys: run "./join leave" on it to delete them'] : []),
+    ...(isExternalHostId(instanceId)
+      ? ['the host still has its keys: run "./join leave" on it to delete them']
+      : []),
     ...(notBack === undefined ? [] : [`workloads not fully recovered: ${notBack}`]),
   ].join('\n');

@@ -1,11 +1,11 @@
 import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
-import { planReplace } from '../../domain/zone/operations/replace.ts';
+import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readPrices } from '../prices.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { queryNodeLoad } from '../zones/inspect.ts';
-import { findMachine, machineStates } from '../zones/machines.ts';
+import { findMachine, describeMachineStates } from '../zones/machines.ts';
 import { assertBordersSupport } from '../zones/releases.ts';
 import { joinResultText, joinPlanText, assertMachinesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { removalPlanText, removalResultText, type RemoveOptions } from './node-remove.ts';
@@ -33,13 +33,13 @@ export async function prepareNodeReplace(
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
   await assertBordersSupport(context, manifest, { type: 'NodeReplace', machine });
-  const plan = planReplace(manifest, { machine, instanceId, force, pool }, nodeUserData);
+  const plan = planMachineReplacement(manifest, { machine, instanceId, force, pool }, nodeUserData);
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
     await assertMachinesAvailable(aws, manifest, [join]);
     // Check quotas only for worker nodes: their replacement is launched before the old machine is terminated.
     if (remove.role === 'worker') await assertQuotaForJoins(aws, sources, manifest, [join]);
-    return (await machineStates(aws, [found]))[0]?.state ?? 'unknown';
+    return (await describeMachineStates(aws, [found]))[0]?.state ?? 'unknown';
   });
   const load = remove.node === undefined ? undefined : await queryNodeLoad(await sources.temporal(), remove);
   const costs = monthlyCosts(join.steps, manifest.region, prices);

@@ -2,13 +2,13 @@ import { withAws } from '../../connections/aws.ts';
 import { recordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
 import {
   oldRecordsTtlSeconds,
-  hostedZoneOf,
+  requireEnvironmentHostedZoneId,
   promotionText,
   planPromotion,
   type PromotePlan,
 } from '../../domain/zone/operations/promote.ts';
 import { formatTable } from '../terminal/output.ts';
-import { readEnvironment, listRecordSets } from '../zones/environment.ts';
+import { readEnvironmentRecord, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
@@ -30,9 +30,9 @@ export async function preparePromoteZone(
     plan: planPromotion(
       manifest,
       { names, withdraw, share },
-      await listRecordSets(aws, hostedZoneOf(manifest)),
+      await listRecordSets(aws, requireEnvironmentHostedZoneId(manifest)),
     ),
-    record: await readEnvironment(aws, bucket),
+    record: await readEnvironmentRecord(aws, bucket),
   }));
   const { zone, environment, from, to, hash } = plan;
   const isDone = recordsUnchanged(plan) && record?.promoted === to && record?.promotion === undefined;

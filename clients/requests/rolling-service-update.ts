@@ -4,9 +4,9 @@ import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { requireService, readZoneState } from '../services/zone-state.ts';
-import { readServices, withImages } from '../services/read-services.ts';
-import { readRevisions, rollbackRevision } from '../services/revisions.ts';
-import { refuseServiceCredentials } from '../credentials-in-files.ts';
+import { readServices, withContainerImages } from '../services/read-services.ts';
+import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
+import { assertNoUrlCredentialsInServices } from '../credentials-in-files.ts';
 import type { OperationRequest } from './request.ts';
 import type { RollFlags } from './roll-options.ts';
 import { prepareServiceChange } from './service-change.ts';
@@ -36,14 +36,14 @@ export async function prepareRollingUpdate(
   const file = await servicesOfFile(service, flags);
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const recorded = requireService(zoneState.recorded, service, zoneState.zone);
-  refuseServiceCredentials(file ?? {}, zoneState.recorded, flags.file ?? '', sources.progress);
+  assertNoUrlCredentialsInServices(file ?? {}, zoneState.recorded, flags.file ?? '', sources.progress);
   const given = file && resolveEndpoints(zoneState, file)[service];
-  const spec = withImages(service, given ?? recorded.spec, flags.image ?? []);
+  const spec = withContainerImages(service, given ?? recorded.spec, flags.image ?? []);
   return prepareServiceChange(sources, zoneState, { service, spec }, flags);
 }
 
 /** Plans replacing all instances without changing the spec. @throws {ClientError} if the zone has no such service */
-export async function prepareRestart(
+export async function prepareServiceRestart(
   sources: RequestDependencies,
   name: string,
   service: string,
@@ -60,7 +60,7 @@ export async function prepareRestart(
  * @param count `all` or a number, as typed by the user
  * @throws {InvalidInput} if `count` is neither
  */
-export async function prepareScale(
+export async function prepareServiceScale(
   sources: RequestDependencies,
   name: string,
   service: string,
@@ -87,7 +87,7 @@ export async function prepareScale(
 }
 
 /** Plans a rollback of a service to an earlier revision. @throws {ClientError} if the revision does not exist */
-export async function prepareRollback(
+export async function prepareServiceRollback(
   sources: RequestDependencies,
   name: string,
   service: string,
@@ -95,7 +95,7 @@ export async function prepareRollback(
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const revisions = await readRevisions(sources.context, zoneState, service);
-  const { spec } = rollbackRevision(revisions, zoneState, service, to);
+  const { spec } = selectRollbackRevision(revisions, zoneState, service, to);
   return prepareServiceChange(sources, zoneState, { service, spec }, flags);
 }
 

@@ -1,22 +1,22 @@
 /** Shared by `service roll`, `restart`, `scale` and `rollback`: plans the change of one service to a given spec. */
 import { displayText } from '../../domain/display-text.ts';
 import {
-  changeRequest,
-  changeText,
+  buildChangeRequest,
+  serviceChangeText,
   planRequiredChange,
   queuedChangeHash,
   type DesiredService,
 } from '../../domain/services/plan/change.ts';
-import { displayedChanges } from '../../domain/services/plan/difference.ts';
+import { displayedSpecDifferences } from '../../domain/services/plan/difference.ts';
 import { definitionsOf, assertClaimsAreFree } from '../../domain/services/plan/name-conflicts.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
-import { withRegistrations } from '../../domain/services/state/registrations.ts';
+import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { specificationNotes } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { RequestDependencies } from './sources.ts';
-import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
+import { withDeprecatedServiceChangeFields } from '../terminal/deprecated-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -31,10 +31,10 @@ export async function prepareServiceChange(
   const { zone, domain, environment, recorded } = zoneState;
   const { service } = wanted;
   const options = parseRollFlags(flags);
-  const services = withRegistrations(zoneState, { [service]: wanted.spec });
+  const services = withOAuth2ClientVersions(zoneState, { [service]: wanted.spec });
   const versioned = await withSecretVersions(context, services, `service "${service}"`);
   const desired = { ...wanted, options, spec: versioned[service] ?? wanted.spec };
-  const plan = planRequiredChange(changeRequest(zoneState, desired, recorded[service]));
+  const plan = planRequiredChange(buildChangeRequest(zoneState, desired, recorded[service]));
   assertClaimsAreFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
   const notes = specificationNotes(service, desired.spec);
   const request = operationRequest({
@@ -42,10 +42,10 @@ export async function prepareServiceChange(
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
     plan: [
-      changeText(plan, recorded[service]?.spec),
+      serviceChangeText(plan, recorded[service]?.spec),
       ...notes.map((line) => `note: ${displayText(line)}`),
     ].join('\n'),
-    document: { plan: withOldChangeFields(plan), notes, hash: plan.hash },
+    document: { plan: withDeprecatedServiceChangeFields(plan), notes, hash: plan.hash },
     hash: plan.hash,
     input: { environment, zone, bucket: context.store.bucket, ...desired },
     done: rolledText,
@@ -76,7 +76,7 @@ async function queueBehindRunningRoll(
     input: { ...request.input, queued: true },
     plan: [
       `${service}: ${spec.num_instances} instances of ${images}, once ${first.id} ${supersede ? 'is rolled back' : 'has ended'}`,
-      ...displayedChanges(recorded[service]?.spec, spec).map((line) => `  ${line}`),
+      ...displayedSpecDifferences(recorded[service]?.spec, spec).map((line) => `  ${line}`),
       'the instances to start and stop are determined at that time',
     ].join('\n'),
     document: { wish: desired, after: first.id, supersede, hash },

@@ -3,7 +3,7 @@ import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import type { operationInput } from '../../domain/operations/definition.ts';
-import { durationMs } from '../duration.ts';
+import { parsePositiveDurationMs } from '../duration.ts';
 
 /** The input fields common to all operations. */
 type StartFields = Partial<z.input<typeof operationInput>>;
@@ -57,7 +57,7 @@ export const START_OPTIONS: readonly StartOption[] = [
     about: 'how long a question waits for an answer before its default applies, e.g. 2h',
     expected: 'a duration, e.g. 30s, 10m, 2h',
     input: (text) => {
-      const questionDeadlineMs = durationMs(text);
+      const questionDeadlineMs = parsePositiveDurationMs(text);
       return questionDeadlineMs === undefined ? undefined : { questionDeadlineMs };
     },
   },

@@ -2,7 +2,7 @@ import { WorkflowExecutionAlreadyStartedError, type Client, type WorkflowHandle 
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { formatActor, reasonSuffix, withRedactedReason } from '../../domain/text/actors.ts';
 import type { Requester } from './start-options.ts';
@@ -31,7 +31,7 @@ export async function startWorkflow(
   }
   try {
     return await client.workflow.start(type, {
-      taskQueue: QUEUES.workflows,
+      taskQueue: TASK_QUEUES.workflows,
       workflowId: id,
       // Set these at the start, so that `op list --zone` and `--actor` find the operation before a worker runs it.
       searchAttributes: {

@@ -2,23 +2,23 @@
 import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { slotAddress } from '../../domain/zone/layout/addresses.ts';
-import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
 import { addressesOf } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
-import type { UpdateMove } from '../../domain/zone/operations/update-core.ts';
-import { updateOutline, type UpdatePlan } from '../../domain/zone/operations/update.ts';
+import type { PlannedMachineChange } from '../../domain/zone/operations/update-core.ts';
+import { summarizeUpdatePlan, type UpdatePlan } from '../../domain/zone/operations/update.ts';
 import type { MachineChange } from '../pictures/plan.ts';
-import { quotasText, type QuotaUse } from '../quotas.ts';
+import { formatQuotaUsage, type QuotaUsage } from '../quotas.ts';
 import { formatTable } from '../terminal/output.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
   /** The zone's monthly costs before and after the update. */
   readonly costs: { readonly before: Costs; readonly after: Costs };
-  readonly quotas: readonly QuotaUse[];
+  readonly quotas: readonly QuotaUsage[];
   /** Services that run on machines that will be drained. */
   readonly services: readonly string[];
 }
@@ -31,13 +31,13 @@ export function updatePlanText(
   const { domain, hash, rules, moves } = plan;
   return [
     `${domain}, plan ${hash.slice(0, 12)}`,
-    ...(updateOutline(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
+    ...(summarizeUpdatePlan(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
     ...(plan.watch === undefined ? [] : [`from now on ${plan.watch}`]),
     ...(plan.tags === undefined ? [] : [`tags: ${labelsText(plan.tags)}`]),
     ...plan.labels.map(({ machine, labels }) => `labels of ${machine}: ${labelsText(labels)}`),
     ...rules.flatMap((one) => [
       one.kind === 'load-balancer' ? 'load balancer ports:' : `security group rules of ${one.owner.role}s:`,
-      ...ruleChanges(one).map((line) => `  ${line}`),
+      ...ruleDiffLines(one).map((line) => `  ${line}`),
     ]),
     ...(moves.length === 0
       ? []
@@ -48,7 +48,7 @@ export function updatePlanText(
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
-    ...(quotas.length === 0 ? [] : [`quotas: with these machines ${quotasText(quotas)}`]),
+    ...(quotas.length === 0 ? [] : [`quotas: with these machines ${formatQuotaUsage(quotas)}`]),
     ...(services.length === 0 ? [] : [`services on drained machines: ${services.join(', ')}`]),
     ...(moves.some(({ remove }) => remove)
       ? ['cannot be undone: removed and replaced machines are terminated']
@@ -56,7 +56,7 @@ export function updatePlanText(
   ].join('\n');
 }
 
-function moveRow({ join, remove, inSlot }: UpdateMove): string[] {
+function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
@@ -72,7 +72,7 @@ const instancesOf = ({ made }: ZoneManifest) =>
   );
 
 /** Describes how the old machine differs from its replacement. */
-function describeOldMachine(manifest: ZoneManifest, { join, remove }: UpdateMove): string {
+function describeOldMachine(manifest: ZoneManifest, { join, remove }: PlannedMachineChange): string {
   const was = instancesOf(manifest).get(remove?.machine ?? '');
   if (was === undefined || join === undefined) return was?.instanceType ?? '';
   const other = [
@@ -82,7 +82,7 @@ function describeOldMachine(manifest: ZoneManifest, { join, remove }: UpdateMove
   return other.join(', ') || 'different pool, disks or tenancy';
 }
 
-export function updateCosts(
+export function costsBeforeAndAfterUpdate(
   { moves }: UpdatePlan,
   { made, region }: ZoneManifest,
   prices: PriceList,

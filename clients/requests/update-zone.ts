@@ -9,15 +9,20 @@ import { findActiveZone } from '../zones/find-zone.ts';
 import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
 import { assertBordersSupport } from '../zones/releases.ts';
-import { specForUpdate } from '../credentials-in-files.ts';
-import { bakeRequest } from './bake-ami.ts';
+import { prepareZoneSpecForUpdate } from '../credentials-in-files.ts';
+import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertMachinesAvailable, assertQuotaForJoins } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { drawPlan } from '../pictures/plan.ts';
-import { sendRecipeForHosts } from '../images/request-bake.ts';
+import { uploadRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
-import { updateCosts, machineChanges, updatePlanText, type UpdateImpact } from './update-plan.ts';
+import {
+  costsBeforeAndAfterUpdate,
+  machineChanges,
+  updatePlanText,
+  type UpdateImpact,
+} from './update-plan.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepareUpdateZone(
@@ -29,7 +34,7 @@ export async function prepareUpdateZone(
   const { context, tool: resolveTool, progress: onProgress } = sources;
   assertSpecMatchesContext(read.spec, context, file);
   const manifest = await findActiveZone(zoneName(read.spec.zone), context);
-  const spec = specForUpdate(read.spec, manifest.spec, file, onProgress);
+  const spec = prepareZoneSpecForUpdate(read.spec, manifest.spec, file, onProgress);
   await assertBordersSupport(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
@@ -45,16 +50,16 @@ export async function prepareUpdateZone(
     const joins = update.moves.flatMap(({ join = [] }) => join);
     await assertMachinesAvailable(aws, { ...manifest, imageId }, joins, found);
     const consequences = {
-      costs: updateCosts(update, manifest, prices),
+      costs: costsBeforeAndAfterUpdate(update, manifest, prices),
       quotas: await assertQuotaForJoins(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
     };
-    const provide = () => sendRecipeForHosts(context, spec, found?.bake);
+    const provide = () => uploadRecipeForHosts(context, spec, found?.bake);
     const request = (id: string, plan = planned(id)) =>
       requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences, provide);
     const initial = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return initial;
-    const bake = bakeRequest(sources, found.bake);
+    const bake = buildBakeOperationRequest(sources, found.bake);
     const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
     return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
@@ -79,8 +84,8 @@ async function drainedBy(
 ): Promise<string[]> {
   const removedWorkers = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
   if (removedWorkers.length === 0) return [];
-  const { readZoneStateIn } = await import('../services/zone-state.ts');
-  const { recorded } = await readZoneStateIn(aws, bucket, manifest);
+  const { readZoneStateForManifest } = await import('../services/zone-state.ts');
+  const { recorded } = await readZoneStateForManifest(aws, bucket, manifest);
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
     placement === undefined || removedWorkers.some((machine) => machine in placement.nodes) ? [service] : [],
   );

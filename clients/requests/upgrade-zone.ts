@@ -4,20 +4,23 @@ import { formatDuration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/upgrade.ts';
-import { mustBeRecreatable, type ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import {
+  assertVolumesRecreatable,
+  type ClusterResources,
+} from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
-import { uncheckedRecordsText, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
+import { uncheckedRecordsText, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { readZoneStateIn } from '../services/zone-state.ts';
+import { readZoneStateForManifest } from '../services/zone-state.ts';
 import { findNamesPointingAt, listRecordSets } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
-import { deletionLayers, deletionTable } from './destroy-zone.ts';
+import { zoneDeletionLayers, formatDeletionTable } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type OperationResult } from './request.ts';
 import type { RequestDependencies } from './sources.ts';
 import { tryListClusterResources, destructionImpactLines } from './destruction-impact.ts';
@@ -66,7 +69,7 @@ export async function prepareUpgradeZone(
     const dnsRecords = await findNamesPointingAt(aws, context, manifest);
     return {
       manifest,
-      ground: await readZoneStateIn(aws, bucket, manifest),
+      ground: await readZoneStateForManifest(aws, bucket, manifest),
       sets,
       led: dnsRecords,
       inCluster,
@@ -98,7 +101,7 @@ function requestOf(
   const { spec, facts } = creation.input;
   const given = { spec: zoneSpecSchema.parse(spec), facts: zoneFactsSchema.parse(facts) };
   const plan = planUpgrade(old, { ...given, ...settings }, nodeUserData);
-  const deletions = deletionLayers(old.manifest);
+  const deletions = zoneDeletionLayers(old.manifest);
   return operationRequest({
     type: 'UpgradeZone',
     id: `upgrade-${zone}`,
@@ -106,7 +109,7 @@ function requestOf(
     plan: [
       creation.plan.trimEnd(),
       changesText(plan, environment, old),
-      `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${deletionTable(deletions)}`,
+      `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${formatDeletionTable(deletions)}`,
       destructionImpactLines(old.manifest, plan.services, old.inCluster).join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
@@ -163,7 +166,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
   for (let attempt = 0; attempt < VOLUME_QUERY_ATTEMPTS; attempt++) {
     const clusterResources = await queryClusterResources(client, zone);
     if (clusterResources === undefined) continue;
-    mustBeRecreatable(zone, clusterResources);
+    assertVolumesRecreatable(zone, clusterResources);
     return clusterResources;
   }
   throw new ClientError(
@@ -177,13 +180,13 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
 
 /** State of the old zone that is only displayed. It can change at any time, so it is not part of the plan's hash. */
 export interface OldZoneFindings {
-  readonly led: LiveRecords;
+  readonly led: LiveDnsRecords;
   /** The AWS resources that the old zone's cluster created. Undefined if the zone did not respond. */
   readonly inCluster: ClusterResources | undefined;
 }
 
 /** DNS names that point at the old zone and that the user must move manually. */
-const notMoved = (plan: UpgradePlan, { names }: LiveRecords): string[] =>
+const notMoved = (plan: UpgradePlan, { names }: LiveDnsRecords): string[] =>
   names.filter((name) => !plan.names.includes(name));
 
 /** Describes what moves to the new zone and what does not. */
@@ -213,7 +216,11 @@ function changesText(
   ].join('\n');
 }
 
-function namesText({ zone, to, names }: UpgradePlan, environment: string, dnsRecords: LiveRecords): string {
+function namesText(
+  { zone, to, names }: UpgradePlan,
+  environment: string,
+  dnsRecords: LiveDnsRecords,
+): string {
   if (names.length > 0) return `${names.join(', ')} will point at ${to} instead of ${zone}`;
   return `no record is moved: ${uncheckedRecordsText(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
 }

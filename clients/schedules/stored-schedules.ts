@@ -1,12 +1,12 @@
 /** Copies of schedules in the zone store. `zone adopt` recreates schedules from them if Temporal has lost its state. */
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { deleteObject, writeText } from '../../connections/zone-store.ts';
+import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
 import { scheduleKey, type StoredSchedule } from '../../domain/schedules.ts';
 
 export const saveScheduleCopy = (context: ZonewrightContext, schedule: StoredSchedule): Promise<void> =>
   withAws(context, (aws) =>
-    writeText(aws, context.store.bucket, scheduleKey(schedule.id), JSON.stringify(schedule)),
+    writeObjectText(aws, context.store.bucket, scheduleKey(schedule.id), JSON.stringify(schedule)),
   );
 
 export const deleteScheduleCopy = (context: ZonewrightContext, id: string): Promise<void> =>

@@ -9,7 +9,7 @@ import { sealWithKms } from './store.ts';
  * Encrypts and uploads the secret objects among a zone's initial Kubernetes resources, for the PKI worker to decrypt.
  * They are stored as one S3 object, so that a zone never gets a mix of objects from two separate plans.
  */
-export async function sendResourceSecrets(
+export async function uploadResourceSecrets(
   aws: Pick<AwsClients, 's3' | 'kms'>,
   bucket: string,
   zone: string,

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
-import { loadKms, type AwsClients, withAws } from '../../connections/aws.ts';
+import { loadKmsSdk, type AwsClients, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import {
@@ -21,14 +21,14 @@ import {
   secretNamesInKeys,
   storedSecretSchema,
   withSecretVersion,
-  type KnownSecrets,
+  type SecretVersionsByName,
   type SecretVersion,
   type StoredSecret,
 } from '../../domain/services/state/secret-versions.ts';
-import { SEALING_KEY } from '../../domain/store/keys.ts';
+import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { readZoneStates } from '../services/zone-state.ts';
 
-export const secretNames = (context: ZonewrightContext): Promise<string[]> =>
+export const listSecretNames = (context: ZonewrightContext): Promise<string[]> =>
   withAws(context, async (aws) => {
     const objects = await listObjects(aws, context.store.bucket, SECRETS_FOLDER);
     return secretNamesInKeys(objects.map(({ key }) => key));
@@ -54,15 +54,15 @@ export const readSecrets = (
  * Lists the stored versions of the named secrets. If one of them does not exist, lists all secrets instead, so that the
  * error can suggest a similar name.
  */
-export async function knownSecrets(
+export async function listSecretVersions(
   context: ZonewrightContext,
   names: readonly string[],
-): Promise<KnownSecrets> {
+): Promise<SecretVersionsByName> {
   const wanted = await readSecrets(context, names);
   const all =
     Object.keys(wanted).length === names.length
       ? wanted
-      : await readSecrets(context, await secretNames(context));
+      : await readSecrets(context, await listSecretNames(context));
   return Object.fromEntries(
     Object.entries(all).map(([name, { values }]) => [name, values.map(({ version }) => version)]),
   );
@@ -106,16 +106,20 @@ export async function sealWithKms(
   Plaintext: Uint8Array,
   place: string,
 ): Promise<string> {
-  const { EncryptCommand, NotFoundException } = loadKms();
+  const { EncryptCommand, NotFoundException } = loadKmsSdk();
   try {
-    const command = new EncryptCommand({ KeyId: SEALING_KEY, Plaintext, EncryptionContext: { place } });
+    const command = new EncryptCommand({
+      KeyId: SECRETS_KMS_KEY_ALIAS,
+      Plaintext,
+      EncryptionContext: { place },
+    });
     const { CiphertextBlob = new Uint8Array() } = await kms.send(command);
     return Buffer.from(CiphertextBlob).toString('base64');
   } catch (cause) {
     if (!(cause instanceof NotFoundException)) throw cause;
     throw new ClientError(
       EXIT.refused,
-      `Cannot encrypt a secret: the account has no KMS key "${SEALING_KEY}" yet`,
+      `Cannot encrypt a secret: the account has no KMS key "${SECRETS_KMS_KEY_ALIAS}" yet`,
       {
         cause,
         expectation: 'the key to exist; run "zonewright aws setup", or first create a zone without secrets',

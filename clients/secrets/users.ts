@@ -3,9 +3,9 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
-import { signInSecret } from '../../domain/zone/spec/sign-in.ts';
+import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import { readZoneStates } from '../services/zone-state.ts';
-import { secretNames } from './store.ts';
+import { listSecretNames } from './store.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
 
 /** Maps each secret to the services and routers of active zones that use it, e.g. `web of zone03`. */
@@ -14,7 +14,7 @@ export async function usersOfSecrets(
   onUnreadable?: OnUnreadable,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
   const uses = (await readZoneStates(context, onUnreadable)).flatMap(({ zone, hasSignIn, recorded }) => [
-    ...(hasSignIn ? [{ name: signInSecret(zone), user: `the router of ${zone}` }] : []),
+    ...(hasSignIn ? [{ name: signInSecretName(zone), user: `the router of ${zone}` }] : []),
     ...Object.entries(recorded).flatMap(([service, one]) =>
       [...new Set([...secretsOf(one).map(({ name }) => name), ...gateSecretNames([one.spec])])].map(
         (name) => ({
@@ -30,7 +30,7 @@ export async function usersOfSecrets(
 
 /** Checks that a secret can be removed. @throws {ClientError} if it does not exist or is in use */
 export async function assertSecretUnused(context: ZonewrightContext, name: string): Promise<void> {
-  const names = await secretNames(context);
+  const names = await listSecretNames(context);
   if (!names.includes(name)) {
     const nearest = nearestWord(name, names);
     const known =

@@ -2,7 +2,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
 import { resolveSecretVersions } from '../../domain/services/state/secret-versions.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
-import { knownSecrets } from './store.ts';
+import { listSecretVersions } from './store.ts';
 
 /**
  * Pins the services' secrets to their current versions, so that the plan determines which values are deployed.
@@ -21,5 +21,5 @@ export async function withSecretVersions(
     ...gateSecretNames(specs),
   ];
   if (named.length === 0) return services;
-  return resolveSecretVersions(services, await knownSecrets(context, [...new Set(named)]), where);
+  return resolveSecretVersions(services, await listSecretVersions(context, [...new Set(named)]), where);
 }

@@ -15,7 +15,7 @@ import { readUserFile } from '../yaml-file.ts';
  *
  * @throws {InvalidInput} if the file contains no catalogue or an invalid one
  */
-export async function readCatalogs(file: string): Promise<ConvertedCertificate[]> {
+export async function readPkiCatalogs(file: string): Promise<ConvertedCertificate[]> {
   const bytes = await readUserFile(file, 'the catalogue');
   const documents = parseYamlDocuments(bytes, file, catalogSchema) as ({
     readonly schema?: unknown;
@@ -33,7 +33,7 @@ export async function readCatalogs(file: string): Promise<ConvertedCertificate[]
 }
 
 /** Renders the converted catalogue as YAML to paste under a service in `services.yml`. */
-export const convertedText = (converted: readonly ConvertedCertificate[]): string =>
+export const renderConvertedCatalog = (converted: readonly ConvertedCertificate[]): string =>
   [
     ...converted.map(
       ({ document, becomes, without }) =>

@@ -2,7 +2,10 @@ import { noteDeprecated } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
-import { servicesDeprecationNotes, withoutIdleServices } from '../../domain/services/spec/deprecated.ts';
+import {
+  servicesDeprecationNotes,
+  withoutUnrunnableServices,
+} from '../../domain/services/spec/deprecated.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
@@ -25,7 +28,7 @@ export async function readServices(path: string): Promise<ServicesSpec> {
       },
     ]);
   for (const note of servicesDeprecationNotes(written)) noteDeprecated(`${path}: ${note}`);
-  return parse(servicesSchema, withoutIdleServices(written), path);
+  return parse(servicesSchema, withoutUnrunnableServices(written), path);
 }
 
 /**
@@ -34,7 +37,11 @@ export async function readServices(path: string): Promise<ServicesSpec> {
  * @param images each `<container>=<image>`, or just `<image>` for a single-container service
  * @throws {InvalidInput} for an unknown container or a malformed image name
  */
-export function withImages(service: string, spec: ServiceSpec, images: readonly string[]): ServiceSpec {
+export function withContainerImages(
+  service: string,
+  spec: ServiceSpec,
+  images: readonly string[],
+): ServiceSpec {
   const names = spec.containers.map(({ name }) => name);
   const chosen = new Map(images.map((given) => parseImageOption(service, names, given)));
   const containers = spec.containers.map((one) => ({ ...one, image: chosen.get(one.name) ?? one.image }));

@@ -35,7 +35,7 @@ export async function readRevisions(
  * @param to the revision number. Default: the latest revision that differs from the running spec.
  * @throws {ClientError} if there is no such revision
  */
-export function rollbackRevision(
+export function selectRollbackRevision(
   revisions: readonly Revision[],
   { recorded }: Pick<ZoneState, 'recorded'>,
   service: string,

@@ -4,7 +4,7 @@ import { servicesKey, servicesText, type ServicesSpec } from '../../domain/servi
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 
 /** Uploads a services spec to the zone store, where the operation finds it by digest. */
-export async function sendServices(
+export async function uploadServicesSpec(
   { s3 }: Pick<AwsClients, 's3'>,
   bucket: string,
   services: ServicesSpec,

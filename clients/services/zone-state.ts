@@ -31,7 +31,7 @@ export async function readZoneState(
       : listManifestsFor(aws, bucket, zone));
     const manifest = pick(manifests, zone);
     if (operation !== undefined) await assertBordersSupport(context, manifest, { type: operation });
-    return readZoneStateIn(aws, bucket, manifest);
+    return readZoneStateForManifest(aws, bucket, manifest);
   });
 }
 
@@ -46,13 +46,15 @@ export const readZoneStates = (
       ({ state }) => state === 'active',
     );
     const states = await Promise.all(
-      manifests.map((manifest) => skipUnreadable(readZoneStateIn(aws, bucket, manifest), onUnreadable)),
+      manifests.map((manifest) =>
+        skipUnreadable(readZoneStateForManifest(aws, bucket, manifest), onUnreadable),
+      ),
     );
     return states.filter((zoneState) => zoneState !== undefined);
   });
 
 /** Reads the state of a zone whose manifest is already loaded. */
-export async function readZoneStateIn(
+export async function readZoneStateForManifest(
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
   manifest: ZoneManifest,

@@ -5,14 +5,14 @@ import { HeadBucketCommand, S3ServiceException } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import {
-  accountStack,
+  accountStackTemplate,
   STACK_NAME,
-  TRUSTED_PARAMETER,
+  TRUSTED_ARNS_PARAMETER,
   type RetainedResource,
   type StackTemplate,
 } from '../../domain/iam/account-stack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { SEALING_KEY } from '../../domain/store/keys.ts';
+import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { getCallerIdentity } from '../account.ts';
 import { findHostedZoneId } from '../delegation.ts';
 import { createChangeSet, waitForStableStack, type ChangeSet } from './change-set.ts';
@@ -63,7 +63,7 @@ export async function planAccountSetup(
   const own = stack === undefined ? [] : await stackResourceIds(cloudFormation);
   const found = await presentIn(aws, storeExists, domain);
   const present = found.filter((one) => !own.includes(one));
-  const template = accountStack({ region: context.aws.region, accountId, bucket, domain, present });
+  const template = accountStackTemplate({ region: context.aws.region, accountId, bucket, domain, present });
   return { accountId, template, present };
 }
 
@@ -72,12 +72,15 @@ export async function planAccountSetup(
  *
  * @param trusted ARNs that are allowed to assume the workers' roles besides EC2; undefined keeps the current list
  */
-export const proposeSetup = (
+export const createSetupChangeSet = (
   aws: CloudFormationClient,
   { template }: AccountSetup,
   trusted: readonly string[] | undefined,
 ): Promise<ChangeSet> =>
-  createChangeSet(aws, STACK_NAME, { template, parameters: { [TRUSTED_PARAMETER]: trusted?.join(',') } });
+  createChangeSet(aws, STACK_NAME, {
+    template,
+    parameters: { [TRUSTED_ARNS_PARAMETER]: trusted?.join(',') },
+  });
 
 async function stackResourceIds(aws: CloudFormationClient): Promise<(string | undefined)[]> {
   const { StackResources = [] } = await aws.send(
@@ -89,7 +92,7 @@ async function stackResourceIds(aws: CloudFormationClient): Promise<(string | un
 async function presentIn(aws: AwsClients, storeExists: boolean, domain: string): Promise<RetainedResource[]> {
   const checks: Readonly<Record<RetainedResource, Promise<boolean>>> = {
     Store: Promise.resolve(storeExists),
-    SealingKey: exists(aws.kms.send(new DescribeKeyCommand({ KeyId: SEALING_KEY }))),
+    SealingKey: exists(aws.kms.send(new DescribeKeyCommand({ KeyId: SECRETS_KMS_KEY_ALIAS }))),
     Domain: findHostedZoneId(aws, domain).then((id) => id !== undefined),
   };
   const found = await Promise.all(

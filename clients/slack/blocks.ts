@@ -3,10 +3,10 @@
 import {
   pauseActor,
   type Explanation,
-  type Progress,
+  type OperationProgress,
   type Question,
-  type Retry,
-  type Wait,
+  type ActivityRetry,
+  type OperationWait,
 } from '../../domain/explain.ts';
 import type { OperationState } from '../../domain/operations/states.ts';
 import { isErrorRetry } from '../operations/retries.ts';
@@ -14,14 +14,14 @@ import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';
 import { truncate } from '../../domain/text/truncate.ts';
-import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwn } from '../mrkdwn.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwnTextObject } from '../mrkdwn.ts';
 import { codeBlock, truncateEscaped, slackDate, actorMention, sectionBlock } from './text.ts';
 
 export interface OperationView {
   /** Operation id, including the run. */
   readonly operation: string;
   readonly explanation: Explanation;
-  readonly progress: Progress | undefined;
+  readonly progress: OperationProgress | undefined;
   readonly startedAt: string;
   readonly endedAt?: string | undefined;
   /** URL of the operation in the Temporal UI. */
@@ -71,14 +71,14 @@ export function renderOperationMessage(view: OperationView): {
       ...(statusLines.length === 0 ? [] : [sectionBlock(statusLines.join('\n'))]),
       ...stepsBlock(progress),
       ...(buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }]),
-      { type: 'context', elements: [mrkdwn(footerText(view))] },
+      { type: 'context', elements: [mrkdwnTextObject(footerText(view))] },
     ],
   };
 }
 
 const reasonSuffix = (reason: string): string => (reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`);
 
-const waitText = ({ what, since, until, then }: Wait): string =>
+const waitText = ({ what, since, until, then }: OperationWait): string =>
   [
     `waiting for *${escapeMrkdwn(what)}* since ${slackDate(since)}`,
     until === undefined ? '' : `, until ${slackDate(until)}`,
@@ -86,7 +86,7 @@ const waitText = ({ what, since, until, then }: Wait): string =>
   ].join('');
 
 /** Describes a failing activity. The attempt count is left out, because it would change the message on every poll. */
-const retryText = ({ activity, since, until, error }: Retry): string => {
+const retryText = ({ activity, since, until, error }: ActivityRetry): string => {
   const times = since && until ? ` since ${slackDate(since)}, retrying until ${slackDate(until)}` : '';
   return `:warning: ${inlineCode(activity)} is failing${times}: ${escapeMrkdwn(truncate(error, 500))}`;
 };
@@ -95,7 +95,7 @@ const questionText = ({ text, deadline, default: fallback }: Question): string =
   `:question: *${escapeMrkdwn(text)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;
 
 /** Renders an operation's steps. Running steps show no duration, because it would change the message on every poll. */
-function stepsBlock(progress: Progress | undefined): object[] {
+function stepsBlock(progress: OperationProgress | undefined): object[] {
   if (progress === undefined || progress.steps.length === 0) return [];
   const lines = drawStepTree(progress.steps, { colors: NO_COLORS, maxLines: MAX_STEP_LINES });
   return [sectionBlock(codeBlock(lines.map((line) => truncate(line, 140)).join('\n')))];

@@ -1,21 +1,21 @@
 /** Maintains one Slack message per operation and keeps it in sync with the operation's status. */
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
-import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
+import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
 import { UnknownOperation } from '../operations/describe.ts';
 import {
-  explainEnded,
+  explainEndedOperation,
   explanationFromMemo,
   pollOperation,
   type OperationSnapshot,
 } from '../operations/explain.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { renderOperationMessage } from './blocks.ts';
-import { retryAfter, type SlackChannel } from './channel.ts';
+import { slackRetryAfterSeconds, type SlackChannel } from './channel.ts';
 import { readPostedMessages, readThreadKeys, type PostedMessage } from './posted-messages.ts';
 import { threadReplies } from './thread.ts';
 
-export interface BoardOptions {
+export interface OperationBoardOptions {
   readonly temporal: Client;
   /** The Slack client for reading the bot's earlier messages from the channel. */
   readonly slack: webApi.WebClient;
@@ -42,14 +42,14 @@ interface MessageState {
   lines?: Set<string>;
   said?: string;
   lastPoll?: OperationSnapshot;
-  progress?: Progress | undefined;
+  progress?: OperationProgress | undefined;
   /** Time of the last poll. */
   polledAt: number;
 }
 
 interface CurrentStatus {
   readonly explanation: Explanation;
-  readonly progress: Progress | undefined;
+  readonly progress: OperationProgress | undefined;
 }
 
 const MAX_OPERATIONS = 200;
@@ -58,12 +58,12 @@ const STEPS_MS = { working: 4_000, waiting: 30_000 };
 const LAG_MS = 60_000;
 
 export class OperationBoard {
-  readonly #options: BoardOptions;
+  readonly #options: OperationBoardOptions;
   readonly #shown = new Map<string, MessageState>();
   #posted: Map<string, PostedMessage> | undefined;
   #since: Date | undefined;
 
-  constructor(options: BoardOptions) {
+  constructor(options: OperationBoardOptions) {
     this.#options = options;
   }
 
@@ -85,7 +85,7 @@ export class OperationBoard {
     for (const tracked of [...listed.toReversed(), ...(await this.#describeUnlisted(vanished))]) {
       await this.#show(tracked).catch((error: unknown) => {
         this.#posted = undefined; // the message may have been delivered anyway, so reread the channel
-        if (retryAfter(error) !== undefined || isAbort(error)) throw error;
+        if (slackRetryAfterSeconds(error) !== undefined || isAbort(error)) throw error;
         failed++;
         onError(`Cannot show "${tracked.id}"`, error);
       });
@@ -186,10 +186,12 @@ export class OperationBoard {
     shown: MessageState,
   ): Promise<CurrentStatus | undefined> {
     const { temporal, recordedSteps, onError } = this.#options;
-    const explanation = await explainEnded(temporal, tracked.id, tracked.runId).catch((error: unknown) => {
-      if (error instanceof UnknownOperation) return undefined;
-      throw error;
-    });
+    const explanation = await explainEndedOperation(temporal, tracked.id, tracked.runId).catch(
+      (error: unknown) => {
+        if (error instanceof UnknownOperation) return undefined;
+        throw error;
+      },
+    );
     if (explanation === undefined || isQuiet(explanation, message)) return undefined;
     const steps = await recordedSteps(tracked.operation).catch((error: unknown) => {
       onError(`Cannot read the record of "${tracked.operation}"`, error);

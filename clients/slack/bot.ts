@@ -9,24 +9,24 @@ import {
   type Logger,
   type Receiver,
 } from '@slack/bolt';
-import { uiLink } from '../../connections/contexts.ts';
+import { temporalUiLink } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
-import type { Session } from '../../connections/session.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { tryReadRecord } from '../operations/history.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
-import { OperationBoard, type BoardOptions } from './board.ts';
-import { SlackChannel, retryAfter } from './channel.ts';
-import { SLACK_COMMANDS, type StartCommand } from './commands.ts';
-import { installHandlers } from './handlers.ts';
-import { Permissions } from './permissions.ts';
+import { OperationBoard, type OperationBoardOptions } from './board.ts';
+import { SlackChannel, slackRetryAfterSeconds } from './channel.ts';
+import { SLACK_COMMANDS, type SlackStartCommand } from './commands.ts';
+import { registerSlackHandlers } from './handlers.ts';
+import { SlackPermissions } from './permissions.ts';
 import type { SlackTransport, SlackSettings } from './settings.ts';
 import { SlackRequests } from './start-requests.ts';
 
 export interface BotOptions {
-  readonly session: Session;
+  readonly session: TemporalSession;
   readonly settings: SlackSettings;
-  readonly commands?: readonly StartCommand[];
+  readonly commands?: readonly SlackStartCommand[];
   /** Resolves the tools that recipes reference. */
   readonly tool: RequestDependencies['tool'];
   /** Logs a warning or error. Lines never contain secrets. */
@@ -35,9 +35,9 @@ export interface BotOptions {
   readonly lookMs?: number;
   /** Minimum interval between two messages to the channel. */
   readonly spaceMs?: number;
-  readonly stepsMs?: BoardOptions['stepsMs'];
+  readonly stepsMs?: OperationBoardOptions['stepsMs'];
   /** Reads the steps of an ended operation. By default, they are read from its record in the zone store. */
-  readonly recordedSteps?: BoardOptions['recordedSteps'];
+  readonly recordedSteps?: OperationBoardOptions['recordedSteps'];
 }
 
 const POLL_MS = 2_000;
@@ -46,7 +46,7 @@ const STALE_MS = 120_000;
 export const SLACK_EVENTS_PATH = '/slack/events';
 
 const stepsInStore =
-  (session: Session): BoardOptions['recordedSteps'] =>
+  (session: TemporalSession): OperationBoardOptions['recordedSteps'] =>
   async (operation) => {
     const record = await tryReadRecord(session, operation);
     if (record instanceof Error) throw record;
@@ -77,7 +77,7 @@ export class SlackBot {
       logger: slackLogger(log),
       deferInitialization: true,
     });
-    const permissions = new Permissions(policy, this.#app.client);
+    const permissions = new SlackPermissions(policy, this.#app.client);
     const requests = new SlackRequests(
       session,
       permissions,
@@ -85,7 +85,7 @@ export class SlackBot {
       options.commands ?? SLACK_COMMANDS,
       options.tool,
     );
-    installHandlers(this.#app, requests, policy.channel);
+    registerSlackHandlers(this.#app, requests, policy.channel);
     this.#app.error((error) => Promise.resolve(log(`error: ${error.message}`)));
   }
 
@@ -114,7 +114,7 @@ export class SlackBot {
       channelId: policy.channel,
       botId,
       channel: new SlackChannel(slack, policy.channel, this.#stop.signal, spaceMs),
-      link: (run) => uiLink(session.context, run, policy.temporalUi),
+      link: (run) => temporalUiLink(session.context, run, policy.temporalUi),
       recordedSteps: this.#options.recordedSteps ?? stepsInStore(session),
       onError: (what, error) =>
         log(`error: ${what}: ${error instanceof Error ? error.message : String(error)}`),
@@ -145,7 +145,7 @@ export class SlackBot {
           log(
             `error: Cannot update the Slack messages: ${error instanceof Error ? error.message : String(error)}`,
           );
-          return Math.max(lookMs, (retryAfter(error) ?? 0) * 1_000);
+          return Math.max(lookMs, (slackRetryAfterSeconds(error) ?? 0) * 1_000);
         },
       );
       await sleep(delayMs, undefined, { signal }).catch(() => undefined);

@@ -15,7 +15,7 @@ export const controlActionSchema = z.strictObject({
 export type ControlAction = z.output<typeof controlActionSchema>;
 
 /** Prefix of the action ids of the pause, resume, abort and decision buttons. A suffix makes each id unique. */
-export const CONTROL_ACTION = 'control:';
+export const CONTROL_ACTION_ID_PREFIX = 'control:';
 
 /**
  * Returns one button for each action that the operation currently allows.
@@ -44,7 +44,7 @@ function button(action: ControlAction): object {
   const style = STYLES[choice ?? control];
   return {
     type: 'button',
-    action_id: `${CONTROL_ACTION}${control}:${choice ?? ''}`,
+    action_id: `${CONTROL_ACTION_ID_PREFIX}${control}:${choice ?? ''}`,
     text: { type: 'plain_text', text: truncate(buttonLabel(action), 75) },
     value: encodePayload(action),
     ...(style === undefined ? {} : { style }),

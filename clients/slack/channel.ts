@@ -2,7 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { webApi } from '@slack/bolt';
 import { NO_AUTO_LINKS } from '../mrkdwn.ts';
-import { LINE_EVENT, MESSAGE_EVENT, type PostedMessage } from './posted-messages.ts';
+import {
+  THREAD_REPLY_EVENT_TYPE,
+  OPERATION_MESSAGE_EVENT_TYPE,
+  type PostedMessage,
+} from './posted-messages.ts';
 
 /** Slack allows about one message per second per channel. */
 const MIN_INTERVAL_MS = 1_100;
@@ -55,7 +59,7 @@ export class SlackChannel {
 
   /** Posts a reply in a message's thread. */
   async line(ts: string, key: string, text: string): Promise<void> {
-    const metadata = { event_type: LINE_EVENT, event_payload: { key } };
+    const metadata = { event_type: THREAD_REPLY_EVENT_TYPE, event_payload: { key } };
     await this.#send(() => this.#slack.chat.postMessage({ ...this.#common, thread_ts: ts, text, metadata }));
   }
 
@@ -69,7 +73,7 @@ export class SlackChannel {
     try {
       return await request();
     } catch (error) {
-      const seconds = retryAfter(error);
+      const seconds = slackRetryAfterSeconds(error);
       if (seconds !== undefined) this.#freeAt = Date.now() + seconds * 1_000;
       throw error;
     }
@@ -77,12 +81,12 @@ export class SlackChannel {
 }
 
 const metadataOf = ({ operation, id, runId, ended }: Omit<PostedMessage, 'ts'>) => ({
-  event_type: MESSAGE_EVENT,
+  event_type: OPERATION_MESSAGE_EVENT_TYPE,
   event_payload: { operation, id, run: runId, ended },
 });
 
 /** The Retry-After seconds of a Slack rate-limit error; undefined for any other error. */
-export function retryAfter(error: unknown): number | undefined {
+export function slackRetryAfterSeconds(error: unknown): number | undefined {
   if (!(error instanceof Error) || !('code' in error) || error.code !== webApi.ErrorCode.RateLimitedError)
     return undefined;
   return 'retryAfter' in error ? Number(error.retryAfter) : 1;

@@ -1,14 +1,14 @@
 /** The slash commands that start operations, and their option parsers. They use the same plans as the CLI. */
 import { join } from 'node:path';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { durationOrZeroMs } from '../duration.ts';
+import { parseDurationOrZeroMs } from '../duration.ts';
 import type { StartableRequest } from '../requests/request.ts';
 import type { RequestDependencies } from '../requests/sources.ts';
 import { START_OPTIONS } from '../requests/start-options.ts';
 import type { SlackPolicy } from './policy.ts';
 import type { ParsedCommand } from './parse-command.ts';
 
-export interface StartCommand {
+export interface SlackStartCommand {
   /** The command's name, which is a noun and a verb, e.g. `node join`. */
   readonly name: string;
   /** Argument syntax, e.g. `<zone> <machine>`. Arguments in angle brackets are required. */
@@ -27,7 +27,7 @@ export interface CommandArgs {
   readonly policy: SlackPolicy;
 }
 
-export const SLACK_COMMANDS: readonly StartCommand[] = [
+export const SLACK_COMMANDS: readonly SlackStartCommand[] = [
   {
     name: 'service roll',
     takes: '<zone> <service>',
@@ -121,9 +121,9 @@ export const SLACK_COMMANDS: readonly StartCommand[] = [
  * @throws {ClientError} for an unknown command or option, or the wrong number of arguments
  */
 export function findCommand(
-  commands: readonly StartCommand[],
+  commands: readonly SlackStartCommand[],
   { words, options }: ParsedCommand,
-): { readonly command: StartCommand; readonly args: readonly string[] } {
+): { readonly command: SlackStartCommand; readonly args: readonly string[] } {
   const name = words.slice(0, 2).join(' ');
   const command = commands.find((one) => one.name === name);
   if (command === undefined) {
@@ -147,7 +147,7 @@ export function findCommand(
   return { command, args };
 }
 
-export const commandUsage = ({ name, takes, options = [] }: StartCommand): string =>
+export const commandUsage = ({ name, takes, options = [] }: SlackStartCommand): string =>
   [
     `/zonewright ${name} ${takes}`,
     ...options.map((option) => `[--${option} …]`),
@@ -160,7 +160,7 @@ function wholeNumber(option: string, text: string): number {
 }
 
 export function parseDurationOption(option: string, text: string): number {
-  const ms = durationOrZeroMs(text);
+  const ms = parseDurationOrZeroMs(text);
   if (ms !== undefined) return ms;
   throw new ClientError(EXIT.usage, `Cannot use --${option} "${text}"`, {
     expectation: 'a duration, e.g. 30s, 10m, 2h',

@@ -9,11 +9,11 @@ import type {
   ViewSubmitAction,
 } from '@slack/bolt';
 import { NO_AUTO_LINKS } from '../mrkdwn.ts';
-import { CONTROL_ACTION, controlActionSchema } from './buttons.ts';
-import { parseModalMetadata, REASON_VIEW, reasonModal, submittedReason } from './modal.ts';
-import { CANCEL_ACTION, slackErrorText, START_ACTION } from './replies.ts';
+import { CONTROL_ACTION_ID_PREFIX, controlActionSchema } from './buttons.ts';
+import { parseModalMetadata, REASON_MODAL_CALLBACK_ID, reasonModal, submittedReason } from './modal.ts';
+import { CANCEL_BUTTON_ACTION_ID, slackErrorText, START_BUTTON_ACTION_ID } from './replies.ts';
 import { sectionBlock } from './text.ts';
-import { requestId, type SlackRequests } from './start-requests.ts';
+import { slackIdempotencyKey, type SlackRequests } from './start-requests.ts';
 
 /** How long a request is remembered for deduplication. */
 const DEDUPLICATION_MS = 600_000;
@@ -40,16 +40,18 @@ export const SLASH_COMMAND = '/zonewright';
 type Click = SlackActionMiddlewareArgs<BlockAction<ButtonAction>>;
 
 /** Registers the bot's handlers. @param channel where to reply if a request does not name a channel */
-export function installHandlers(app: App, requests: SlackRequests, channel: string): void {
+export function registerSlackHandlers(app: App, requests: SlackRequests, channel: string): void {
   const handlers = new Handlers(app, requests, channel);
   app.command(SLASH_COMMAND, (args) => handlers.command(args));
-  app.action<BlockAction<ButtonAction>>(START_ACTION, (args) => handlers.start(args));
-  app.action<BlockAction<ButtonAction>>(CANCEL_ACTION, async ({ ack, respond }) => {
+  app.action<BlockAction<ButtonAction>>(START_BUTTON_ACTION_ID, (args) => handlers.start(args));
+  app.action<BlockAction<ButtonAction>>(CANCEL_BUTTON_ACTION_ID, async ({ ack, respond }) => {
     await ack();
     await respond({ delete_original: true });
   });
-  app.action<BlockAction<ButtonAction>>(new RegExp(`^${CONTROL_ACTION}`), (args) => handlers.control(args));
-  app.view<ViewSubmitAction>(REASON_VIEW, (args) => handlers.reason(args));
+  app.action<BlockAction<ButtonAction>>(new RegExp(`^${CONTROL_ACTION_ID_PREFIX}`), (args) =>
+    handlers.control(args),
+  );
+  app.view<ViewSubmitAction>(REASON_MODAL_CALLBACK_ID, (args) => handlers.reason(args));
 }
 
 /** Handles Slack requests. Each is acknowledged first and answered later, because Slack times out after 3 seconds. */
@@ -92,7 +94,7 @@ class Handlers {
       try {
         const controlAction = controlActionSchema.parse(JSON.parse(action.value ?? ''));
         await this.#requests.mayControl(controlAction.operation, { user: user.id });
-        const form = { ...controlAction, channel: channel?.id ?? '', request: requestId(trigger) };
+        const form = { ...controlAction, channel: channel?.id ?? '', request: slackIdempotencyKey(trigger) };
         await this.#app.client.views.open({ trigger_id: trigger, view: reasonModal(form) as never });
       } catch (error) {
         const answer = errorReply(error);

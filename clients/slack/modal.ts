@@ -5,7 +5,7 @@ import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import { buttonLabel, controlActionSchema, type ControlAction } from './buttons.ts';
 import { encodePayload, sectionBlock, unescapeSlackText } from './text.ts';
 
-export const REASON_VIEW = 'reason';
+export const REASON_MODAL_CALLBACK_ID = 'reason';
 const BLOCK = 'reason';
 const INPUT = 'text';
 
@@ -27,7 +27,7 @@ export function reasonModal(action: ModalMetadata): Record<string, unknown> {
       : `Answer the question of ${inlineCode(operation)} with ${inlineCode(choice)}`;
   return {
     type: 'modal',
-    callback_id: REASON_VIEW,
+    callback_id: REASON_MODAL_CALLBACK_ID,
     private_metadata: encodePayload(action),
     title: { type: 'plain_text', text: truncate(buttonLabel(action), 24) },
     submit: { type: 'plain_text', text: truncate(buttonLabel(action), 24) },

@@ -6,7 +6,7 @@ import type { Permission, SlackPolicy } from './policy.ts';
 
 const GROUP_CACHE_MS = 60_000;
 
-export class Permissions {
+export class SlackPermissions {
   readonly #policy: SlackPolicy;
   readonly #slack: webApi.WebClient;
   readonly #groups = new Map<string, { readonly members: ReadonlySet<string>; readonly until: number }>();

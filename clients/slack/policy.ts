@@ -7,7 +7,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { readLimited } from '../../connections/read-limited.ts';
+import { readFileUpToLimit } from '../../connections/read-limited.ts';
 
 const typeNames = Object.keys(operations);
 const types = z
@@ -48,7 +48,7 @@ export function readSlackPolicy(file: string): SlackPolicy {
     throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: "${file}" does not exist`);
   }
   const where = `the Slack policy "${file}"`;
-  const policy = parse(policySchema, parseYaml(readLimited(file), where, policySchema), where);
+  const policy = parse(policySchema, parseYaml(readFileUpToLimit(file), where, policySchema), where);
   for (const note of policyDeprecationNotes(policy)) noteDeprecated(note);
   return policy;
 }

@@ -5,8 +5,8 @@
  */
 import type { webApi } from '@slack/bolt';
 
-export const MESSAGE_EVENT = 'zonewright_operation';
-export const LINE_EVENT = 'zonewright_line';
+export const OPERATION_MESSAGE_EVENT_TYPE = 'zonewright_operation';
+export const THREAD_REPLY_EVENT_TYPE = 'zonewright_line';
 
 const PAGE_SIZE = 200;
 const MAX_PAGES = 10;
@@ -57,7 +57,8 @@ export async function readPostedMessages(
 }
 
 function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string): PostedMessage | undefined {
-  if (ts === undefined || by !== botId || metadata?.event_type !== MESSAGE_EVENT) return undefined;
+  if (ts === undefined || by !== botId || metadata?.event_type !== OPERATION_MESSAGE_EVENT_TYPE)
+    return undefined;
   const { operation, id, run, ended } = metadata.event_payload ?? {};
   if (typeof operation !== 'string' || typeof id !== 'string' || typeof run !== 'string') return undefined;
   return { ts, operation, id, runId: run, ended: ended === true };
@@ -80,7 +81,8 @@ export async function readThreadKeys(
       ...(cursor === undefined ? {} : { cursor }),
     });
     for (const { metadata } of messages as readonly HistoryMessage[]) {
-      const key = metadata?.event_type === LINE_EVENT ? metadata.event_payload?.['key'] : undefined;
+      const key =
+        metadata?.event_type === THREAD_REPLY_EVENT_TYPE ? metadata.event_payload?.['key'] : undefined;
       if (typeof key === 'string') keys.add(key);
     }
     cursor = more?.next_cursor || undefined;

@@ -4,8 +4,8 @@ import type { StartableRequest } from '../requests/request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import { codeBlock, sectionBlock } from './text.ts';
 
-export const START_ACTION = 'start';
-export const CANCEL_ACTION = 'drop';
+export const START_BUTTON_ACTION_ID = 'start';
+export const CANCEL_BUTTON_ACTION_ID = 'drop';
 
 /** Formats an error for Slack with the same wording as the CLI. */
 export function slackErrorText(error: unknown): string {
@@ -27,12 +27,12 @@ export function planBlocks({ id, question, plan }: StartableRequest, value: stri
       elements: [
         {
           type: 'button',
-          action_id: START_ACTION,
+          action_id: START_BUTTON_ACTION_ID,
           style: 'primary',
           text: { type: 'plain_text', text: 'Start' },
           value,
         },
-        { type: 'button', action_id: CANCEL_ACTION, text: { type: 'plain_text', text: 'Cancel' } },
+        { type: 'button', action_id: CANCEL_BUTTON_ACTION_ID, text: { type: 'plain_text', text: 'Cancel' } },
       ],
     },
   ];

@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import type { Client } from '@temporalio/client';
 import { z } from 'zod';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { Session } from '../../connections/session.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { formatActor } from '../../domain/text/actors.ts';
-import { ambiguousDuration } from '../duration.ts';
+import { ambiguousDurationWarning } from '../duration.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
 import { controlOperation } from '../operations/controls.ts';
 import { describeWorkflow } from '../operations/describe.ts';
@@ -16,9 +16,9 @@ import type { RequestDependencies } from '../requests/sources.ts';
 import { parseStartOptions, type Requester } from '../requests/start-options.ts';
 import { renderOperationMessage } from './blocks.ts';
 import type { SlackMessage } from './channel.ts';
-import { findCommand, commandUsage, type StartCommand } from './commands.ts';
+import { findCommand, commandUsage, type SlackStartCommand } from './commands.ts';
 import type { ModalMetadata } from './modal.ts';
-import type { Permissions } from './permissions.ts';
+import type { SlackPermissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
 import { truncateEscaped, encodePayload, sectionBlock, slackActor } from './text.ts';
@@ -34,24 +34,24 @@ export interface SlackSender {
 const approvalSchema = z.strictObject({ text: z.string(), hash: z.string(), request: z.string() });
 
 /** Derives an idempotency key from the parts that identify a request. */
-export const requestId = (...parts: readonly string[]): string =>
+export const slackIdempotencyKey = (...parts: readonly string[]): string =>
   `slack-${createHash('sha256').update(parts.join('\n')).digest('hex').slice(0, 32)}`;
 
 const MAX_COMMAND_LENGTH = 1_500;
 const DURATION_OPTIONS = new Set(['soak', 'question-deadline']);
 
 export class SlackRequests {
-  readonly #session: Session;
-  readonly #permissions: Permissions;
+  readonly #session: TemporalSession;
+  readonly #permissions: SlackPermissions;
   readonly #policy: SlackPolicy;
-  readonly #commands: readonly StartCommand[];
+  readonly #commands: readonly SlackStartCommand[];
   readonly #sources: RequestDependencies;
 
   constructor(
-    session: Session,
-    permissions: Permissions,
+    session: TemporalSession,
+    permissions: SlackPermissions,
     policy: SlackPolicy,
-    commands: readonly StartCommand[],
+    commands: readonly SlackStartCommand[],
     tool: RequestDependencies['tool'],
   ) {
     this.#session = session;
@@ -81,7 +81,7 @@ export class SlackRequests {
     if (request.hash !== hash) {
       return this.#planMessage(request, text, sender, ':warning: The plan has changed since you saw it:');
     }
-    await startOnce(this.#session.client, request, requester, idempotencyKey);
+    await startOperationOnce(this.#session.client, request, requester, idempotencyKey);
     const done = `Started ${inlineCode(request.id)}: follow it in <#${this.#policy.channel}>`;
     return { text: done, blocks: [sectionBlock(done)] };
   }
@@ -109,13 +109,13 @@ export class SlackRequests {
     const { request } = await this.#prepare(text, sender);
     const notes = [...parseSlashCommand(text).options]
       .filter(([name]) => DURATION_OPTIONS.has(name))
-      .flatMap(([, value]) => ambiguousDuration(value) ?? []);
+      .flatMap(([, value]) => ambiguousDurationWarning(value) ?? []);
     const note = notes.length === 0 ? undefined : `:warning: ${escapeMrkdwn(notes.join('; '))}`;
     return this.#planMessage(request, text, sender, note);
   }
 
   #planMessage(request: StartableRequest, text: string, sender: SlackSender, note?: string): SlackMessage {
-    const idempotencyKey = requestId(sender.trigger, request.hash);
+    const idempotencyKey = slackIdempotencyKey(sender.trigger, request.hash);
     const value = encodePayload({ text, hash: request.hash, request: idempotencyKey });
     return { text: request.question, blocks: planBlocks(request, value, note) };
   }
@@ -180,7 +180,7 @@ export const plainMessage = (text: string): SlackMessage => ({
 });
 
 /** Starts the operation, unless a request with the same idempotency key has already started it. */
-export async function startOnce(
+export async function startOperationOnce(
   client: Client,
   request: StartableRequest,
   requester: Requester,

@@ -1,7 +1,7 @@
 /** Slack text formatting: mrkdwn, mentions and localized dates. */
 import { truncate } from '../../domain/text/truncate.ts';
 import type { Decision } from '../../domain/explain.ts';
-import { escapeMrkdwn, escapeMrkdwnLine, mrkdwn } from '../mrkdwn.ts';
+import { escapeMrkdwn, escapeMrkdwnLine, mrkdwnTextObject } from '../mrkdwn.ts';
 
 /** Truncates Slack-escaped text without splitting an HTML entity such as `&amp;`. */
 export const truncateEscaped = (text: string, maxLength: number): string =>
@@ -10,7 +10,7 @@ export const truncateEscaped = (text: string, maxLength: number): string =>
 /** A section block of escaped text, truncated to Slack's limit. */
 export const sectionBlock = (text: string): object => ({
   type: 'section',
-  text: mrkdwn(truncateEscaped(text, 3_000)),
+  text: mrkdwnTextObject(truncateEscaped(text, 3_000)),
 });
 
 /** Formats text as a code block. */

@@ -1,9 +1,9 @@
 /** The replies in an operation's Slack thread: failures, questions, decisions, pauses and the outcome. */
-import { pauseActor, type Explanation, type Progress } from '../../domain/explain.ts';
+import { pauseActor, type Explanation, type OperationProgress } from '../../domain/explain.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
 import { codeBlock, slackDate, actorMention } from './text.ts';
 
-export interface ThreadLine {
+export interface ThreadReply {
   /** Identifies the event. Stable across polls, so that each reply is posted once. */
   readonly key: string;
   readonly text: string;
@@ -13,9 +13,9 @@ export interface ThreadLine {
 /** Builds the replies that an operation's Slack thread should have, oldest first. */
 export function threadReplies(
   explanation: Explanation,
-  progress: Progress | undefined,
+  progress: OperationProgress | undefined,
   endedAt: string | undefined,
-): ThreadLine[] {
+): ThreadReply[] {
   const lines = [
     ...failures(progress),
     ...questions(explanation),
@@ -30,7 +30,7 @@ export function threadReplies(
   return [...lines, { key: 'ended', at: endedAt, text: `${mark} ${state} ${slackDate(endedAt)}${how}` }];
 }
 
-const failures = (progress: Progress | undefined): ThreadLine[] =>
+const failures = (progress: OperationProgress | undefined): ThreadReply[] =>
   (progress?.steps ?? []).flatMap(({ step, state, error, endedAt }) =>
     (state === 'failed' || state === 'left') && endedAt !== undefined
       ? [
@@ -43,7 +43,7 @@ const failures = (progress: Progress | undefined): ThreadLine[] =>
       : [],
   );
 
-const questions = ({ question }: Explanation): ThreadLine[] =>
+const questions = ({ question }: Explanation): ThreadReply[] =>
   question === undefined
     ? []
     : [
@@ -54,14 +54,14 @@ const questions = ({ question }: Explanation): ThreadLine[] =>
         },
       ];
 
-const decisions = ({ decisions: all }: Explanation): ThreadLine[] =>
+const decisions = ({ decisions: all }: Explanation): ThreadReply[] =>
   all.map(({ question, choice, reason, at, ...by }) => ({
     key: `decided:${question}:${at}`,
     at,
     text: `:ballot_box_with_check: ${actorMention(by)} decided ${inlineCode(choice)}${reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`}`,
   }));
 
-const pauses = ({ paused }: Explanation): ThreadLine[] =>
+const pauses = ({ paused }: Explanation): ThreadReply[] =>
   paused === undefined
     ? []
     : [
@@ -73,7 +73,7 @@ const pauses = ({ paused }: Explanation): ThreadLine[] =>
       ];
 
 /** Builds a "no progress" reply for each wait of an operation that is blocked but is not asking a question. */
-const lateWaits = ({ state, question, waits }: Explanation): ThreadLine[] =>
+const lateWaits = ({ state, question, waits }: Explanation): ThreadReply[] =>
   state !== 'blocked' || question !== undefined
     ? []
     : waits.map(({ what, since }) => ({

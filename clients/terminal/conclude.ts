@@ -16,7 +16,7 @@ export interface FollowOptions {
 }
 
 /** The operation's status when the command stops following it. Scripts check `state`. */
-export type Outcome<R> =
+export type FollowOutcome<R> =
   | { readonly operation: string; readonly state: 'done'; readonly result: R }
   | { readonly operation: string; readonly state: 'failed'; readonly error: OperationFailure }
   | { readonly operation: string; readonly state: 'running' };
@@ -24,7 +24,7 @@ export type Outcome<R> =
 /** Prints the outcome and returns the exit code. */
 export function reportOutcome<R>(
   output: Output,
-  outcome: Outcome<R>,
+  outcome: FollowOutcome<R>,
   options: FollowOptions,
   text: (result: R) => string,
 ): ExitCode {

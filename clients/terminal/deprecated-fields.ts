@@ -5,13 +5,13 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import type { Retention } from '../../domain/etcd/retention.ts';
-import type { BakeContent } from '../../domain/image/bake.ts';
+import type { BakeInputs } from '../../domain/image/bake.ts';
 import type { Recipe } from '../../domain/recipe.ts';
 import type { ApplyPlan } from '../../domain/services/plan/apply.ts';
-import type { Adjustment, ServiceChange } from '../../domain/services/plan/change.ts';
+import type { InPlaceServiceChange, ServiceChange } from '../../domain/services/plan/change.ts';
 import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import type { BlockedPod, NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import type { BlockedPod, NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 
 /** `etcd backup --every`: adds `retention`, a copy of the zone's retention rules. */
 export const deprecatedScheduleFields = (plan: object): { readonly retention?: Retention } =>
@@ -52,11 +52,13 @@ function withOldRollFields(plan: RollPlan): RollWithOldFields {
 }
 
 /** `service roll --plan`: always sets `options.soakSeconds`, and copies `spec.scheduling_group` to `shape.group`. */
-export const withOldChangeFields = (plan: ServiceChange): RollWithOldFields | Adjustment =>
+export const withDeprecatedServiceChangeFields = (
+  plan: ServiceChange,
+): RollWithOldFields | InPlaceServiceChange =>
   'next' in plan ? withOldRollFields(plan) : withSoakOption(plan);
 
-/** `service plan`: adds the fields of {@link withOldChangeFields} to each change. */
-export const withOldApplyFields = (
+/** `service plan`: adds the fields of {@link withDeprecatedServiceChangeFields} to each change. */
+export const withDeprecatedApplyFields = (
   plan: ApplyPlan,
 ): Omit<ApplyPlan, 'rolls'> & { readonly rolls: readonly RollWithOldFields[] } => ({
   ...plan,
@@ -65,11 +67,11 @@ export const withOldApplyFields = (
 });
 
 /** `image bake --plan`: adds `content.rootDevice` and `content.recipe.test`. */
-export const withOldBakeFields = (
-  content: BakeContent,
+export const withDeprecatedBakeFields = (
+  content: BakeInputs,
   rootDevice: string | undefined,
   test: Recipe['test'],
-): BakeContent & { readonly rootDevice: string; readonly recipe: Pick<Recipe, 'test'> } => ({
+): BakeInputs & { readonly rootDevice: string; readonly recipe: Pick<Recipe, 'test'> } => ({
   ...content,
   rootDevice: rootDevice ?? '/dev/xvda',
   recipe: { ...content.recipe, test },
@@ -80,12 +82,12 @@ export const deprecatedRestoreFields = (uses: object): { readonly needs: readonl
   needs: Object.keys(uses).toSorted(),
 });
 
-type LoadWithBudgets = Omit<NodeLoad, 'blocked'> & {
+type LoadWithBudgets = Omit<NodeDrainSummary, 'blocked'> & {
   readonly blocked: readonly (BlockedPod & { readonly budget?: string })[];
 };
 
 /** `node remove --plan`: adds `load.blocked[].budget` (`<namespace>/<name>`), parsed from the border's `because` text. */
-export const withBlockingBudgets = (load: NodeLoad): LoadWithBudgets => ({
+export const withBlockingBudgets = (load: NodeDrainSummary): LoadWithBudgets => ({
   ...load,
   blocked: load.blocked.map((blocked) => {
     const name = /^The disruption budget (\S+) /.exec(blocked.because)?.[1];
@@ -94,7 +96,9 @@ export const withBlockingBudgets = (load: NodeLoad): LoadWithBudgets => ({
 });
 
 /** `start`: copies the fields of `results` or `zone` to the top level. Current fields win if names collide. */
-export const withOldStartFields = <const D extends StartDocument>(document: D): D & OldStartFields => ({
+export const withDeprecatedStartFields = <const D extends StartDocument>(
+  document: D,
+): D & OldStartFields => ({
   ...(document.results ?? (document.zone as object | null)),
   ...document,
 });

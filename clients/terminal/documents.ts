@@ -23,7 +23,7 @@ import type { LayerHealth } from '../../domain/zone/state/health.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { DelegationSet, DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import type { MachineRelease } from '../../domain/zone/state/releases.ts';
-import type { Diagnosis } from '../doctor/doctor.ts';
+import type { DoctorReport } from '../doctor/doctor.ts';
 import type { BakedImage } from '../images/catalog.ts';
 import type { Notification } from '../notify/notification.ts';
 import type { ExplainResult } from '../operations/explain.ts';
@@ -241,7 +241,7 @@ export interface Documents {
     })[];
   };
   /** `doctor`: what the environment is missing, by check. The exit code is 3 if anything is missing. */
-  'diagnosis/1': Diagnosis;
+  'diagnosis/1': DoctorReport;
 
   /** `zone kubeconfig`: the file that was written, its user and its expiry. `port` is the local port of `zone tunnel`. */
   'kubeconfig/1': Pick<AccessPass, 'person' | 'may' | 'expiresAt'> & {
@@ -256,8 +256,10 @@ export interface Documents {
   'converted-catalog/1': { readonly converted: readonly ConvertedCertificate[] };
 }
 
-export type Format = keyof Documents;
-export type Document = { [F in Format]: { readonly format: F } & Documents[F] }[Format];
+export type JsonDocumentFormat = keyof Documents;
+export type Document = {
+  [F in JsonDocumentFormat]: { readonly format: F } & Documents[F];
+}[JsonDocumentFormat];
 
 export type OutcomeDocument =
   /** The operation's result. `operation` is null if there was nothing to do. */

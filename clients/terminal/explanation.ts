@@ -6,10 +6,10 @@ import type { ExplainResult } from '../operations/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { formatTable } from './output.ts';
-import { unpolledLine, waitLines } from './screen.ts';
+import { formatUnpolledQueueWarning, waitLines } from './screen.ts';
 
 /** Formats the line that names the user or schedule that started an operation, and the reason given. */
-export const startedLine = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
+export const formatStartedBy = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
   `started by ${formatActor(explanation)}${reasonSuffix(explanation.reason)}`;
 
 /** Formats one line for each question of an operation that has been answered. */
@@ -20,7 +20,7 @@ export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): st
   );
 
 /** The operation's result as YAML; empty if it has none. */
-export const resultText = (result: unknown): string =>
+export const formatOperationResult = (result: unknown): string =>
   result === undefined || result === null ? '' : stringify(result).trimEnd();
 
 /** Formats a step that is running or being undone. An undo gets no time, since `startedAt` is the step's own start. */
@@ -46,15 +46,15 @@ export function explainText(explained: ExplainResult): string {
   const status = headline === state ? state : `${state}, ${headline}`;
   return [
     `${operation} (${type}${zone === undefined ? '' : `, zone ${zone}`}): ${status}`,
-    startedLine(explanation),
+    formatStartedBy(explanation),
     ...steps.map(stepLine),
     // Skip the line that repeats the headline, such as an open question.
     ...waitLines(explanation).filter((line) => line !== headline),
     ...recordsToAdd(explanation),
     ...(youCan.length > 0 ? [`you can: ${youCan.join(', ')}`] : []),
     ...decisionLines(explanation),
-    ...(state === 'done' && resultText(result) !== '' ? [resultText(result)] : []),
-    ...unpolled.map(unpolledLine),
+    ...(state === 'done' && formatOperationResult(result) !== '' ? [formatOperationResult(result)] : []),
+    ...unpolled.map(formatUnpolledQueueWarning),
     ...(from === 'memo'
       ? [`No Temporal worker on task queue "${queue}" responded; this is the last reported status.`]
       : []),

@@ -1,39 +1,39 @@
 /** Follows an operation until it ends, `--wait` expires or the user presses Ctrl-C. Never aborts the operation. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporalio/client';
-import { uiLink } from '../../connections/contexts.ts';
-import type { Session } from '../../connections/session.ts';
+import { temporalUiLink } from '../../connections/contexts.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { setLongTimeout } from '../long-timeout.ts';
 import { queryFinalProgress, pollOperation, type OperationSnapshot } from '../operations/explain.ts';
 import { toOperationFailure } from '../operations/outcome.ts';
-import type { FollowOptions, Outcome } from './conclude.ts';
-import type { Presenter, Screen } from './presenter.ts';
-import { openScreen } from './screen.ts';
+import type { FollowOptions, FollowOutcome } from './conclude.ts';
+import type { OperationPresenter, ProgressScreen } from './presenter.ts';
+import { openProgressScreen } from './screen.ts';
 
 const POLL_MS = 1_000;
 
 /** Follows the operation, and prints its Temporal UI link and its steps on stderr. */
 export async function followOperation<R>(
-  { client, context }: Session,
+  { client, context }: TemporalSession,
   handle: WorkflowHandle,
   options: FollowOptions = {},
-  presenter?: Presenter,
-): Promise<Outcome<R>> {
+  presenter?: OperationPresenter,
+): Promise<FollowOutcome<R>> {
   const operation = handle.workflowId;
   if (options.detach === true) return { operation, state: 'running' };
   const { runId, type } = await handle.describe();
   const ownScreen = presenter?.follow({ id: operation, type });
   if (ownScreen === undefined)
     process.stderr.write(
-      `${printable(operation)}  ${uiLink(context, { id: operation, runId }) ?? ''}`.trimEnd() + '\n',
+      `${printable(operation)}  ${temporalUiLink(context, { id: operation, runId }) ?? ''}`.trimEnd() + '\n',
     );
   const stop = new AbortController();
   const interrupt = (): void => stop.abort();
   process.once('SIGINT', interrupt);
   const cancelTimer = options.wait === undefined ? undefined : setLongTimeout(interrupt, options.wait);
-  const screen = ownScreen ?? openScreen(options.plain);
+  const screen = ownScreen ?? openProgressScreen(options.plain);
   const watching = watch(client, { id: operation, runId: options.runId }, screen, stop.signal);
   // Stops polling and waits for the last call. A call still in flight would be retried on a closed gRPC channel.
   const stopWatching = async (): Promise<void> => {
@@ -64,7 +64,7 @@ interface Followed {
 async function watch(
   client: Client,
   { id, runId }: Followed,
-  screen: Screen,
+  screen: ProgressScreen,
   signal: AbortSignal,
 ): Promise<void> {
   let snapshot: OperationSnapshot | undefined;
@@ -90,7 +90,7 @@ async function retryWhileUnreachable<T>(signal: AbortSignal, call: () => Promise
   }
 }
 
-async function drawEnd(client: Client, { id, runId }: Followed, screen: Screen): Promise<void> {
+async function drawEnd(client: Client, { id, runId }: Followed, screen: ProgressScreen): Promise<void> {
   const progress = await queryFinalProgress(client, id, runId);
   screen.show({ progress, explanation: undefined, unpolled: [] });
 }
@@ -104,7 +104,7 @@ async function outcomeOf<R>(
   client: Client,
   handle: WorkflowHandle,
   signal: AbortSignal,
-): Promise<Outcome<R>> {
+): Promise<FollowOutcome<R>> {
   const operation = handle.workflowId;
   try {
     const result = await retryWhileUnreachable(signal, () =>

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
 import { printableJson, printableLines } from '../../domain/text/printable.ts';
 import type { Document } from './documents.ts';
-import type { Presenter } from './presenter.ts';
+import type { OperationPresenter } from './presenter.ts';
 import { cellText, displayWidth, cutToColumns, padToColumns } from './columns.ts';
 
 export interface Output {
@@ -18,7 +18,7 @@ export interface Output {
   /** Prints a progress message, which is never part of the result. */
   progress(line: string): void;
   /** Replaces the usual display of plans and running operations. */
-  readonly presenter?: Presenter;
+  readonly presenter?: OperationPresenter;
 }
 
 export function createOutput(options: { readonly json?: boolean }): Output {

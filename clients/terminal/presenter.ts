@@ -4,7 +4,7 @@ import type { OperationSnapshot } from '../operations/explain.ts';
 /** The state of an operation at one moment. */
 export type ScreenState = Pick<OperationSnapshot, 'progress' | 'explanation' | 'unpolled'>;
 
-export interface Screen {
+export interface ProgressScreen {
   show(shown: ScreenState): void;
   /** Stops updating, and leaves the last output on the screen. */
   end(): void;
@@ -16,9 +16,9 @@ export interface FollowedOperation {
   readonly type: string;
 }
 
-export interface Presenter {
+export interface OperationPresenter {
   /** Shows a plan before it is approved. */
   plan(text: string): void;
   /** Returns the display for an operation that the CLI starts to follow, or undefined to use the default one. */
-  follow(operation: FollowedOperation): Screen | undefined;
+  follow(operation: FollowedOperation): ProgressScreen | undefined;
 }

@@ -12,7 +12,7 @@ export interface Colors {
 
 export const NO_COLORS: Colors = { green: String, red: String, yellow: String, dim: String };
 
-export interface TreeOptions {
+export interface StepTreeOptions {
   readonly colors: Colors;
   /** Current time in epoch milliseconds, for the elapsed time of running steps. If absent, they show no time. */
   readonly now?: number;
@@ -37,7 +37,7 @@ interface Group {
   readonly steps: readonly StepView[];
 }
 
-export function drawStepTree(steps: readonly StepView[], options: TreeOptions): string[] {
+export function drawStepTree(steps: readonly StepView[], options: StepTreeOptions): string[] {
   const groups = groupsOf(steps);
   const open = groups.flatMap((group) => groupLines(group, options, false));
   if (open.length <= options.maxLines) return open;
@@ -60,7 +60,7 @@ function groupsOf(steps: readonly StepView[]): Group[] {
   return [...groups].map(([name, members]) => ({ name, steps: members }));
 }
 
-function groupLines({ name, steps }: Group, options: TreeOptions, folded: boolean): string[] {
+function groupLines({ name, steps }: Group, options: StepTreeOptions, folded: boolean): string[] {
   const [only] = steps;
   if (steps.length === 1 && only) return [stepLine(only, options, only.step, '')];
   const done = steps.filter((step) => step.state === 'done').length;
@@ -74,7 +74,7 @@ function groupLines({ name, steps }: Group, options: TreeOptions, folded: boolea
   ];
 }
 
-function stepLine(step: StepView, options: TreeOptions, name: string, indent: string): string {
+function stepLine(step: StepView, options: StepTreeOptions, name: string, indent: string): string {
   const { colors, now, width = Infinity } = options;
   const mark = colorByState(step.state, STEP_SYMBOLS[step.state], colors);
   const time = spanOf([step], now);

@@ -1,5 +1,5 @@
 /** The releases of a zone's machines, as `zone show` and `zone health` print them. */
-import { migrateCommand, refusedOperations } from '../../domain/zone/state/border-needs.ts';
+import { migrateCommand, operationsUnsupportedByBorder } from '../../domain/zone/state/border-needs.ts';
 import type { MachineRelease } from '../../domain/zone/state/releases.ts';
 import { formatTable } from './output.ts';
 
@@ -31,7 +31,7 @@ export function releaseLines(zone: string, releases: readonly MachineRelease[]):
 }
 
 function tooOld(zone: string, border: MachineRelease): string | undefined {
-  const refused = border.role === 'border' ? refusedOperations(border) : [];
+  const refused = border.role === 'border' ? operationsUnsupportedByBorder(border) : [];
   if (refused.length === 0) return undefined;
   return `${border.machine} is too old for ${refused.join(', ')}: run "${migrateCommand(zone)}"`;
 }

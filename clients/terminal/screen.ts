@@ -1,10 +1,10 @@
 /** Shows an operation's progress: redrawn in place on a terminal, and as one line per change otherwise. */
 import { createColors } from 'picocolors';
 import {
-  pausedBy,
+  formatPausingActor,
   type Explanation,
   type Question,
-  type Retry,
+  type ActivityRetry,
   type StepView,
 } from '../../domain/explain.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
@@ -14,12 +14,12 @@ import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
 import { isErrorRetry } from '../operations/retries.ts';
 import { wrapToColumns } from './columns.ts';
 import { formatDuration } from './output.ts';
-import type { Screen, ScreenState } from './presenter.ts';
+import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';
 
 const ESC = String.fromCharCode(27);
 
-export const openScreen = (plain = false): Screen =>
+export const openProgressScreen = (plain = false): ProgressScreen =>
   !plain && process.stderr.isTTY && process.env['TERM'] !== 'dumb' ? new LiveScreen() : new PlainScreen();
 
 /** Colours for stderr; disabled with `NO_COLOR` or without a terminal. */
@@ -60,7 +60,7 @@ function noticesOf(explanation: Explanation, live: boolean): Notice[] {
     notices.push({ lines: [retryLine(retry, live)], key, recurs: true });
   }
   if (paused) {
-    const line = `paused by ${pausedBy(paused)} at ${formatTime(paused.since)}${reasonSuffix(paused.reason)}`;
+    const line = `paused by ${formatPausingActor(paused)} at ${formatTime(paused.since)}${reasonSuffix(paused.reason)}`;
     notices.push({ lines: [line], key: `pause ${paused.since}`, recurs: false });
   }
   if (question) {
@@ -95,7 +95,7 @@ export const questionLines = (
   `if unanswered by ${formatDeadline(question.deadline)}: ${question.default}`,
 ];
 
-function retryLine(retry: Retry, withAttempt: boolean): string {
+function retryLine(retry: ActivityRetry, withAttempt: boolean): string {
   const { activity, attempt, error, since, until, next } = retry;
   const times = since && until ? ` since ${formatTime(since)}, retrying until ${atUtc(until)}` : '';
   const line = `${isErrorRetry(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
@@ -103,19 +103,19 @@ function retryLine(retry: Retry, withAttempt: boolean): string {
   return `${line} (attempt ${attempt}${next === undefined ? ' now' : `: ${formatDeadlineTime(next)}`})`;
 }
 
-export const unpolledLine = (queue: string): string =>
+export const formatUnpolledQueueWarning = (queue: string): string =>
   `No Temporal worker is polling task queue "${queue}": its tasks will wait until one does.`;
 
 const atUtc = (iso: string): string => `${formatTime(iso)} UTC`;
 
-class LiveScreen implements Screen {
+class LiveScreen implements ProgressScreen {
   #height = 0;
 
   show(shown: ScreenState): void {
     const { columns, rows } = process.stderr;
     // Both are 0 if the terminal's size is unknown.
     const [width, height] = [(columns || 80) - 1, (rows || 24) - 1];
-    this.#draw(renderFrame(shown, { colors: stderrColors(), now: Date.now(), width, height }));
+    this.#draw(renderProgressFrame(shown, { colors: stderrColors(), now: Date.now(), width, height }));
   }
 
   end(): void {
@@ -138,9 +138,15 @@ interface Frame {
 }
 
 /** Renders one frame for a terminal of this size. Step lines are truncated; waits and questions are wrapped. */
-export function renderFrame({ progress, explanation, unpolled }: ScreenState, frame: Frame): string[] {
+export function renderProgressFrame(
+  { progress, explanation, unpolled }: ScreenState,
+  frame: Frame,
+): string[] {
   const { colors, now, width, height } = frame;
-  const messages = [...(explanation ? waitLines(explanation) : []), ...unpolled.map(unpolledLine)];
+  const messages = [
+    ...(explanation ? waitLines(explanation) : []),
+    ...unpolled.map(formatUnpolledQueueWarning),
+  ];
   const waits = messages.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));
   const tree = progress
     ? drawStepTree(progress.steps, { colors, now, width, maxLines: Math.max(8, height - waits.length) })
@@ -151,7 +157,7 @@ export function renderFrame({ progress, explanation, unpolled }: ScreenState, fr
 }
 
 /** Prints one line per change, for logs and pipes. A wait is printed once, and again only when its reason changes. */
-export class PlainScreen implements Screen {
+export class PlainScreen implements ProgressScreen {
   readonly #states = new Map<string, StepView['state']>();
   readonly #stream: Pick<NodeJS.WritableStream, 'write'>;
   #printed = new Map<string, Notice>();
@@ -167,7 +173,11 @@ export class PlainScreen implements Screen {
     for (const step of changed) this.#printStep(step);
     const notices: Notice[] = [
       ...(explanation ? noticesOf(explanation, false) : []),
-      ...unpolled.map((queue) => ({ lines: [unpolledLine(queue)], key: `queue ${queue}`, recurs: false })),
+      ...unpolled.map((queue) => ({
+        lines: [formatUnpolledQueueWarning(queue)],
+        key: `queue ${queue}`,
+        recurs: false,
+      })),
     ];
     // A retried activity can alternate between errors, so remember the printed ones until a step changes state.
     const printed = new Map([...this.#printed].filter(([, { recurs }]) => recurs && changed.length === 0));

@@ -2,9 +2,9 @@
 import type { StepView } from '../../domain/explain.ts';
 import { isErrorRetry } from '../operations/retries.ts';
 import { formatDuration } from './output.ts';
-import type { Screen, ScreenState } from './presenter.ts';
+import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { STEP_SYMBOLS } from './progress-tree.ts';
-import { questionLines, unpolledLine } from './screen.ts';
+import { questionLines, formatUnpolledQueueWarning } from './screen.ts';
 
 export interface SummaryListener {
   /** Prints a line. */
@@ -13,7 +13,7 @@ export interface SummaryListener {
   status(text: string | undefined): void;
 }
 
-export class SummaryScreen implements Screen {
+export class SummaryScreen implements ProgressScreen {
   readonly #listener: SummaryListener;
   readonly #said = new Set<string>();
   #undone: readonly StepView[] = [];
@@ -32,7 +32,7 @@ export class SummaryScreen implements Screen {
       if (state === 'failed' || state === 'left')
         this.#once(`${state} ${step} ${error}`, `${STEP_SYMBOLS[state]} ${step}: ${error ?? state}`);
     }
-    for (const queue of unpolled) this.#once(`unpolled ${queue}`, unpolledLine(queue));
+    for (const queue of unpolled) this.#once(`unpolled ${queue}`, formatUnpolledQueueWarning(queue));
     if (explanation?.question !== undefined) {
       const { operation, question } = explanation;
       this.#once(`question ${question.id}`, ...questionLines(operation, question));

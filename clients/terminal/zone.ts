@@ -20,7 +20,7 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
   return [
     `${domain}: ${state}${overview.promoted === true ? ', promoted' : ''}${healthSuffix}`,
     ...factLines(manifest, overview),
-    ...unavailableLines(unseen),
+    ...formatUnavailableSources(unseen),
     ...(machines.length > 0 ? ['', machinesTable(machines)] : []),
     ...releaseLines(manifest.zone, overview.releases ?? []),
     ...(overview.certificates === undefined ? [] : certificateLines(overview.certificates)),
@@ -67,7 +67,7 @@ const listed = (items: readonly (string | number)[]): string => items.join(', ')
 const ago = (iso: string): string => `${formatDuration(Date.now() - Date.parse(iso))} ago`;
 
 /** Formats one line for each part of the zone's status that could not be read, with the reason. */
-export const unavailableLines = (unseen: readonly UnavailableSource[]): string[] =>
+export const formatUnavailableSources = (unseen: readonly UnavailableSource[]): string[] =>
   unseen.map(({ what, because }) => fact(what, `unknown: ${because}`));
 
 export const machinesTable = (machines: readonly MachineView[]): string =>

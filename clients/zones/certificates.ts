@@ -7,14 +7,14 @@ import { checkServerIdentity } from 'node:tls';
 import pMap from 'p-map';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { hostOf, servedCertificate } from '../../connections/served-certificate.ts';
-import { readText } from '../../connections/zone-store.ts';
+import { hostOfAddress, fetchServerCertificate } from '../../connections/served-certificate.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import {
-  earliestOfEachKind,
+  earliestExpiryPerKind,
   type CertificateKind,
-  type Validity,
+  type CertificateValidity,
   type ZoneCertificates,
 } from '../../domain/pki/expiry.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
@@ -25,7 +25,7 @@ import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
 /** A certificate's validity, or the reason why it could not be read. */
-type Finding = Validity | string;
+type Finding = CertificateValidity | string;
 
 /** Number of concurrent S3 reads. It stays below the S3 client's limit of 50 connections. */
 const CONCURRENCY = 40;
@@ -45,7 +45,7 @@ export async function readZoneCertificates(
   const findings: readonly Finding[] = [...stored, ...proxy];
   const certificates = findings.filter((finding) => typeof finding !== 'string');
   return {
-    earliest: earliestOfEachKind(certificates, Date.now()),
+    earliest: earliestExpiryPerKind(certificates, Date.now()),
     unchecked: findings.filter((finding) => typeof finding === 'string'),
   };
 }
@@ -62,7 +62,7 @@ async function storedCertificates(
     // A machine that is still joining has no certificates yet.
     if (entry?.ref?.id === undefined) return [];
     const { bucket } = entry.plan as { readonly bucket: string };
-    const text = await readText(aws, bucket, entry.ref.id);
+    const text = await readObjectText(aws, bucket, entry.ref.id);
     if (text === undefined) return [`${machine}: "${entry.ref.id}" is missing from the zone store`];
     try {
       return certificatesIn(text, machine, entry, authorities);
@@ -74,7 +74,12 @@ async function storedCertificates(
 }
 
 /** Parses the validity periods of a machine's certificates. `seen` holds the CA certificates to skip as duplicates. */
-function certificatesIn(text: string, machine: string, entry: ManifestEntry, seen: Set<string>): Validity[] {
+function certificatesIn(
+  text: string,
+  machine: string,
+  entry: ManifestEntry,
+  seen: Set<string>,
+): CertificateValidity[] {
   const { certificates, authorities } = readStored(machineCertificatesSchema, text, `"${entry.ref?.id}"`);
   const { facts } = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   // Skip certificates that may safely expire: the bootstrap certificate, and those of services that left the node.
@@ -93,7 +98,7 @@ function certificatesIn(text: string, machine: string, entry: ManifestEntry, see
   return found;
 }
 
-function validityOf(kind: CertificateKind, name: string, pem: string): Validity {
+function validityOf(kind: CertificateKind, name: string, pem: string): CertificateValidity {
   const { validFrom, validTo } = new X509Certificate(pem);
   return { kind, name, notBefore: Date.parse(validFrom), notAfter: Date.parse(validTo) };
 }
@@ -108,9 +113,9 @@ async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Findi
   let reason = '';
   for (const place of new Set([listen, address])) {
     try {
-      const served = await servedCertificate(place, PROXY_TIMEOUT_MS);
+      const served = await fetchServerCertificate(place, PROXY_TIMEOUT_MS);
       // Another server may use the same port on this computer.
-      const mismatch = checkServerIdentity(hostOf(address), served);
+      const mismatch = checkServerIdentity(hostOfAddress(address), served);
       if (mismatch !== undefined) throw mismatch;
       const [notBefore, notAfter] = [Date.parse(served.valid_from), Date.parse(served.valid_to)];
       return [{ kind: 'zone-proxy', name: address, notBefore, notAfter }];

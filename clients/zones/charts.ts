@@ -4,15 +4,19 @@ import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
-import { exactJson } from '../../domain/input/exact-json.ts';
+import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { BUILT_IN_APIS, definedApis } from '../../domain/zone/kubernetes/apis.ts';
+import { BUILT_IN_APIS, apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { MAX_RENDERED_BYTES, type ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
-import type { Hook, Installation } from '../../domain/zone/kubernetes/resource-stages.ts';
+import type { HelmHook, InstallPhases } from '../../domain/zone/kubernetes/resource-stages.ts';
 import { parseManifests } from './manifest-text.ts';
-import { objectsIn, type FoundObject, type FoundValue } from './manifest-files.ts';
+import {
+  extractKubernetesObjects,
+  type ObjectWithOrigin,
+  type DocumentWithOrigin,
+} from './manifest-files.ts';
 
-export interface Helm {
+export interface HelmSettings {
   /** Resolves the path of the `helm` binary. Called only if the zone has a chart. */
   readonly program: () => Promise<string>;
   readonly kubernetesVersion: string;
@@ -27,9 +31,9 @@ export interface Helm {
 export async function renderChart(
   source: ResourceSource,
   folder: string,
-  helm: Helm,
+  helm: HelmSettings,
   earlierApis: readonly string[] = [],
-): Promise<Installation<FoundObject>> {
+): Promise<InstallPhases<ObjectWithOrigin>> {
   const render = (apis: readonly string[], ...options: string[]) =>
     template(source, folder, helm, [
       ...[...BUILT_IN_APIS, ...earlierApis, ...apis].map((api) => `--api-versions=${api}`),
@@ -38,18 +42,18 @@ export async function renderChart(
   const all = await render([], '--include-crds');
   const templates = await render([]);
   // Find the end of crds/ by counting, because its files often contain "# Source:" lines of their own.
-  const definitions = objectsIn(all.slice(0, all.length - templates.length));
+  const definitions = extractKubernetesObjects(all.slice(0, all.length - templates.length));
   // Helm installs crds/ before it renders the templates.
-  const defined = definitions.flatMap(({ object }) => definedApis(object));
+  const defined = definitions.flatMap(({ object }) => apisDefinedByCrd(object));
   const documents = defined.length === 0 ? templates : await render(defined);
   const nameFor = nameGenerator(source.name);
   const annotated = documents.map((document) => ({ document, hook: hookOf(document.value) }));
-  const hooksOf = (event: string): Hook<FoundObject>[] =>
+  const hooksOf = (event: string): HelmHook<ObjectWithOrigin>[] =>
     annotated
       .flatMap(({ document, hook }) => (hook?.events.includes(event) ? [{ document, ...hook }] : []))
       .toSorted((a, b) => a.weight - b.weight || Number(a.name > b.name) - Number(a.name < b.name))
       .map(({ document, policies }) => ({
-        objects: objectsIn([document], nameFor),
+        objects: extractKubernetesObjects([document], nameFor),
         deleteBefore: policies.length === 0 || policies.includes('before-hook-creation'),
         deleteAfter: policies.includes('hook-succeeded'),
       }));
@@ -57,7 +61,7 @@ export async function renderChart(
   return {
     definitions,
     preInstall: hooksOf('pre-install'),
-    objects: objectsIn(ordinary, nameFor),
+    objects: extractKubernetesObjects(ordinary, nameFor),
     postInstall: hooksOf('post-install'),
   };
 }
@@ -100,9 +104,9 @@ function hookOf(document: unknown): HookAnnotations | undefined {
 async function template(
   { name, namespace, chart = '', values = {} }: ResourceSource,
   folder: string,
-  helm: Helm,
+  helm: HelmSettings,
   options: readonly string[],
-): Promise<FoundValue[]> {
+): Promise<DocumentWithOrigin[]> {
   const where = /^(oci|https?):\/\//.test(chart) ? chart : resolve(folder, chart);
   const common = [`--namespace=${namespace}`, `--kube-version=${helm.kubernetesVersion}`, '--values=-'];
   const args = ['template', name, where, ...common, ...options];
@@ -111,7 +115,7 @@ async function template(
     timeout: 120_000,
   });
   // Ignore EPIPE: if Helm exits before reading the values, its own error is reported below.
-  rendering.child.stdin?.on('error', () => undefined).end(exactJson(values));
+  rendering.child.stdin?.on('error', () => undefined).end(stringifyExactJson(values));
   const { stdout } = await rendering.catch((cause: Error & { readonly stderr?: string }) => {
     const helmError = (cause.stderr || cause.message).replace(/^Error: |\s*Use --debug.*/gm, '').trim();
     const issue = { path: 'chart', value: chart, expected: `a chart that Helm can render: ${helmError}` };

@@ -15,10 +15,10 @@ import {
 } from '../../domain/environment.ts';
 import { allPages } from '../../domain/pagination.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { findLiveRecords, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 
 /** Reads the record of which zone the environment's DNS points at. Returns `undefined` if none was ever promoted. */
-export const readEnvironment = (
+export const readEnvironmentRecord = (
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
 ): Promise<EnvironmentRecord | undefined> =>
@@ -41,7 +41,7 @@ export function findNamesPointingAt(
   aws: Pick<AwsClients, 'route53'>,
   { dns, environment }: ZonewrightContext,
   manifest: ZoneManifest,
-): Promise<LiveRecords> {
+): Promise<LiveDnsRecords> {
   const recordSets = (hostedZoneId: string) => listRecordSets(aws, hostedZoneId).catch(emptyIfZoneMissing);
   // This signal is never aborted, because each DNS lookup has its own timeout of a few seconds.
   const { signal } = new AbortController();

@@ -4,35 +4,35 @@ import { gzipSync } from 'node:zlib';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
 import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
-import { exactJson } from '../../domain/input/exact-json.ts';
+import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import {
   MAX_RENDERED_BYTES,
-  renderedKey,
+  renderedResourcesKey,
   withHostNetworkForRole,
   type RenderedResources,
   type ResourceSource,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
 import {
-  hasValuesWithheld,
-  isSecret,
+  hasRedactedChartValues,
+  isKubernetesSecret,
   MAX_SEALED_BYTES,
-  placeholderFor,
-  withValuesWithheld,
+  redactSecretData,
+  redactChartValues,
 } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import {
-  IMPLIED_ORIGIN,
-  planStages,
-  providedBy,
+  IMPLICIT_NAMESPACE_ORIGIN,
+  planApplyStages,
+  providedNamespacesAndApis,
   type RenderedDocument,
   type StagedDocument,
 } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { renderChart, type Helm } from './charts.ts';
-import { readManifests } from './manifest-files.ts';
+import { renderChart, type HelmSettings } from './charts.ts';
+import { readKubernetesManifests } from './manifest-files.ts';
 
-export interface RenderedEntry extends RenderedResources {
+export interface RenderedResourceEntry extends RenderedResources {
   /** The document that is uploaded to the zone store for the operation. */
   readonly text: string;
   /** The secret objects, as a JSON list; `text` has placeholders for them. They must be encrypted before upload. */
@@ -54,11 +54,11 @@ const MAX_INLINE_LENGTH = 24_000;
  * @param folder the folder of the zone file
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
-export async function readResources(
+export async function renderInitialResources(
   sources: readonly ResourceSource[],
   folder: string,
-  helm: Helm,
-): Promise<RenderedEntry[]> {
+  helm: HelmSettings,
+): Promise<RenderedResourceEntry[]> {
   const existing = new Set<string>();
   const rendered = await validateAll(
     'the initial resources',
@@ -85,11 +85,11 @@ async function withEntryName<T>(name: string, reading: Promise<T>): Promise<T> {
 async function read(
   source: ResourceSource,
   folder: string,
-  helm: Helm,
+  helm: HelmSettings,
   existing: Set<string>,
-): Promise<RenderedEntry> {
+): Promise<RenderedResourceEntry> {
   const { name, namespace, role, chart, path = '' } = source;
-  if (hasValuesWithheld(source)) {
+  if (hasRedactedChartValues(source)) {
     const expected =
       "the chart's real values: the zone does not store the values of a chart that contains a Secret";
     throw new InvalidInput(name, [{ path: 'values', value: source.values, expected }]);
@@ -97,21 +97,21 @@ async function read(
   const apis = [...existing].filter((what) => what.includes('/'));
   const installation = chart
     ? await renderChart(source, folder, helm, apis)
-    : { objects: await readManifests(path, folder) };
+    : { objects: await readKubernetesManifests(path, folder) };
   // Helm accepts a chart that renders no objects, but kubectl rejects an empty manifest.
   if (!chart && installation.objects.length === 0)
     throw new InvalidInput(path, [{ path: 'path', value: path, expected: 'at least one object' }]);
-  const planned = planStages(installation, namespace, existing);
+  const planned = planApplyStages(installation, namespace, existing);
   const document = {
     ...planned,
     objects: planned.objects.map((object) => withHostNetworkForRole(object, role)),
   };
-  for (const what of document.objects.flatMap(providedBy)) existing.add(what);
+  for (const what of document.objects.flatMap(providedNamespacesAndApis)) existing.add(what);
   const tooLargeInline = checkObjects(name, document);
   const separated = separateSecrets(name, document);
   const kinds = new Map<string, number>();
   for (const [at, { kind }] of document.objects.entries())
-    if (document.origins[at] !== IMPLIED_ORIGIN) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
+    if (document.origins[at] !== IMPLICIT_NAMESPACE_ORIGIN) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
   const stages = document.stages.length;
   return {
     name,
@@ -134,7 +134,7 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
   let total = 0;
   for (const [at, object] of objects.entries()) {
     const path = `${origins[at]} (${object.kind} ${object.metadata.name})`;
-    const json = Buffer.from(exactJson(object));
+    const json = Buffer.from(stringifyExactJson(object));
     if (json.length > MAX_OBJECT_BYTES) {
       const expected = "at most 3 MiB, the API server's limit";
       issues.push({ path, value: `${json.length} bytes of JSON`, expected });
@@ -153,27 +153,31 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
 function separateSecrets(
   entry: string,
   document: StagedDocument,
-): Pick<RenderedEntry, 'text' | 'secrets' | 'secretNames'> {
+): Pick<RenderedResourceEntry, 'text' | 'secrets' | 'secretNames'> {
   const { objects, origins } = document;
   const secretNames = objects.flatMap((object, at) =>
-    isSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
+    isKubernetesSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
   );
-  if (secretNames.length === 0) return { text: exactJson(document), secretNames };
-  const placeholders = objects.map(placeholderFor);
+  if (secretNames.length === 0) return { text: stringifyExactJson(document), secretNames };
+  const placeholders = objects.map(redactSecretData);
   const positions = [...objects.keys()].filter((at) => placeholders[at] !== undefined);
   const stored: RenderedDocument = {
     ...document,
     objects: objects.map((object, at) => placeholders[at] ?? object),
     sealed: { entry, objects: positions },
   };
-  return { text: exactJson(stored), secrets: exactJson(positions.map((at) => objects[at])), secretNames };
+  return {
+    text: stringifyExactJson(stored),
+    secrets: stringifyExactJson(positions.map((at) => objects[at])),
+    secretNames,
+  };
 }
 
 /** Removes the values of charts that contain Secrets, so that the spec is safe for histories and the manifest. */
-export function withoutSecretValues(spec: ZoneSpec, rendered: readonly RenderedEntry[]): ZoneSpec {
+export function withoutSecretValues(spec: ZoneSpec, rendered: readonly RenderedResourceEntry[]): ZoneSpec {
   if (spec.resources === undefined) return spec;
   const resources = spec.resources.map((source, at) =>
-    rendered[at]?.secrets === undefined ? source : withValuesWithheld(source),
+    rendered[at]?.secrets === undefined ? source : redactChartValues(source),
   );
   return { ...spec, resources };
 }
@@ -186,7 +190,7 @@ export function withoutSecretValues(spec: ZoneSpec, rendered: readonly RenderedE
  * @throws {InvalidInput} if an object cannot be sent to that border
  */
 export function plannedResources(
-  rendered: readonly RenderedEntry[],
+  rendered: readonly RenderedResourceEntry[],
   image: { readonly imageId?: string | undefined; readonly release?: string | undefined },
 ): RenderedResources[] {
   const { imageId, release } = image;
@@ -211,11 +215,16 @@ export function plannedResources(
 export const uploadInitialResources = async (
   { s3 }: Pick<AwsClients, 's3'>,
   Bucket: string,
-  rendered: readonly RenderedEntry[],
+  rendered: readonly RenderedResourceEntry[],
 ): Promise<void> => {
   const puts = rendered.map(({ digest, text }) =>
     s3.send(
-      new PutObjectCommand({ Bucket, Key: renderedKey(digest), Body: text, Metadata: FORMAT_METADATA }),
+      new PutObjectCommand({
+        Bucket,
+        Key: renderedResourcesKey(digest),
+        Body: text,
+        Metadata: FORMAT_METADATA,
+      }),
     ),
   );
   await Promise.all(puts);

@@ -8,18 +8,18 @@ import {
 } from '@temporalio/client';
 import { MINUTE } from '../../domain/durations.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import type { InstanceState } from '../../domain/services/state/instances.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
-import type { NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { LostZone, WipePlan } from '../../domain/zone/operations/wipe.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { noPollerError, TASK_PICKUP_MS, queuesWithWaitingTasks } from '../../connections/pollers.ts';
-import { HEALTH_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
+import { HEALTH_CHECK_MS_PER_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { directorsOf } from '../../domain/zone/state/witnesses.ts';
 
@@ -29,8 +29,8 @@ const QUERY_TIMEOUT_MS = 20_000;
 export const queryNodeLoad = (
   client: Client,
   { zone, node, instanceId }: RemovePlan,
-): Promise<NodeLoad | undefined> =>
-  runQueryWorkflow<NodeLoad>(client, 'LookAtNode', { zone, node, instanceId });
+): Promise<NodeDrainSummary | undefined> =>
+  runQueryWorkflow<NodeDrainSummary>(client, 'LookAtNode', { zone, node, instanceId });
 
 /** Lists all AWS resources tagged with a zone. @throws {ClientError} if no Temporal worker responds */
 export async function queryWipePlan(client: Client, lost: LostZone): Promise<WipePlan> {
@@ -76,7 +76,7 @@ export function queryZoneHealth(client: Client, manifest: ZoneManifest): Promise
     client,
     'LookAtHealth',
     input,
-    QUERY_TIMEOUT_MS + machines * HEALTH_MS_PER_MACHINE,
+    QUERY_TIMEOUT_MS + machines * HEALTH_CHECK_MS_PER_MACHINE,
   );
 }
 
@@ -105,7 +105,7 @@ export async function runQueryWorkflow<T>(
   timeoutMs = QUERY_TIMEOUT_MS,
 ): Promise<T | undefined> {
   const handle = await client.workflow.start(type, {
-    taskQueue: QUEUES.workflows,
+    taskQueue: TASK_QUEUES.workflows,
     workflowId: `look-${input.zone}-${crypto.randomUUID()}`,
     workflowExecutionTimeout: timeoutMs,
     args: [input],
@@ -118,7 +118,7 @@ export async function runQueryWorkflow<T>(
         if (!pickupTimeout.aborted || error instanceof WorkflowFailedError) throw error;
         const [queue] = queuesWithWaitingTasks(await handle.describe(), PICKUP_GRACE_MS);
         if (queue === undefined) return handle.result() as Promise<T>;
-        if (queue === QUEUES.workflows) throw noPollerError(queue);
+        if (queue === TASK_QUEUES.workflows) throw noPollerError(queue);
         return undefined;
       });
   } catch (error) {

@@ -4,11 +4,11 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { chunksOf, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import type { NodeState } from '../../domain/cluster.ts';
-import { isHost, HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
+import { isExternalHostId, HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import { machineNames, refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { describeInstances } from '../instances.ts';
 
@@ -24,15 +24,17 @@ export interface ZoneMachine {
   readonly address?: string;
 }
 
-export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
-  const refs = refsOf(manifest.made);
+export function listZoneMachines(manifest: ZoneManifest): ZoneMachine[] {
+  const refs = resourceRefsByStep(manifest.made);
   return machineNames(manifest).map((machine) => {
     const role = parseMachineName(machine)?.role;
     const instanceId = refs.get(instanceStep(machine))?.id;
     return {
       machine,
       role: role ?? '',
-      ...(isHost(instanceId) ? { address: requireOutput(refs, instanceStep(machine), 'privateIp') } : {}),
+      ...(isExternalHostId(instanceId)
+        ? { address: requireOutput(refs, instanceStep(machine), 'privateIp') }
+        : {}),
       ...(instanceId === undefined ? {} : { instanceId }),
       ...(instanceId === undefined || role === undefined ? {} : { node: nodeName({ instanceId, role }) }),
     };
@@ -45,7 +47,7 @@ export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
  * @throws {ClientError} if the zone has no such machine
  */
 export function findMachine(manifest: ZoneManifest, name: string): ZoneMachine {
-  const machines = machinesOf(manifest);
+  const machines = listZoneMachines(manifest);
   const found = machines.find(({ machine, instanceId, node }) =>
     [machine, instanceId, node, `${instanceId}.${machine}.zone.local`].includes(name),
   );
@@ -66,7 +68,7 @@ export interface MachineState extends ZoneMachine {
 }
 
 /** Reads the machines' current state from EC2. */
-export async function machineStates(
+export async function describeMachineStates(
   { ec2 }: Pick<AwsClients, 'ec2'>,
   machines: readonly ZoneMachine[],
 ): Promise<MachineState[]> {
@@ -100,7 +102,7 @@ export interface MachineView extends MachineState {
   readonly kubernetes: NodeState | null;
 }
 
-export const withNodes = (
+export const withKubernetesNodeStatus = (
   machines: readonly MachineState[],
   nodes: readonly NodeState[] = [],
 ): MachineView[] =>

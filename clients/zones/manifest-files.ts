@@ -5,12 +5,12 @@ import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.
 import { parse } from '../../domain/input/parse.ts';
 import {
   MAX_RENDERED_BYTES,
-  objectSchema,
+  kubernetesObjectSchema,
   type KubernetesObject,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { decodeManifest, isRecord, parseManifests } from './manifest-text.ts';
 
-export interface FoundObject {
+export interface ObjectWithOrigin {
   readonly object: KubernetesObject;
   /** Where the object is defined, for error messages, e.g. `roles.yaml, line 12, item 2`. */
   readonly origin: string;
@@ -22,7 +22,7 @@ export interface FoundObject {
  * @param folder the folder of the zone file
  * @throws {InvalidInput} naming each file and object that cannot be read
  */
-export async function readManifests(path: string, folder: string): Promise<FoundObject[]> {
+export async function readKubernetesManifests(path: string, folder: string): Promise<ObjectWithOrigin[]> {
   const isUrl = /^https?:\/\//.test(path);
   const files = isUrl ? [path] : await filesAt(path, folder);
   const reads = files.map((file) => async () => {
@@ -32,7 +32,7 @@ export async function readManifests(path: string, folder: string): Promise<Found
       throw new InvalidInput(name, [{ path: 'path', value: name, expected }], { cause });
     });
     const documents = parseManifests(decodeManifest(bytes), name);
-    return objectsIn(
+    return extractKubernetesObjects(
       documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
     );
   });
@@ -102,7 +102,7 @@ async function download(url: string): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-export interface FoundValue {
+export interface DocumentWithOrigin {
   readonly value: unknown;
   readonly origin: string;
 }
@@ -113,12 +113,12 @@ export interface FoundValue {
  * @param nameFor derives a name from `generateName`, which Helm accepts and `kubectl apply` does not
  * @throws {InvalidInput} listing each document or item that is not a valid object
  */
-export function objectsIn(
-  documents: readonly FoundValue[],
+export function extractKubernetesObjects(
+  documents: readonly DocumentWithOrigin[],
   nameFor?: (prefix: string) => string,
-): FoundObject[] {
+): ObjectWithOrigin[] {
   const issues: InputIssue[] = [];
-  const objects = documents.flatMap(itemsOf).flatMap(({ value, origin }): FoundObject[] => {
+  const objects = documents.flatMap(itemsOf).flatMap(({ value, origin }): ObjectWithOrigin[] => {
     if (!isRecord(value)) {
       // Report only the type, because the value may be a stray secret.
       const found = Array.isArray(value) ? 'a list' : `a ${typeof value}`;
@@ -127,7 +127,7 @@ export function objectsIn(
     }
     const metadata = metadataOf(value['metadata'], nameFor);
     try {
-      return [{ object: parse(objectSchema, { ...value, metadata }, origin), origin }];
+      return [{ object: parse(kubernetesObjectSchema, { ...value, metadata }, origin), origin }];
     } catch (error) {
       if (!(error instanceof InvalidInput)) throw error;
       const label = [value['kind'], metadata?.['name']].filter((part) => typeof part === 'string').join(' ');
@@ -141,7 +141,7 @@ export function objectsIn(
 }
 
 /** Recursively expands `List`, `RoleList` and the like. The API server omits `kind` from the items of a typed list. */
-function itemsOf({ value, origin }: FoundValue): FoundValue[] {
+function itemsOf({ value, origin }: DocumentWithOrigin): DocumentWithOrigin[] {
   if (!isRecord(value)) return [{ value, origin }];
   const { apiVersion, kind, metadata, items } = value;
   const hasName = isRecord(metadata) && metadata['name'] !== undefined;

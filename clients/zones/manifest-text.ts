@@ -5,7 +5,7 @@
  */
 import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, type Scalar } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
-import { integerOf, parseExactJson } from '../../domain/input/exact-json.ts';
+import { toNumberOrBigint, parseExactJson } from '../../domain/input/exact-json.ts';
 
 export interface ManifestDocument {
   readonly value: unknown;
@@ -229,7 +229,7 @@ function numberOf(text: string): number | bigint | undefined {
   const [, sign, digits] = INTEGER.exec(text) ?? [];
   if (digits !== undefined) {
     const value = BigInt(digits.replace(/^0(?=\d)/, '0o')) * (sign === '-' ? -1n : 1n);
-    if (value >= -(2n ** 63n) && value < 2n ** 64n) return integerOf(value);
+    if (value >= -(2n ** 63n) && value < 2n ** 64n) return toNumberOrBigint(value);
   }
   return FLOAT.test(text) && Number.isFinite(Number(text)) ? Number(text) : undefined;
 }

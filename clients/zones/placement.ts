@@ -3,7 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { addressesOf, initialMachines } from '../../domain/zone/layout/layout.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { AwsClients } from '../../connections/aws.ts';
-import { availabilityZones, placeMachines } from '../offers.ts';
+import { listAvailabilityZones, chooseAvailabilityZones } from '../offers.ts';
 import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
@@ -14,7 +14,7 @@ export async function assertPlacementAvailable(
   spec: ZoneSpec,
   architecture: string | undefined,
 ): Promise<void> {
-  const usable = await availabilityZones(aws);
+  const usable = await listAvailabilityZones(aws);
   const expected = `an availability zone that this account can use: ${usable.join(', ')}`;
   const missing = spec.availabilityZones.flatMap((value, at) =>
     usable.includes(value) ? [] : [{ path: `availabilityZones[${at}]`, value, expected }],
@@ -26,7 +26,7 @@ export async function assertPlacementAvailable(
     const path = `${role === 'worker' ? `workers[${pool}]` : role}.instanceType`;
     return { ...machine, path };
   });
-  await placeMachines(aws, file, architecture, machines, usable);
+  await chooseAvailabilityZones(aws, file, architecture, machines, usable);
 }
 
 /**

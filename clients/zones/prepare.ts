@@ -14,19 +14,19 @@ import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesMismatch } from '../../domain/zone/spec/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { verifyAccount } from '../account.ts';
-import { refuseZoneCredentials, withoutChartCredentials } from '../credentials-in-files.ts';
-import { delegationIssues, findHostedZoneId } from '../delegation.ts';
+import { assertNoUrlCredentialsInZone, withoutChartCredentials } from '../credentials-in-files.ts';
+import { dnsDelegationIssues, findHostedZoneId } from '../delegation.ts';
 import { findVerifiedImage } from '../images/catalog.ts';
-import { requestBake, type BakeRequest } from '../images/request-bake.ts';
+import { prepareBakeRequest, type BakeRequest } from '../images/request-bake.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
-import { mustHaveQuota, quotaNeedsOf, type QuotaUse } from '../quotas.ts';
+import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../quotas.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { assertTemporalTlsTrusted } from '../temporal-identity.ts';
 import {
   plannedResources,
-  readResources,
+  renderInitialResources,
   withoutSecretValues,
-  type RenderedEntry,
+  type RenderedResourceEntry,
 } from './initial-resources.ts';
 import { checkZoneDomain } from './naming.ts';
 import { assertPlacementAvailable } from './placement.ts';
@@ -44,15 +44,15 @@ export interface PreparedZone {
   readonly facts: Omit<ZoneFacts, 'imageId'>;
   readonly naming: DelegationStatus;
   /** The account's usage of the relevant quotas. */
-  readonly quotas: readonly QuotaUse[];
+  readonly quotas: readonly QuotaUsage[];
   /** Initial Kubernetes resources. They must be uploaded before the operation starts. */
-  readonly resources: readonly RenderedEntry[];
+  readonly resources: readonly RenderedResourceEntry[];
   readonly imageId?: string;
   /** The account that owns the image, if the image was specified by id. */
   readonly imageOwner?: string;
 }
 
-export interface PrepareOptions {
+export interface PrepareZoneOptions {
   readonly resolveTool: ToolResolver;
   readonly onProgress?: (what: string) => void;
 }
@@ -67,12 +67,12 @@ export async function prepareZone(
   aws: AwsClients,
   read: LoadedZoneSpec,
   file: string,
-  options: PrepareOptions,
+  options: PrepareZoneOptions,
 ): Promise<PreparedZone> {
   const spec = withoutChartCredentials(read.spec);
   const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: spec.kubernetes.version };
   const resources = await withPrivateCharts(read.spec.resources ?? [], (sources) =>
-    readResources(sources, dirname(file), helm),
+    renderInitialResources(sources, dirname(file), helm),
   );
   const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
   const [naming, { architecture, kubernetes: _, release, ...image }] = await Promise.all([
@@ -97,9 +97,9 @@ async function mustFitAccount(
   file: string,
   zone: Pick<PreparedZone, 'spec' | 'facts'>,
   architecture?: string,
-): Promise<QuotaUse[]> {
+): Promise<QuotaUsage[]> {
   await assertPlacementAvailable(aws, file, zone.spec, architecture);
-  return mustHaveQuota(aws, context, file, quotaNeedsOf(planPreparedZone(zone, UNBAKED_IMAGE_ID).steps));
+  return assertWithinQuotas(aws, context, file, quotaNeedsOf(planPreparedZone(zone, UNBAKED_IMAGE_ID).steps));
 }
 
 /** Runs the checks of a zone file that need no image. @throws {InvalidInput} */
@@ -109,7 +109,7 @@ export async function validateZoneFile(
   file: string,
 ): Promise<void> {
   const { spec } = await readZoneSpec(file);
-  refuseZoneCredentials(spec, file);
+  assertNoUrlCredentialsInZone(spec, file);
   assertSpecMatchesContext(spec, context, file);
   await mustFitAccount(context, aws, file, { spec, facts: await factsOf(context, aws) });
 }
@@ -153,7 +153,7 @@ export async function resolveZoneImage(
   aws: AwsClients,
   { spec, recipeFolder }: LoadedZoneSpec,
   file: string,
-  options: PrepareOptions,
+  options: PrepareZoneOptions,
 ): Promise<FoundImage> {
   const { id, digest } = spec.image;
   if (id !== undefined) {
@@ -173,7 +173,7 @@ export async function resolveZoneImage(
     ]);
   }
   const { resolveTool, onProgress } = options;
-  const bake = await requestBake(context, {
+  const bake = await prepareBakeRequest(context, {
     folder: recipeFolder ?? '',
     resolveTool,
     kubernetes: spec.kubernetes.version,
@@ -220,7 +220,7 @@ async function parentZoneOf(context: ZonewrightContext, aws: AwsClients): Promis
   const { domain } = context.environment;
   const own = await findHostedZoneId(aws, domain);
   if (own !== undefined) {
-    const issues = await delegationIssues(aws, context);
+    const issues = await dnsDelegationIssues(aws, context);
     if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
     return own;
   }

@@ -1,13 +1,13 @@
 /** Reads which release each machine of a zone runs. Activities use activities/cloud/store/releases.ts. */
-import { loadEc2, withAws, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { readText } from '../../connections/zone-store.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
 import { collectPages } from '../../domain/pagination.ts';
-import { mustHaveCapableBorders, type OperationOn } from '../../domain/zone/state/border-needs.ts';
+import { mustHaveCapableBorders, type OperationOnMachine } from '../../domain/zone/state/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
-  findReleases,
-  mustNotBeOutdated,
+  findMachineReleases,
+  assertImagesNotOutdated,
   type MachineRelease,
   type ReleaseSources,
   type Tags,
@@ -20,17 +20,17 @@ export function machineReleases(
   role?: string,
 ): Promise<MachineRelease[]> {
   const sources: ReleaseSources = {
-    imageTags: (ids) => imageTags(aws, ids),
-    text: ({ bucket, key }) => readText(aws, bucket, key),
+    imageTags: (ids) => describeImageTags(aws, ids),
+    text: ({ bucket, key }) => readObjectText(aws, bucket, key),
   };
-  return findReleases(manifest, sources, role);
+  return findMachineReleases(manifest, sources, role);
 }
 
 /** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
 export function assertBordersSupport(
   context: ZonewrightContext,
   manifest: ZoneManifest,
-  operation: OperationOn,
+  operation: OperationOnMachine,
 ): Promise<void> {
   return mustHaveCapableBorders(manifest, operation, () =>
     withAws(context, (aws) => machineReleases(aws, manifest, 'border')),
@@ -38,20 +38,20 @@ export function assertBordersSupport(
 }
 
 /** Throws `InvalidInput` if the zone's image is too old for a new machine to join with it. */
-export async function mustHaveUsableImage(
+export async function assertZoneImageUsable(
   context: ZonewrightContext,
   { zone, imageId }: ZoneManifest,
 ): Promise<void> {
-  mustNotBeOutdated(zone, await withAws(context, (aws) => imageTags(aws, [imageId])));
+  assertImagesNotOutdated(zone, await withAws(context, (aws) => describeImageTags(aws, [imageId])));
 }
 
-export async function imageTags(
+export async function describeImageTags(
   aws: Pick<AwsClients, 'ec2'>,
   ids: readonly string[],
 ): Promise<Map<string, Tags>> {
   // Use a filter, because `ImageIds` fails the whole request if one image has been deregistered.
   const Filters = [{ Name: 'image-id', Values: [...ids] }];
-  const pages = loadEc2().paginateDescribeImages({ client: aws.ec2 }, { Filters });
+  const pages = loadEc2Sdk().paginateDescribeImages({ client: aws.ec2 }, { Filters });
   const images = await collectPages(pages, (page) => page.Images);
   return new Map(
     images.map(({ ImageId = '', Tags = [] }) => [

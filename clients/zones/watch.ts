@@ -4,42 +4,42 @@ import { displayText } from '../../domain/display-text.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import {
-  WATCH_TYPE,
-  watchId,
-  watchKey,
-  watchOptions,
-  watchText,
+  ZONE_WATCH_WORKFLOW_TYPE,
+  zoneWatchWorkflowId,
+  zoneWatchStoreKey,
+  zoneWatchStartOptions,
+  serializeZoneWatch,
   type StoredWatch,
   type WatchStatus,
-  type WatchRules,
+  type AutoReplaceRules,
 } from '../../domain/zone/operations/watch.ts';
 import { machineStateText } from '../../domain/zone/state/witnesses.ts';
 import type { AwsClients } from '../../connections/aws.ts';
-import { deleteObject, writeText } from '../../connections/zone-store.ts';
+import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
 /** Whether failed machines of a zone are replaced automatically, and by which rules. Unwatched zones have no rules. */
 export type WatchState = { readonly zone: string; readonly watched: boolean } & Partial<
-  Pick<StoredWatch, 'approvedBy' | keyof WatchRules>
+  Pick<StoredWatch, 'approvedBy' | keyof AutoReplaceRules>
 >;
 
 /** Starts the ZoneWatch workflow, which replaces failed machines. It supersedes a running one, so new rules apply. */
-export async function startWatch(client: Client, aws: S3, watch: StoredWatch): Promise<void> {
-  await writeText(aws, watch.bucket, watchKey(watch.zone), watchText(watch));
-  await client.workflow.start(WATCH_TYPE, watchOptions(watch));
+export async function startZoneWatch(client: Client, aws: S3, watch: StoredWatch): Promise<void> {
+  await writeObjectText(aws, watch.bucket, zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
+  await client.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
 }
 
 /** Stops a zone's ZoneWatch workflow. Returns false if none was running. */
-export async function stopWatch(
+export async function stopZoneWatch(
   client: Client,
   aws: S3,
   { bucket, zone }: Pick<StoredWatch, 'bucket' | 'zone'>,
   reason: string,
 ): Promise<boolean> {
-  await deleteObject(aws, bucket, watchKey(zone));
+  await deleteObject(aws, bucket, zoneWatchStoreKey(zone));
   try {
-    await client.workflow.getHandle(watchId(zone)).terminate(reason);
+    await client.workflow.getHandle(zoneWatchWorkflowId(zone)).terminate(reason);
     return true;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return false;
@@ -48,9 +48,9 @@ export async function stopWatch(
 }
 
 /** Reads the status of a zone's ZoneWatch workflow from its memo. Returns `null` if none is running. */
-export async function readWatch(client: Client, zone: string): Promise<WatchStatus | null> {
+export async function readZoneWatchStatus(client: Client, zone: string): Promise<WatchStatus | null> {
   try {
-    const { status, memo } = await client.workflow.getHandle(watchId(zone)).describe();
+    const { status, memo } = await client.workflow.getHandle(zoneWatchWorkflowId(zone)).describe();
     return status.name === 'RUNNING' ? ((memo?.['watch'] as WatchStatus | undefined) ?? null) : null;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return null;
@@ -62,7 +62,7 @@ export const watchRulesText = ({
   afterMs,
   most,
   approvedBy,
-}: WatchRules & Pick<StoredWatch, 'approvedBy'>): string =>
+}: AutoReplaceRules & Pick<StoredWatch, 'approvedBy'>): string =>
   `a machine that is down for ${formatDuration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
 
 /** Formats the status of a ZoneWatch workflow as lines of text: its rules, and the machines that are down. */

@@ -11,13 +11,13 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { readState } from '../../sandbox/state.ts';
+import { readSandboxState } from '../../sandbox/state.ts';
 import { openBrowser } from './browser.ts';
 
 const SIZE = { width: 1440, height: 900 };
 const LIMIT_KB = 300;
 
-const state = readState();
+const state = readSandboxState();
 if (state === undefined) throw new Error('Cannot take pictures: expected the sandbox to be up');
 const base = `${state.temporalUi}/namespaces/${state.namespace}/workflows`;
 

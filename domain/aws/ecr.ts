@@ -10,7 +10,7 @@ export interface EcrRegistry {
 }
 
 /** Parses an ECR image name or a prefix of one. Returns `undefined` if the registry is not ECR. */
-export function ecrRegistry(image: string): EcrRegistry | undefined {
+export function parseEcrImageName(image: string): EcrRegistry | undefined {
   const [, host, accountId, region, suffix, repository] =
     /^((\d{12})\.dkr\.ecr\.([a-z0-9-]+)\.(amazonaws\.(?:com|com\.cn|eu)))\/(.*)$/.exec(image) ?? [];
   if (!host || !accountId || !region || !suffix || repository === undefined) return undefined;

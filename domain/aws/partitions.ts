@@ -14,7 +14,7 @@ const PARTITIONS = {
 } as const;
 
 /** Matches a region name of any partition. */
-export const REGION = new RegExp(
+export const REGION_PATTERN = new RegExp(
   Object.values(PARTITIONS)
     .map(({ source }) => source)
     .join('|'),
@@ -34,7 +34,7 @@ const SUFFIXES: Readonly<Record<string, string>> = {
 };
 
 /** The DNS suffix of AWS's endpoints in a region. */
-export const serviceSuffix = (region: string): string => SUFFIXES[partitionOf(region)] ?? 'amazonaws.com';
+export const awsDnsSuffix = (region: string): string => SUFFIXES[partitionOf(region)] ?? 'amazonaws.com';
 
 /** EC2's service principal in trust policies. Its suffix can differ from that of the endpoint. */
 export const ec2Principal = (region: string): string =>

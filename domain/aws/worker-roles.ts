@@ -11,9 +11,9 @@ export type WorkerRole = (typeof WORKER_ROLES)[number];
  * The names of the IAM policies: one per worker role, and `zone`, the permissions boundary for machines and image
  * builders.
  */
-export const POLICY_HOSTS = [...WORKER_ROLES, 'zone'] as const;
-export type PolicyHost = (typeof POLICY_HOSTS)[number];
+export const IAM_POLICY_NAMES = [...WORKER_ROLES, 'zone'] as const;
+export type IamPolicyName = (typeof IAM_POLICY_NAMES)[number];
 
 /** Matches the EC2 actions that the `aws` worker's policy allows only on resources that zonewright has tagged. */
-export const NEEDS_OUR_TAG =
+export const TAG_RESTRICTED_ACTIONS =
   /^ec2:(Terminate|Stop|Start|Reboot|Release|Deregister|CreateTags|Delete(?!Route$))/;

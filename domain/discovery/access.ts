@@ -1,18 +1,18 @@
 import {
-  BORDERS,
-  CHANGED_KEY,
+  BORDERS_PREFIX,
+  ROUTING_CHANGED_KEY,
   coordinationPrefix,
-  DEFINITIONS,
-  GROUPS,
-  HTTPS,
-  MEMBERS,
-  NAMES,
-  NODES,
+  DEFINITIONS_PREFIX,
+  PLACEMENT_GROUPS_PREFIX,
+  HTTPS_PREFIX,
+  MEMBERS_PREFIX,
+  DNS_RECORDS_PREFIX,
+  NODES_PREFIX,
   nodePrefix,
   nodeRouterKey,
-  ROUTERS,
+  ROUTER_REPORTS_PREFIX,
   routerKey,
-  SERVICES,
+  SERVICES_PREFIX,
 } from './keys.ts';
 
 /**
@@ -21,10 +21,10 @@ import {
  */
 export interface DiscoveryUser {
   readonly name: string;
-  readonly grants: readonly Grant[];
+  readonly grants: readonly EtcdKeyGrant[];
 }
 
-export interface Grant {
+export interface EtcdKeyGrant {
   /** A key, or a key prefix if it ends with a slash. */
   readonly key: string;
   readonly permission: 'Read' | 'Write' | 'Readwrite';
@@ -47,25 +47,27 @@ export const nodeUser = (node: string, isRouting = false): DiscoveryUser => ({
 });
 
 /** The keys from which a router builds its configuration. */
-const ROUTING_GRANTS: readonly Grant[] = [
-  { key: SERVICES, permission: 'Read' },
-  { key: CHANGED_KEY, permission: 'Read' },
+const ROUTING_GRANTS: readonly EtcdKeyGrant[] = [
+  { key: SERVICES_PREFIX, permission: 'Read' },
+  { key: ROUTING_CHANGED_KEY, permission: 'Read' },
 ];
 
 export const projectorUser = (instanceId: string): DiscoveryUser => ({
   name: `projector:${instanceId}`,
   grants: [
-    ...[MEMBERS, BORDERS, DEFINITIONS, NODES].map((key) => ({ key, permission: 'Read' }) as const),
-    { key: SERVICES, permission: 'Readwrite' },
+    ...[MEMBERS_PREFIX, BORDERS_PREFIX, DEFINITIONS_PREFIX, NODES_PREFIX].map(
+      (key) => ({ key, permission: 'Read' }) as const,
+    ),
+    { key: SERVICES_PREFIX, permission: 'Readwrite' },
     { key: '/projector/', permission: 'Readwrite' },
-    { key: NAMES, permission: 'Readwrite' },
+    { key: DNS_RECORDS_PREFIX, permission: 'Readwrite' },
   ],
 });
 
 /** Returns the etcd user of the zone's DNS server, which can read only the DNS records. */
-export const namesUser = (instanceId: string): DiscoveryUser => ({
+export const dnsServerUser = (instanceId: string): DiscoveryUser => ({
   name: `names:${instanceId}`,
-  grants: [{ key: NAMES, permission: 'Read' }],
+  grants: [{ key: DNS_RECORDS_PREFIX, permission: 'Read' }],
 });
 
 export const routerUser = (instanceId: string): DiscoveryUser => ({
@@ -74,8 +76,8 @@ export const routerUser = (instanceId: string): DiscoveryUser => ({
     ...ROUTING_GRANTS,
     { key: routerKey(instanceId), permission: 'Readwrite' },
     // Public certificates are ordered only once all routers can answer the ACME challenge.
-    { key: HTTPS, permission: 'Readwrite' },
-    { key: ROUTERS, permission: 'Read' },
+    { key: HTTPS_PREFIX, permission: 'Readwrite' },
+    { key: ROUTER_REPORTS_PREFIX, permission: 'Read' },
   ],
 });
 
@@ -88,6 +90,6 @@ export const serviceUser = (service: string, isOverfull = false): DiscoveryUser 
   name: `service:${service}`,
   grants: [
     { key: coordinationPrefix(service), permission: isOverfull ? 'Read' : 'Readwrite' },
-    { key: GROUPS, permission: 'Read' },
+    { key: PLACEMENT_GROUPS_PREFIX, permission: 'Read' },
   ],
 });

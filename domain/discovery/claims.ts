@@ -3,7 +3,7 @@
  * machines' own daemons. File validation, plans, service definitions and the projector all use this check.
  */
 
-import type { Definition, ServiceView } from './values.ts';
+import type { RoutingDefinition, ServiceRoute } from './values.ts';
 
 /** The names and ports that a service claims besides its own name. Part of its definition. */
 export interface RoutingClaims {
@@ -91,7 +91,7 @@ export function findClaimConflicts(
 }
 
 /** A service's claims without those that conflict. */
-export const withoutConflicts = (
+export const withoutConflictingClaims = (
   { publicNames, hostPort, workerPort }: RoutingClaims,
   lost: readonly ClaimConflict[],
 ): RoutingClaims => ({
@@ -102,8 +102,8 @@ export const withoutConflicts = (
 
 /** True if the routing entry of a service matches its definition. */
 export const matchesDefinition = (
-  definition: Definition | undefined,
-  view: ServiceView | undefined,
+  definition: RoutingDefinition | undefined,
+  view: ServiceRoute | undefined,
 ): boolean =>
   definition?.scheme === view?.scheme &&
   definition?.hostPort === view?.hostPort &&

@@ -1,6 +1,6 @@
 /** HAProxy's HTTP frontend: routing by host name and path, and the TLS settings. */
 import { STRIP_IDENTITY_HEADERS, signInRules, type RouterSignIn } from './haproxy-sign-in.ts';
-import type { NamedServiceView } from './values.ts';
+import type { NamedServiceRoute } from './values.ts';
 
 /** A router's settings in a zone with HTTPS. */
 export interface RouterHttps {
@@ -65,7 +65,7 @@ const httpsRules = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] =
 
 /** Routes by public name, then by the first label of the host name under any domain, then by the first path segment. */
 export function httpFrontendLines(
-  services: readonly NamedServiceView[],
+  services: readonly NamedServiceRoute[],
   {
     bind,
     port,

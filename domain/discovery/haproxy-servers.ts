@@ -15,7 +15,7 @@ const SERVER = /^ {2}server ([a-z0-9-]+\.\d+) (\S+)$/;
 const DEFAULTS = /^ {2}default-server (.+)$/;
 
 /** The servers in a configuration, keyed by `<backend>/<server>` as in the runtime API. */
-export function serversIn(config: string): ReadonlyMap<string, RoutedServer> {
+export function parseHaproxyServers(config: string): ReadonlyMap<string, RoutedServer> {
   const servers = new Map<string, RoutedServer>();
   let backend = '';
   let options = SERVER_CHECK_OPTIONS;

@@ -2,7 +2,7 @@
  * HAProxy's configuration for services that require sign-in. Requests go to an authenticating proxy, which uses an
  * OpenID provider. The proxy sends authenticated requests back to HAProxy on a Unix socket that only it can open.
  */
-import type { NamedServiceView } from './values.ts';
+import type { NamedServiceRoute } from './values.ts';
 
 export interface RouterSignIn {
   /** The Unix socket on which the authenticating proxy listens. */
@@ -29,7 +29,7 @@ export const STRIP_IDENTITY_HEADERS =
  * Returns the sign-in lines of HAProxy's public frontend. Place `rules` after the lines that select the service, and
  * `backend` before any other `use_backend` line.
  */
-export function signInRules(services: readonly NamedServiceView[]): {
+export function signInRules(services: readonly NamedServiceRoute[]): {
   readonly rules: string[];
   readonly backend: string[];
 } {
@@ -57,7 +57,7 @@ const UNAVAILABLE = 'nobody can sign in at the moment';
 
 /** The backend for the proxy and the frontend for authenticated requests. Empty if no service requires sign-in. */
 export function signInSections(
-  services: readonly NamedServiceView[],
+  services: readonly NamedServiceRoute[],
   signIn: RouterSignIn | undefined,
 ): (readonly [head: string, lines: readonly string[]])[] {
   if (!services.some(([, view]) => view.signIn)) return [];

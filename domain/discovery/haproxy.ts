@@ -3,7 +3,7 @@ import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './
 import { SERVER_CHECK_OPTIONS, withoutServers } from './haproxy-servers.ts';
 import { signInSections } from './haproxy-sign-in.ts';
 import { routedInstanceNumbers } from './layout.ts';
-import type { ServiceView, ServiceViews } from './values.ts';
+import type { ServiceRoute, ServiceRoutes } from './values.ts';
 
 /** The port on which services are routed by host name and path. */
 const HTTP_PORT = 80;
@@ -29,7 +29,7 @@ export interface RouterSettings {
  * Renders the router's configuration, deterministically. `description` holds a digest of everything but the servers, so
  * `show info` tells which configuration a running process has loaded, and `show stat` tells its servers.
  */
-export function renderHaproxy(services: ServiceViews, settings: RouterSettings): string {
+export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings): string {
   const named = [...services].toSorted(([a], [b]) => (a < b ? -1 : 1));
   const { bind = '', httpPort = HTTP_PORT, https } = settings;
   const body = [
@@ -108,7 +108,7 @@ const metricsFrontend = ({ metrics }: RouterSettings): string[] =>
 
 function portFrontend(
   name: string,
-  { scheme, hostPort, signIn }: ServiceView,
+  { scheme, hostPort, signIn }: ServiceRoute,
   { bind = '' }: RouterSettings,
 ): string[] {
   if (hostPort === undefined || signIn) return [];
@@ -123,7 +123,7 @@ function portFrontend(
   ];
 }
 
-function backend(name: string, view: ServiceView, settings: RouterSettings): string {
+function backend(name: string, view: ServiceRoute, settings: RouterSettings): string {
   const { scheme, hosts } = view;
   const authority = scheme === 'https' ? settings.servicesAuthority : undefined;
   const defaults = [

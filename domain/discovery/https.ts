@@ -1,21 +1,21 @@
 /** Certificates for public host names: which names need one, their stored status, and when to order or retry. */
 import { DAY, HOUR, MINUTE } from '../durations.ts';
-import { HTTPS_NAMES } from './keys.ts';
+import { CERTIFICATE_STATUS_PREFIX } from './keys.ts';
 import {
   publicCertificateSchema,
   type EtcdEntry,
   type PublicCertificate,
   type PublicCertificates,
-  type ServiceViews,
+  type ServiceRoutes,
 } from './values.ts';
 
 /** Parses the status of each public certificate from etcd. Unreadable entries are skipped, which causes a new order. */
 export const readPublicCertificates = (entries: readonly EtcdEntry[]): PublicCertificates =>
   Object.fromEntries(
     entries.flatMap(({ key, value }) => {
-      if (!key.startsWith(HTTPS_NAMES)) return [];
+      if (!key.startsWith(CERTIFICATE_STATUS_PREFIX)) return [];
       const { data } = publicCertificateSchema.safeParse(jsonOf(value));
-      return data === undefined ? [] : [[key.slice(HTTPS_NAMES.length), data]];
+      return data === undefined ? [] : [[key.slice(CERTIFICATE_STATUS_PREFIX.length), data]];
     }),
   );
 
@@ -38,7 +38,7 @@ export interface PublicDomains {
 
 /** The host names that need a certificate, starting with the border's. Empty if the zone has no HTTP service. */
 export function publicHosts(
-  services: ServiceViews,
+  services: ServiceRoutes,
   { domain, publicDomain, challenge }: PublicDomains,
 ): string[] {
   const byName = [...services].filter(([, { scheme }]) => scheme !== 'tcp');

@@ -1,15 +1,15 @@
-import { INSTANCE_NUMBER, SERVICE_NAME, servicePrefix, SERVICES } from './keys.ts';
+import { INSTANCE_NUMBER, SERVICE_NAME, servicePrefix, SERVICES_PREFIX } from './keys.ts';
 import {
   address,
   definitionSchema,
   type EtcdEntry,
-  type Problem,
-  type ServiceView,
-  type ServiceViews,
+  type SkippedKey,
+  type ServiceRoute,
+  type ServiceRoutes,
 } from './values.ts';
 
 /** The keys and values of a service below `/services/`. */
-export function serviceKeys(name: string, view: ServiceView): ReadonlyMap<string, string> {
+export function serviceKeys(name: string, view: ServiceRoute): ReadonlyMap<string, string> {
   const prefix = servicePrefix(name);
   const keys = new Map([[`${prefix}scheme`, view.scheme as string]]);
   if (view.hostPort !== undefined) keys.set(`${prefix}host_port`, String(view.hostPort));
@@ -21,13 +21,13 @@ export function serviceKeys(name: string, view: ServiceView): ReadonlyMap<string
 }
 
 /** Numbers of a service's instances, ascending. */
-export const routedInstanceNumbers = ({ hosts }: Pick<ServiceView, 'hosts'>): readonly number[] =>
+export const routedInstanceNumbers = ({ hosts }: Pick<ServiceRoute, 'hosts'>): readonly number[] =>
   Object.keys(hosts)
     .map(Number)
     .toSorted((a, b) => a - b);
 
 interface Draft {
-  scheme?: ServiceView['scheme'];
+  scheme?: ServiceRoute['scheme'];
   hostPort?: number;
   signIn?: true;
   readonly names: string[];
@@ -36,16 +36,16 @@ interface Draft {
 
 /** Parses the keys below `/services/`. Keys that do not fit the layout are skipped and reported as problems. */
 export function readServices(entries: readonly Pick<EtcdEntry, 'key' | 'value'>[]): {
-  readonly services: ServiceViews;
-  readonly problems: readonly Problem[];
+  readonly services: ServiceRoutes;
+  readonly problems: readonly SkippedKey[];
 } {
   const drafts = new Map<string, Draft>();
-  const problems: Problem[] = [];
+  const problems: SkippedKey[] = [];
   for (const { key, value } of entries) {
-    const reason = readKey(drafts, key.slice(SERVICES.length).split('/'), value);
+    const reason = readKey(drafts, key.slice(SERVICES_PREFIX.length).split('/'), value);
     if (reason !== undefined) problems.push({ key, reason });
   }
-  const services = new Map<string, ServiceView>();
+  const services = new Map<string, ServiceRoute>();
   for (const [name, { scheme, ...rest }] of drafts) {
     if (scheme === undefined) problems.push({ key: servicePrefix(name), reason: 'it has no scheme' });
     else services.set(name, { scheme, ...rest });

@@ -2,12 +2,12 @@
  * The DNS records of `*.zone.local`, which CoreDNS reads from the discovery etcd in SkyDNS layout:
  * `/skydns/local/zone/web/7` is `7.web.zone.local`. A parent name resolves to all its children, round-robin.
  */
-import { ROLES } from '../pki/facts.ts';
-import { NAMES } from './keys.ts';
+import { MACHINE_ROLES } from '../pki/facts.ts';
+import { DNS_RECORDS_PREFIX } from './keys.ts';
 import { routedInstanceNumbers } from './layout.ts';
-import type { Definition, ServiceViews } from './values.ts';
+import type { RoutingDefinition, ServiceRoutes } from './values.ts';
 
-const ZONE = `${NAMES}local/zone/`;
+const ZONE = `${DNS_RECORDS_PREFIX}local/zone/`;
 
 /** The TTL of the records, which bounds how long a removed instance is still resolved. */
 export const DNS_TTL_SECONDS = 5;
@@ -25,7 +25,9 @@ export const LOCAL_NODE_LABEL = 'node';
 
 /** True for a label that is reserved for machines. A service with such a name gets no DNS record. */
 export const isMachineName = (label: string): boolean => MACHINE.test(label);
-const MACHINE = new RegExp(`^((${ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${LOCAL_NODE_LABEL})$`);
+const MACHINE = new RegExp(
+  `^((${MACHINE_ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${LOCAL_NODE_LABEL})$`,
+);
 
 /** The DNS labels of a machine besides its instance id: its role (`worker`) and its name (`worker-2`). */
 export function machineDnsLabels(machine: string): string[] {
@@ -38,10 +40,10 @@ export function machineDnsLabels(machine: string): string[] {
  *
  * @param services the routing table, so that DNS points at the same instances as the routers
  */
-export function nameRecords(
+export function zoneDnsRecordEntries(
   machines: readonly NamedMachine[],
-  services: ServiceViews,
-  definitions: ReadonlyMap<string, Pick<Definition, 'containers'>>,
+  services: ServiceRoutes,
+  definitions: ReadonlyMap<string, Pick<RoutingDefinition, 'containers'>>,
 ): ReadonlyMap<string, string> {
   const records = new Map<string, string>();
   const record = (path: string, host: string, port?: number): void => {

@@ -1,27 +1,27 @@
 import type { z } from 'zod';
 import { cidrContains, parseAddress, parseCidr } from '../network/cidr.ts';
 import { newerFormatIssue } from '../store/formats.ts';
-import { findClaimConflicts, withoutConflicts, type RoutingClaims } from './claims.ts';
-import { DEFINITIONS, MEMBERS, parseNodeKey, SERVICE_NAME } from './keys.ts';
+import { findClaimConflicts, withoutConflictingClaims, type RoutingClaims } from './claims.ts';
+import { DEFINITIONS_PREFIX, MEMBERS_PREFIX, parseNodeKey, SERVICE_NAME } from './keys.ts';
 import {
   definitionSchema,
   memberSchema,
   instanceRegistrationSchema,
-  type Definition,
+  type RoutingDefinition,
   type EtcdEntry,
-  type Member,
-  type Problem,
-  type ServiceView,
-  type ServiceViews,
+  type DiscoveryMember,
+  type SkippedKey,
+  type ServiceRoute,
+  type ServiceRoutes,
 } from './values.ts';
 
-export interface Projection {
-  readonly services: ServiceViews;
-  readonly definitions: ReadonlyMap<string, Definition>;
-  readonly problems: readonly Problem[];
+export interface RoutingProjection {
+  readonly services: ServiceRoutes;
+  readonly definitions: ReadonlyMap<string, RoutingDefinition>;
+  readonly problems: readonly SkippedKey[];
   /** Definitions and members that exist but cannot be parsed. They must not be treated as deleted. */
   readonly unread: { readonly services: ReadonlySet<string>; readonly members: ReadonlySet<string> };
-  readonly members: ReadonlyMap<string, Member>;
+  readonly members: ReadonlyMap<string, DiscoveryMember>;
   /** Nodes whose agent holds its lease. */
   readonly live: ReadonlySet<string>;
 }
@@ -37,11 +37,11 @@ export function projectRegistrations(
   presence: readonly EtcdEntry[],
   members: readonly EtcdEntry[],
   definitions: readonly EtcdEntry[],
-  current: ServiceViews,
-): Projection {
-  const problems: Problem[] = [];
-  const nodes = parseEntries(members, MEMBERS, memberSchema, problems);
-  const defined = parseEntries(definitions, DEFINITIONS, definitionSchema, problems, SERVICE_NAME);
+  current: ServiceRoutes,
+): RoutingProjection {
+  const problems: SkippedKey[] = [];
+  const nodes = parseEntries(members, MEMBERS_PREFIX, memberSchema, problems);
+  const defined = parseEntries(definitions, DEFINITIONS_PREFIX, definitionSchema, problems, SERVICE_NAME);
   const hosts = new Map<string, Map<number, Claim>>([...defined.keys()].map((name) => [name, new Map()]));
   const live = new Set<string>();
   for (const entry of presence) {
@@ -54,11 +54,11 @@ export function projectRegistrations(
     if (reason !== undefined) problems.push({ key: entry.key, reason });
   }
   const unread = {
-    services: unparsedNames(defined, definitions, DEFINITIONS),
-    members: unparsedNames(nodes, members, MEMBERS),
+    services: unparsedNames(defined, definitions, DEFINITIONS_PREFIX),
+    members: unparsedNames(nodes, members, MEMBERS_PREFIX),
   };
   const reached = assignClaims(defined, unread.services, current, problems);
-  const services = new Map<string, ServiceView>();
+  const services = new Map<string, ServiceRoute>();
   for (const [name, definition] of defined)
     services.set(name, viewOf(definition, reached.get(name), hosts.get(name)));
   return { services, definitions: defined, problems, unread, members: nodes, live };
@@ -79,10 +79,10 @@ interface Claim extends EtcdEntry {
 type NodeKey = Exclude<ReturnType<typeof parseNodeKey>, { kind: 'malformed' }>;
 
 interface Places {
-  readonly nodes: ReadonlyMap<string, Member>;
+  readonly nodes: ReadonlyMap<string, DiscoveryMember>;
   readonly hosts: ReadonlyMap<string, Map<number, Claim>>;
-  readonly current: ServiceViews;
-  readonly problems: Problem[];
+  readonly current: ServiceRoutes;
+  readonly problems: SkippedKey[];
 }
 
 /** Adds a registered instance to the hosts of its service. Returns the reason if it is rejected. */
@@ -133,10 +133,10 @@ function addressProblem(address: string, podCidr: string): string | undefined {
 }
 
 function viewOf(
-  { scheme, signIn }: Definition,
+  { scheme, signIn }: RoutingDefinition,
   { publicNames, hostPort }: RoutingClaims = { publicNames: [] },
   claims: ReadonlyMap<number, Claim> = new Map(),
-): ServiceView {
+): ServiceRoute {
   const hosts = Object.fromEntries([...claims].map(([number, { address }]) => [number, address]));
   return {
     scheme,
@@ -152,7 +152,7 @@ export function parseEntries<S extends z.ZodType>(
   entries: readonly EtcdEntry[],
   prefix: string,
   schema: S,
-  problems: Problem[],
+  problems: SkippedKey[],
   name = /^[^/]+$/,
 ): Map<string, z.output<S>> {
   const found = new Map<string, z.output<S>>();
@@ -183,10 +183,10 @@ function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | 
 
 /** Assigns names and ports to services. A claim that conflicts is dropped and reported; the service keeps the rest. */
 function assignClaims(
-  defined: ReadonlyMap<string, Definition>,
+  defined: ReadonlyMap<string, RoutingDefinition>,
   unread: ReadonlySet<string>,
-  current: ServiceViews,
-  problems: Problem[],
+  current: ServiceRoutes,
+  problems: SkippedKey[],
 ): ReadonlyMap<string, RoutingClaims> {
   const held = new Map<string, RoutingClaims>();
   for (const name of [...unread, ...defined.keys()]) {
@@ -198,9 +198,9 @@ function assignClaims(
   for (const [name, wanted] of defined) {
     // A service always keeps its own name.
     const lost = findClaimConflicts(name, wanted, held).filter(({ of }) => of !== 'service');
-    held.set(name, withoutConflicts(wanted, lost));
+    held.set(name, withoutConflictingClaims(wanted, lost));
     for (const { of, value, holder } of lost)
-      problems.push({ key: `${DEFINITIONS}${name}`, reason: `${of} ${value} is ${holder}` });
+      problems.push({ key: `${DEFINITIONS_PREFIX}${name}`, reason: `${of} ${value} is ${holder}` });
   }
   return held;
 }

@@ -1,4 +1,4 @@
-import { overfullText } from './quota.ts';
+import { overQuotaText } from './quota.ts';
 import { LEASE_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
 
 /** The maximum time that an HAProxy reload is expected to take. */
@@ -52,7 +52,7 @@ export const routingProblems = ({
       ? []
       : [`routing: "${router}" could not load its whole configuration: ${report.error}`],
   ),
-  ...Object.entries(overfull).map(([service, since]) => overfullText(service, since)),
+  ...Object.entries(overfull).map(([service, since]) => overQuotaText(service, since)),
   ...frozen.map(
     (service) => `all registrations of "${service}" are lost: routers keep its last known instances`,
   ),

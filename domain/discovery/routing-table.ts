@@ -1,6 +1,6 @@
 import { cidrContains, parseAddress, parseCidr } from '../network/cidr.ts';
-import type { Projection } from './projection.ts';
-import type { Member, ServiceView, ServiceViews } from './values.ts';
+import type { RoutingProjection } from './projection.ts';
+import type { DiscoveryMember, ServiceRoute, ServiceRoutes } from './values.ts';
 
 /**
  * How long a node's instances stay routed after its lease expires. Leases are refreshed every third of their TTL, so
@@ -8,16 +8,16 @@ import type { Member, ServiceView, ServiceViews } from './values.ts';
  */
 export const SILENT_NODE_GRACE_MS = 30_000;
 
-export interface RoutingTableInput extends Omit<Projection, 'definitions'> {
+export interface RoutingTableInput extends Omit<RoutingProjection, 'definitions'> {
   /** The current routing table. */
-  readonly current: ServiceViews;
+  readonly current: ServiceRoutes;
   /** When each node's lease expired, in milliseconds since the epoch. */
   readonly silentSince: ReadonlyMap<string, number>;
   readonly now: number;
 }
 
 export interface NextRoutingTable {
-  readonly services: ServiceViews;
+  readonly services: ServiceRoutes;
   /** Services that keep their previous routes, because all registrations are lost or the definition is unreadable. */
   readonly frozen: ReadonlySet<string>;
   /** When to recompute the table even if nothing changes. */
@@ -35,7 +35,7 @@ export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
   const { current, services, members, unread, live, silentSince, now } = input;
   const holders = holdersOf(current, members);
   const allSilent = holders.size > 0 && [...holders].every((node) => !live.has(node));
-  const settled = new Map<string, ServiceView>();
+  const settled = new Map<string, ServiceRoute>();
   const frozen = new Set<string>();
   const recheckTimes: number[] = [];
   const stays = (address: string): boolean => {
@@ -69,7 +69,10 @@ export function nextRoutingTable(input: RoutingTableInput): NextRoutingTable {
   };
 }
 
-const holdersOf = (current: ServiceViews, members: ReadonlyMap<string, Member>): ReadonlySet<string> =>
+const holdersOf = (
+  current: ServiceRoutes,
+  members: ReadonlyMap<string, DiscoveryMember>,
+): ReadonlySet<string> =>
   new Set(
     [...current.values()]
       .flatMap(({ hosts }) => Object.values(hosts))
@@ -77,7 +80,7 @@ const holdersOf = (current: ServiceViews, members: ReadonlyMap<string, Member>):
       .filter((node) => node !== undefined),
   );
 
-const nodeOf = (address: string, members: ReadonlyMap<string, Member>): string | undefined => {
+const nodeOf = (address: string, members: ReadonlyMap<string, DiscoveryMember>): string | undefined => {
   const ip = { first: parseAddress(address.split(':')[0] ?? ''), prefix: 32 };
   return [...members].find(([, { podCidr }]) => cidrContains(parseCidr(podCidr), ip))?.[0];
 };

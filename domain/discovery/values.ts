@@ -6,10 +6,10 @@ export const LEASE_SECONDS = 60;
 
 /** The labels, port name, readiness gate and annotation that node agents read from service pods. */
 export const SERVICE_LABEL = 'zonewright.dev/service';
-export const NUMBER_LABEL = 'apps.kubernetes.io/pod-index';
-export const SERVE_PORT = 'serve';
-export const SERVING_GATE = 'zonewright.dev/serving';
-export const WITHDRAWN_ANNOTATION = 'zonewright.dev/withdrawn';
+export const INSTANCE_NUMBER_LABEL = 'apps.kubernetes.io/pod-index';
+export const SERVING_PORT_NAME = 'serve';
+export const SERVING_READINESS_GATE = 'zonewright.dev/serving';
+export const DEREGISTERED_ANNOTATION = 'zonewright.dev/withdrawn';
 
 const port = z.number().int().min(1).max(65_535);
 const hostName = z
@@ -30,13 +30,13 @@ export const memberSchema = z.object({
   name: z.string(),
   privateIp: z.ipv4().optional(),
 });
-export type Member = z.infer<typeof memberSchema>;
+export type DiscoveryMember = z.infer<typeof memberSchema>;
 
 /** The value of `/borders/<instance id>`, which registers a border. Rolling updates wait for its router. */
 export const borderSchema = z.object({ name: z.string(), privateIp: z.ipv4().optional() });
 
 /** The default of `drain_seconds`. */
-export const DRAIN_SECONDS = 60;
+export const DEFAULT_DRAIN_SECONDS = 60;
 
 /** `/definitions/<service>`: how a service is routed. Registrations of a service without a definition are ignored. */
 export const definitionSchema = z.object({
@@ -55,7 +55,7 @@ export const definitionSchema = z.object({
   /** Ports by container name. Each of these containers gets its own DNS name in the zone. */
   containers: z.record(z.string(), port).optional(),
   /** How long connections to a deregistered instance may take to close. */
-  drainSeconds: z.number().int().min(0).default(DRAIN_SECONDS),
+  drainSeconds: z.number().int().min(0).default(DEFAULT_DRAIN_SECONDS),
   /** If set, the service gets its own user in the discovery etcd, for locks and leader elections. */
   coordination: z.literal(true).optional(),
   /** The `monitoring_endpoints` that the zone's Prometheus scrapes. */
@@ -70,7 +70,7 @@ export const definitionSchema = z.object({
     )
     .optional(),
 });
-export type Definition = z.output<typeof definitionSchema>;
+export type RoutingDefinition = z.output<typeof definitionSchema>;
 
 /** `/nodes/<node>/<service>/<number>`: the registration of a serving instance. */
 export const instanceRegistrationSchema = z.object({ address, pod: z.string(), uid: z.string() });
@@ -94,8 +94,8 @@ export const routerReportSchema = z.object({
 export type RouterReport = z.infer<typeof routerReportSchema>;
 
 /** An etcd key that was skipped when the routing table was built, with the reason. */
-export const problemSchema = z.object({ key: z.string(), reason: z.string() });
-export type Problem = z.infer<typeof problemSchema>;
+export const skippedKeySchema = z.object({ key: z.string(), reason: z.string() });
+export type SkippedKey = z.infer<typeof skippedKeySchema>;
 
 /** The status of a host name's public certificate: the value of `/https/names/<host>`. */
 export const publicCertificateSchema = z.object({
@@ -116,7 +116,7 @@ export type PublicCertificate = z.output<typeof publicCertificateSchema>;
 export type PublicCertificates = Readonly<Record<string, PublicCertificate>>;
 
 /** The routing entry of a service: its keys below `/services/<name>/`. */
-export interface ServiceView {
+export interface ServiceRoute {
   readonly scheme: 'http' | 'https' | 'tcp';
   readonly hostPort?: number;
   readonly names: readonly string[];
@@ -125,12 +125,12 @@ export interface ServiceView {
   /** The `ip:port` of each instance, keyed by instance number. */
   readonly hosts: Readonly<Record<number, string>>;
 }
-export type ServiceViews = ReadonlyMap<string, ServiceView>;
-export type NamedServiceView = readonly [name: string, view: ServiceView];
+export type ServiceRoutes = ReadonlyMap<string, ServiceRoute>;
+export type NamedServiceRoute = readonly [name: string, view: ServiceRoute];
 
 /** The routing table, and which revision of it each router has loaded. */
 export interface DiscoveryState {
-  readonly services: Readonly<Record<string, ServiceView>>;
+  readonly services: Readonly<Record<string, ServiceRoute>>;
   /** Each router's status report, keyed by its border's instance id; null if the router does not report. */
   readonly routers: Readonly<Record<string, RouterReport | null>>;
   /** The routers on worker nodes, in a zone that has one on every node. */
@@ -143,7 +143,7 @@ export interface DiscoveryState {
   /** Services that have no instance left in service discovery. Routers keep their last known instances. */
   readonly frozen: readonly string[];
   /** The etcd keys that were skipped when the routing table was built, each with the reason. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SkippedKey[];
   /** When each service exceeded its storage quota in the discovery etcd; absent if none has. */
   readonly overfull?: Readonly<Record<string, string>>;
   /** Public certificates by host name; absent if the zone has no HTTPS. */

@@ -10,7 +10,7 @@
  * The zone's Temporal worker writes only the snapshots. Fields are added, never repurposed.
  */
 import { z } from 'zod';
-import { isDocument, storedFormat, type RawDocument } from '../store/formats.ts';
+import { isJsonObject, declareStoredFormat, type RawDocument } from '../store/formats.ts';
 
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/backups/`;
@@ -48,7 +48,7 @@ export const backupOriginSchema = z.object({
 });
 export type BackupOrigin = z.output<typeof backupOriginSchema>;
 
-export const backupClaimSchema = backupOriginSchema.extend({
+export const backupStartRecordSchema = backupOriginSchema.extend({
   format: z.literal(1),
   /** The backup's name, which is the id of the operation that creates it. */
   backup: z.string().min(1),
@@ -56,7 +56,7 @@ export const backupClaimSchema = backupOriginSchema.extend({
   reason: z.string().default(''),
   startedAt: z.iso.datetime(),
 });
-export type BackupClaim = z.output<typeof backupClaimSchema>;
+export type BackupStartRecord = z.output<typeof backupStartRecordSchema>;
 
 /** etcd's hash of all keys up to a revision. It changes with the compaction revision. */
 const stateHash = z.object({ hash: z.string(), compactRevision: z.string() });
@@ -90,7 +90,7 @@ export const snapshotRecordSchema = z.object({
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),
 });
-storedFormat(snapshotRecordSchema, { migrations: [{ from: 1, migrate: withSingleHash }] });
+declareStoredFormat(snapshotRecordSchema, { migrations: [{ from: 1, migrate: withSingleHash }] });
 export type SnapshotRecord = z.output<typeof snapshotRecordSchema>;
 
 /**
@@ -100,7 +100,7 @@ export type SnapshotRecord = z.output<typeof snapshotRecordSchema>;
  */
 function withSingleHash(record: RawDocument): RawDocument {
   const { hashes, nonce } = record;
-  if ('hash' in record || !Array.isArray(hashes) || !isDocument(nonce)) return record;
+  if ('hash' in record || !Array.isArray(hashes) || !isJsonObject(nonce)) return record;
   return { ...record, alarms: [], revision: nonce['revision'], hash: hashes.at(-1) };
 }
 
@@ -126,13 +126,14 @@ export const proofRecordSchema = z.object({
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),
 });
-storedFormat(proofRecordSchema, { migrations: [{ from: 1, migrate: withPartialVerdict }] });
+declareStoredFormat(proofRecordSchema, { migrations: [{ from: 1, migrate: withPartialVerdict }] });
 export type ProofRecord = z.output<typeof proofRecordSchema>;
 
 /** Migrates a proof record of release 0.1.0, which said "proven" even if some checks could not be compared. */
 function withPartialVerdict(proof: RawDocument): RawDocument {
   const { verdict, checks } = proof;
   const isPartial =
-    Array.isArray(checks) && checks.some((check) => isDocument(check) && check['outcome'] === 'not compared');
+    Array.isArray(checks) &&
+    checks.some((check) => isJsonObject(check) && check['outcome'] === 'not compared');
   return verdict === 'proven' && isPartial ? { ...proof, verdict: 'partly proven' } : proof;
 }

@@ -1,14 +1,14 @@
 import type { z } from 'zod';
 import { readStored, skipUnreadable } from '../store/formats.ts';
 import {
-  backupClaimSchema,
+  backupStartRecordSchema,
   backupFolder,
   backupKeys,
   backupsPrefix,
   backupFolderOfKey,
   proofRecordSchema,
   snapshotRecordSchema,
-  type BackupClaim,
+  type BackupStartRecord,
   type ProofRecord,
   type SnapshotRecord,
 } from './backup.ts';
@@ -47,7 +47,7 @@ export interface Backup {
   readonly state: BackupState;
   /** When the backup began: the date in its `backup.json`, corrected if the clock that wrote it was wrong. */
   readonly startedAt: string;
-  readonly claim?: BackupClaim;
+  readonly claim?: BackupStartRecord;
   readonly snapshot?: SnapshotRecord;
   /** The results of the backup's restore tests, latest first. */
   readonly proofs: readonly ProofRecord[];
@@ -86,7 +86,7 @@ type Listed = Awaited<ReturnType<BackupStore['list']>>[number];
 interface Folder extends BackupDates {
   readonly backup: string;
   readonly folder: string;
-  readonly claim: BackupClaim | undefined;
+  readonly claim: BackupStartRecord | undefined;
   readonly snapshot: SnapshotRecord | undefined;
   readonly proofs: readonly StoredProof[];
   readonly unreadable: readonly string[];
@@ -108,7 +108,7 @@ async function readFolder(
     return proof === undefined ? [] : [{ proof, storedAt: modifiedAt.getTime() }];
   };
   const [claim, snapshot, proofs] = await Promise.all([
-    has(keys.claim) ? read(keys.claim, backupClaimSchema) : undefined,
+    has(keys.claim) ? read(keys.claim, backupStartRecordSchema) : undefined,
     has(keys.record) ? read(keys.record, snapshotRecordSchema) : undefined,
     Promise.all(inside.filter(({ key }) => key.startsWith(keys.proofs)).map(readProof)),
   ]);

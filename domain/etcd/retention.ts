@@ -112,7 +112,7 @@ function keepByRules(
 }
 
 /** Rules that keep every backup that either `a` or `b` keeps. */
-export const combinedRules = (a: Retention, b: Retention): Retention => ({
+export const mergeRetentionRules = (a: Retention, b: Retention): Retention => ({
   // Keeps the rules of a newer release, so that `planRetention` sees them.
   ...a,
   last: Math.max(a.last, b.last),

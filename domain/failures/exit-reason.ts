@@ -11,7 +11,7 @@ const CODES: Readonly<Record<number, string>> = {
 };
 
 /** Formats an exit code: `127 (no such command)`. A negative code is a signal that was not reported through a shell. */
-export function exitText(code: number): string {
+export function exitCodeText(code: number): string {
   const meaning = CODES[code < 0 ? 128 - code : code];
   return meaning === undefined ? String(code) : `${code} (${meaning})`;
 }
@@ -40,5 +40,5 @@ export interface ExitedProgram {
 /** Formats a program's exit as a message: `"install.sh" ended with 100: E: Unable to locate package x`. */
 export function programExitText({ command, code, said }: ExitedProgram): string {
   const words = lastOutputLines(said);
-  return `"${command}" ended with ${exitText(code)}${words === '' ? ' and no output' : `: ${words}`}`;
+  return `"${command}" ended with ${exitCodeText(code)}${words === '' ? ' and no output' : `: ${words}`}`;
 }

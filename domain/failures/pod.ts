@@ -1,7 +1,7 @@
 /** Explains why a pod is not ready, from its status and events. */
-import { CREDENTIALS } from '../services/spec/credentials.ts';
-import { SECRETS } from '../services/spec/secrets.ts';
-import { outputAppendix, exitText, lastOutputLines } from './exit-reason.ts';
+import { NODE_CREDENTIALS_DIR } from '../services/spec/credentials.ts';
+import { NODE_SECRETS_DIR } from '../services/spec/secrets.ts';
+import { outputAppendix, exitCodeText, lastOutputLines } from './exit-reason.ts';
 
 interface Ended {
   readonly exitCode: number;
@@ -107,7 +107,7 @@ function endedText(
   restarts: number,
   events: readonly PodEvent[],
 ): string {
-  const how = reason === 'OOMKilled' ? `${exitCode} (it exceeded its memory limit)` : exitText(exitCode);
+  const how = reason === 'OOMKilled' ? `${exitCode} (it exceeded its memory limit)` : exitCodeText(exitCode);
   const times = restarts > 1 ? `, ${restarts} times` : '';
   const words = lastOutputLines(message);
   // A container that the kubelet kills for a failed liveness probe logs no reason.
@@ -120,7 +120,7 @@ function endedText(
 function lastWarning(events: readonly PodEvent[]): string | undefined {
   const message = events.findLast((event) => event.type === 'Warning' && event.message)?.message;
   // The kubelet reports a missing hostPath until the node's agent has the files and creates the directory.
-  if (message?.includes(`${CREDENTIALS}/`))
+  if (message?.includes(`${NODE_CREDENTIALS_DIR}/`))
     return "its node waits for the service's credentials to be signed";
-  return message?.includes(`${SECRETS}/`) ? "its node waits for the service's secrets" : message;
+  return message?.includes(`${NODE_SECRETS_DIR}/`) ? "its node waits for the service's secrets" : message;
 }

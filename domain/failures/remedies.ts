@@ -51,11 +51,11 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
 ];
 
 /** Returns advice for an AWS error, as one sentence without a full stop; `undefined` if the user cannot fix it. */
-export const remedyOf = (code: string, message = ''): string | undefined =>
+export const awsErrorRemedy = (code: string, message = ''): string | undefined =>
   REMEDIES.find(([codes, , words]) => codes.test(awsErrorCode(code)) && (words?.test(message) ?? true))?.[1];
 
 /** Appends the remedy, if there is one, to an error message. */
 export function withRemedy(errorText: string, code: string): string {
-  const remedy = remedyOf(code, errorText);
+  const remedy = awsErrorRemedy(code, errorText);
   return remedy === undefined ? errorText : `${errorText.replace(/[.\s]+$/, '')}. ${remedy}, then try again.`;
 }

@@ -3,10 +3,10 @@
  * environment's hosted zone, and an IAM role and policy for each worker.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
  */
-import { workerRole } from '../aws/account-names.ts';
+import { workerRoleName } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
-import { POLICY_HOSTS, WORKER_ROLES } from '../aws/worker-roles.ts';
-import { SEALING_KEY } from '../store/keys.ts';
+import { IAM_POLICY_NAMES, WORKER_ROLES } from '../aws/worker-roles.ts';
+import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
 import { managedPolicies, type PolicyTarget } from './worker-policies.ts';
 
 /** The CloudFormation stack's name. An account has only one such stack, because IAM names are global across regions. */
@@ -40,16 +40,16 @@ export interface StackTemplate {
 }
 
 /** The stack parameter that lists the ARNs allowed to assume the worker roles. Stack updates keep its value. */
-export const TRUSTED_PARAMETER = 'Trusted';
+export const TRUSTED_ARNS_PARAMETER = 'Trusted';
 
-export function accountStack(spec: AccountSpec): StackTemplate {
+export function accountStackTemplate(spec: AccountSpec): StackTemplate {
   const parts = { Store: store(spec), SealingKey: sealingKey(), Domain: hostedZone(spec) };
   const retained = RETAINED_RESOURCES.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
   return {
     AWSTemplateFormatVersion: '2010-09-09',
     Description: `What zonewright needs for the environment ${spec.domain}`,
     Parameters: {
-      [TRUSTED_PARAMETER]: {
+      [TRUSTED_ARNS_PARAMETER]: {
         Type: 'CommaDelimitedList',
         Default: '',
         Description: 'ARNs of who may take on the roles of workers, beside EC2 instances',
@@ -57,7 +57,7 @@ export function accountStack(spec: AccountSpec): StackTemplate {
     },
     Conditions: {
       OthersAreTrusted: {
-        'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED_PARAMETER }] }, ''] }],
+        'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED_ARNS_PARAMETER }] }, ''] }],
       },
     },
     Resources: Object.assign({}, ...retained, policies(spec), roles(spec)) as StackTemplate['Resources'],
@@ -126,7 +126,7 @@ const sealingKey = (): Record<string, StackResource> => ({
   SealingKeyAlias: {
     Type: 'AWS::KMS::Alias',
     ...RETAIN,
-    Properties: { AliasName: SEALING_KEY, TargetKeyId: { Ref: 'SealingKey' } },
+    Properties: { AliasName: SECRETS_KMS_KEY_ALIAS, TargetKeyId: { Ref: 'SealingKey' } },
   },
 });
 
@@ -140,7 +140,7 @@ const logicalName = (name: string): string =>
 
 const policies = (spec: AccountSpec): Record<string, StackResource> =>
   Object.fromEntries(
-    POLICY_HOSTS.flatMap((host) => Object.entries(managedPolicies(host, spec))).map(
+    IAM_POLICY_NAMES.flatMap((host) => Object.entries(managedPolicies(host, spec))).map(
       ([name, PolicyDocument]): [string, StackResource] => [
         `${logicalName(name)}Policy`,
         {
@@ -156,19 +156,19 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
     WORKER_ROLES.flatMap((host): [string, StackResource][] => {
       const name = logicalName(host);
       const trust = (Principal: object) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' });
-      const others = trust({ AWS: { Ref: TRUSTED_PARAMETER } });
+      const others = trust({ AWS: { Ref: TRUSTED_ARNS_PARAMETER } });
       const Statement = [
         trust({ Service: ec2Principal(spec.region) }),
         { 'Fn::If': ['OthersAreTrusted', others, { Ref: 'AWS::NoValue' }] },
       ];
       const Properties = {
-        RoleName: workerRole(host),
+        RoleName: workerRoleName(host),
         AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
         ManagedPolicyArns: Object.keys(managedPolicies(host, spec)).map((policy) => ({
           Ref: `${logicalName(policy)}Policy`,
         })),
       };
-      const profile = { InstanceProfileName: workerRole(host), Roles: [{ Ref: `${name}Role` }] };
+      const profile = { InstanceProfileName: workerRoleName(host), Roles: [{ Ref: `${name}Role` }] };
       return [
         [`${name}Role`, { Type: 'AWS::IAM::Role', Properties }],
         [`${name}Profile`, { Type: 'AWS::IAM::InstanceProfile', Properties: profile }],

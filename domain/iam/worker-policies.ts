@@ -1,15 +1,15 @@
 /** The IAM policies of the workers, built from the actions that each resource kind declares. */
-import { boundaryArn } from '../aws/account-names.ts';
+import { permissionsBoundaryArn } from '../aws/account-names.ts';
 import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
-import { NEEDS_OUR_TAG, type PolicyHost } from '../aws/worker-roles.ts';
-import { kinds, PKI_KINDS, resources, ZONE_KINDS, type Kind } from '../resources/index.ts';
+import { TAG_RESTRICTED_ACTIONS, type IamPolicyName } from '../aws/worker-roles.ts';
+import { kinds, PKI_KINDS, resources, IN_ZONE_KINDS, type Kind } from '../resources/index.ts';
 import { BALANCER_PREFIX } from '../resources/load-balancer.ts';
-import { SEALING_KEY, storeKeyStatement } from '../store/keys.ts';
+import { SECRETS_KMS_KEY_ALIAS, storeKeyStatement } from '../store/keys.ts';
 import { volumeKeyStatement } from '../aws/volume-keys.ts';
-import { CLOUD_ROLES, cloudStatements } from '../zone/spec/cloud-roles.ts';
+import { CLOUD_ROLES, controllerPolicyStatements } from '../zone/spec/cloud-roles.ts';
 
-export interface PolicyStatement extends ResourceScope {
+export interface PolicyStatement extends PolicyResourceScope {
   readonly Effect: 'Allow' | 'Deny';
   readonly Action: readonly string[];
 }
@@ -19,7 +19,7 @@ export interface Policy {
   readonly Statement: readonly PolicyStatement[];
 }
 
-export function workerPolicy(host: PolicyHost, place: PolicyTarget): Policy {
+export function workerPolicy(host: IamPolicyName, place: PolicyTarget): Policy {
   const actions = kinds
     .filter((kind) => hostOf(kind) === host)
     .flatMap((kind): readonly string[] => resources[kind].actions);
@@ -29,14 +29,16 @@ export function workerPolicy(host: PolicyHost, place: PolicyTarget): Policy {
   const allowed = [...actionsByScope].map(([scope, Action]): PolicyStatement => ({
     Effect: 'Allow',
     Action: Action.toSorted(),
-    ...(JSON.parse(scope) as ResourceScope),
+    ...(JSON.parse(scope) as PolicyResourceScope),
   }));
   return {
     Version: '2012-10-17',
     Statement: [
       ...allowed,
       storeKeyStatement(place),
-      ...(host === 'zone' ? [...cloudStatements(CLOUD_ROLES, place), machineDenyStatement(place)] : []),
+      ...(host === 'zone'
+        ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
+        : []),
       ...(host === 'aws' ? [tagsAtCreation(place), volumeKeyStatement(place)] : []),
     ],
   };
@@ -49,7 +51,7 @@ const MANAGED_POLICY_LIMIT = 6_144;
  * Splits a worker's IAM policy into managed policies that fit IAM's size limit, keyed by name: `aws`, `aws-2` and so
  * on.
  */
-export function managedPolicies(host: PolicyHost, place: PolicyTarget): Record<string, Policy> {
+export function managedPolicies(host: IamPolicyName, place: PolicyTarget): Record<string, Policy> {
   const { Version, Statement } = workerPolicy(host, place);
   const parts: PolicyStatement[][] = [];
   for (const statement of Statement) {
@@ -63,9 +65,9 @@ export function managedPolicies(host: PolicyHost, place: PolicyTarget): Record<s
   );
 }
 
-const hostOf = (kind: Kind): PolicyHost | undefined => {
+const hostOf = (kind: Kind): IamPolicyName | undefined => {
   if ((PKI_KINDS as readonly Kind[]).includes(kind)) return 'pki';
-  return (ZONE_KINDS as readonly Kind[]).includes(kind) ? undefined : 'aws';
+  return (IN_ZONE_KINDS as readonly Kind[]).includes(kind) ? undefined : 'aws';
 };
 
 /** Denies all machines, whatever their role, permission to overwrite a zone's CAs, lock document or manifest. */
@@ -85,7 +87,7 @@ const tagsAtCreation = (place: PolicyTarget): PolicyStatement => ({
 });
 
 /** The prefixes in the zone store that each worker can read and write. */
-const FOLDERS: Readonly<Record<PolicyHost, readonly string[]>> = {
+const FOLDERS: Readonly<Record<IamPolicyName, readonly string[]>> = {
   aws: ['*'],
   pki: ['zones/*', 'machines/*', 'secrets/*'],
   keeper: ['zones/*/fence.json'],
@@ -94,10 +96,10 @@ const FOLDERS: Readonly<Record<PolicyHost, readonly string[]>> = {
 };
 
 /** The prefixes that a worker can only read. */
-const READS: Readonly<Partial<Record<PolicyHost, readonly string[]>>> = { keeper: ['operations/*'] };
+const READS: Readonly<Partial<Record<IamPolicyName, readonly string[]>>> = { keeper: ['operations/*'] };
 
 /** The actions that each worker's mutations and queries need, beyond those that resource kinds declare. */
-const EXTRA_ACTIONS: Readonly<Record<PolicyHost, readonly string[]>> = {
+const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
   aws: [
     's3:ListBucket',
     's3:GetObjectVersion',
@@ -129,20 +131,23 @@ export interface PolicyTarget {
   readonly bucket: string;
 }
 
-export interface ResourceScope {
+export interface PolicyResourceScope {
   readonly Resource: readonly string[];
   readonly Condition?: Readonly<Record<string, Readonly<Record<string, readonly string[] | string>>>>;
 }
 
-type Rule = readonly [actions: RegExp, reach: (place: PolicyTarget, host: PolicyHost) => ResourceScope];
+type Rule = readonly [
+  actions: RegExp,
+  reach: (place: PolicyTarget, host: IamPolicyName) => PolicyResourceScope,
+];
 
 const arn = (service: string, path: string) => (place: PolicyTarget) =>
   `arn:${partitionOf(place.region)}:${service}:${path.replace('REGION', place.region).replace('ACCOUNT', place.accountId)}`;
 const to =
   (...names: readonly ((place: PolicyTarget) => string)[]) =>
-  (place: PolicyTarget): ResourceScope => ({ Resource: names.map((name) => name(place)) });
+  (place: PolicyTarget): PolicyResourceScope => ({ Resource: names.map((name) => name(place)) });
 /** The scope `Resource: *`, for actions that do not support resource-level permissions. */
-const ANYWHERE = (): ResourceScope => ({ Resource: ['*'] });
+const ANYWHERE = (): PolicyResourceScope => ({ Resource: ['*'] });
 
 // Statements list several resource types to keep the policy small. That is safe: an action ignores other types' ARNs.
 const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
@@ -153,7 +158,7 @@ const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn(
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
 const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
 
-const below = ({ region, bucket }: PolicyTarget, folders: readonly string[]): ResourceScope => ({
+const below = ({ region, bucket }: PolicyTarget, folders: readonly string[]): PolicyResourceScope => ({
   Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
 });
 
@@ -180,7 +185,7 @@ const RULES: readonly Rule[] = [
     /^iam:(CreateRole|PutRolePolicy)$/,
     (place) => ({
       ...ROLES(place),
-      Condition: { StringEquals: { 'iam:PermissionsBoundary': boundaryArn(place) } },
+      Condition: { StringEquals: { 'iam:PermissionsBoundary': permissionsBoundaryArn(place) } },
     }),
   ],
   [/^iam:CreateServiceLinkedRole$/, to(arn('iam', ':ACCOUNT:role/aws-service-role/elasticloadbalancing.*'))],
@@ -193,7 +198,7 @@ const RULES: readonly Rule[] = [
   [/^ec2:Describe/, ANYWHERE],
   [
     // Workers cannot stop, delete or tag resources that zonewright did not create.
-    NEEDS_OUR_TAG,
+    TAG_RESTRICTED_ACTIONS,
     (place) => ({
       ...EC2_RESOURCES(place),
       Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
@@ -213,7 +218,10 @@ const RULES: readonly Rule[] = [
   [/^ecr:GetAuthorizationToken$/, ANYWHERE],
   [/^ecr:/, to(arn('ecr', '*:*:repository/*'))],
   [/^kms:(CreateKey|ListAliases)$/, ANYWHERE],
-  [/^kms:CreateAlias$/, to(arn('kms', `REGION:ACCOUNT:${SEALING_KEY}`), arn('kms', 'REGION:ACCOUNT:key/*'))],
+  [
+    /^kms:CreateAlias$/,
+    to(arn('kms', `REGION:ACCOUNT:${SECRETS_KMS_KEY_ALIAS}`), arn('kms', 'REGION:ACCOUNT:key/*')),
+  ],
   [/^kms:TagResource$/, KEYS],
   [
     // Allow deleting only keys without an alias (duplicates from a retried create), never the key that encrypts
@@ -225,12 +233,12 @@ const RULES: readonly Rule[] = [
     /^kms:/,
     (place) => ({
       ...KEYS(place),
-      Condition: { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': [SEALING_KEY] } },
+      Condition: { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': [SECRETS_KMS_KEY_ALIAS] } },
     }),
   ],
 ];
 
-function scopeOfAction(action: string, host: PolicyHost, place: PolicyTarget): ResourceScope {
+function scopeOfAction(action: string, host: IamPolicyName, place: PolicyTarget): PolicyResourceScope {
   const [, scope] = RULES.find(([actions]) => actions.test(action)) ?? [];
   if (scope === undefined) throw new Error(`No policy rule defines the resources for the action "${action}"`);
   return scope(place, host);

@@ -16,7 +16,7 @@ export interface ArchiveEntry {
 /** Version of the archive format. Increment it if the same files would be packed or unpacked differently. */
 export const ARCHIVE_FORMAT = 1;
 
-export const byPath = (a: ArchiveEntry, b: ArchiveEntry): number =>
+export const compareEntriesByPath = (a: ArchiveEntry, b: ArchiveEntry): number =>
   a.path < b.path ? -1 : a.path > b.path ? 1 : 0;
 
 /**
@@ -28,7 +28,7 @@ const modeText = (mode: number): string => (mode === 0 ? 'none' : mode.toString(
 /** The text whose SHA-256 is the archive's digest: a line per entry, in order of path. */
 export function canonicalListing(entries: readonly ArchiveEntry[]): string {
   const lines = [...entries]
-    .sort(byPath)
+    .sort(compareEntriesByPath)
     .map(({ path, mode, sha256 }) => `${modeText(mode)} ${sha256} ${path}\n`);
   return `zonewright-archive ${ARCHIVE_FORMAT}\n${lines.join('')}`;
 }

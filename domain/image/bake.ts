@@ -10,7 +10,7 @@ import { rootVolume } from '../volume.ts';
 export const BAKE_FORMAT = 2;
 
 /** The inputs that identify a bake (an image build). */
-export const bakeContentSchema = z.strictObject({
+export const bakeInputsSchema = z.strictObject({
   accountId: z.string().regex(/^\d{12}$/, 'twelve digits'),
   region: z.string().min(1),
   /** The source AMI. It is given by id, because a name can later refer to another image. */
@@ -37,10 +37,10 @@ export const bakeContentSchema = z.strictObject({
     release: z.string().optional(),
   }),
 });
-export type BakeContent = z.output<typeof bakeContentSchema>;
+export type BakeInputs = z.output<typeof bakeInputsSchema>;
 
 /** Returns the id of an image build: a hash of its inputs, so equal inputs give the same id. */
-export function bakeId({ accountId, region, sourceImageId, recipe }: BakeContent): string {
+export function bakeId({ accountId, region, sourceImageId, recipe }: BakeInputs): string {
   const { digest, architecture, options } = recipe;
   const text = canonicalJson({
     format: BAKE_FORMAT,
@@ -55,7 +55,7 @@ export function bakeId({ accountId, region, sourceImageId, recipe }: BakeContent
 }
 
 /** The workflow id of a bake. Concurrent requests for the same content share one workflow. */
-export const bakeWorkflowId = (content: BakeContent): string => `bake-${bakeId(content)}`;
+export const bakeWorkflowId = (content: BakeInputs): string => `bake-${bakeId(content)}`;
 
 export interface BakeResult {
   readonly imageId: string;

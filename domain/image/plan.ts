@@ -1,12 +1,12 @@
 import { AGENTS } from '../agents.ts';
 import { LOG_AGENTS } from '../machines/logs.ts';
-import { MONITORS } from '../machines/monitoring.ts';
+import { MONITORING_AGENTS } from '../machines/monitoring.ts';
 import { partitionOf } from '../aws/partitions.ts';
-import { validateSteps, output, type Output, type PlannedStep, type StepName } from '../plan.ts';
+import { validateSteps, output, type OutputReference, type PlannedStep, type StepName } from '../plan.ts';
 import type { ImageFeature } from '../recipe.ts';
 import { storeKeyStatement } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
-import type { BakeContent } from './bake.ts';
+import type { BakeInputs } from './bake.ts';
 
 /** Image tag with the id of the bake (image build) that produced it. Images of every release have this tag. */
 export const BAKE_TAG = 'zonewright:bake';
@@ -17,9 +17,9 @@ export const AGENTS_TAG = 'zonewright:agents';
 /** Image tag with the Kubernetes minor version, such as `1.36`. Images of earlier releases lack it. */
 export const KUBERNETES_TAG = 'zonewright:kubernetes';
 
-export const BUILDER: StepName<'instance'> = 'builder';
-export const IMAGE: StepName<'image'> = 'image';
-export const TESTER: StepName<'instance'> = 'boot-test';
+export const BUILDER_STEP: StepName<'instance'> = 'builder';
+export const IMAGE_STEP: StepName<'image'> = 'image';
+export const BOOT_TEST_STEP: StepName<'instance'> = 'boot-test';
 
 export interface BakePlan {
   /** The temporary network and IAM role. */
@@ -35,7 +35,7 @@ export interface BakePlan {
 
 export interface BakePlanInput extends Omit<BakeInfrastructure, 'region'> {
   readonly id: string;
-  readonly content: BakeContent;
+  readonly content: BakeInputs;
   /** The user data of the instance that builds the image, and of the instance that boot-tests it. */
   readonly userData: { readonly builder: string; readonly tester: string };
 }
@@ -49,7 +49,7 @@ export function planBake(input: BakePlanInput): BakePlan {
   const plan: BakePlan = {
     surroundings: bakeInfrastructureSteps({ ...input, region: content.region }, name),
     builder: [
-      machine(BUILDER, `starting the builder of ${name}`, {
+      machine(BUILDER_STEP, `starting the builder of ${name}`, {
         imageId: content.sourceImageId,
         userData: userData.builder,
         // The snapshots, and so the image, inherit the root volume's encryption.
@@ -58,12 +58,12 @@ export function planBake(input: BakePlanInput): BakePlan {
     ],
     image: [
       {
-        step: IMAGE,
+        step: IMAGE_STEP,
         kind: 'image',
         name: `zonewright-${content.recipe.name}-${id}`,
         summary: `making an image of the stopped builder`,
         plan: {
-          instanceId: output(BUILDER),
+          instanceId: output(BUILDER_STEP),
           imageName: `zonewright-${content.recipe.name}-${id}`,
           description: `${content.recipe.name} ${content.recipe.digest.slice(0, 12)} on ${content.sourceImageId}`,
           lineage: lineage(id, content),
@@ -71,8 +71,8 @@ export function planBake(input: BakePlanInput): BakePlan {
       },
     ],
     tester: [
-      machine(TESTER, 'booting the new image to test it', {
-        imageId: output(IMAGE),
+      machine(BOOT_TEST_STEP, 'booting the new image to test it', {
+        imageId: output(IMAGE_STEP),
         userData: userData.tester,
       }),
     ],
@@ -82,7 +82,7 @@ export function planBake(input: BakePlanInput): BakePlan {
         kind: 'image-verification',
         name,
         summary: 'marking the image verified',
-        plan: { imageId: output(IMAGE), digest: id, imdsV2Only: options.imdsV2Only },
+        plan: { imageId: output(IMAGE_STEP), digest: id, imdsV2Only: options.imdsV2Only },
       },
     ],
   };
@@ -91,7 +91,7 @@ export function planBake(input: BakePlanInput): BakePlan {
 }
 
 /** The tags that record an image's origin. */
-const lineage = (id: string, { sourceImageId, recipe }: BakeContent): Record<string, string> => ({
+const lineage = (id: string, { sourceImageId, recipe }: BakeInputs): Record<string, string> => ({
   [BAKE_TAG]: id,
   'zonewright:recipe': recipe.name,
   'zonewright:recipe-digest': recipe.digest,
@@ -102,19 +102,19 @@ const lineage = (id: string, { sourceImageId, recipe }: BakeContent): Record<str
   ...(recipe.kubernetes === undefined ? {} : { [KUBERNETES_TAG]: recipe.kubernetes }),
 });
 
-const agentsIn = ({ lacks = [] }: BakeContent['recipe']): readonly string[] => {
+const agentsIn = ({ lacks = [] }: BakeInputs['recipe']): readonly string[] => {
   const without = lacks.flatMap((extra) => AGENTS_FOR[extra]);
   return Object.keys(AGENTS).filter((agent) => !without.includes(agent));
 };
 
 /** The agents that each optional feature adds. */
 const AGENTS_FOR: Readonly<Record<ImageFeature, readonly string[]>> = {
-  monitoring: Object.keys({ ...MONITORS, ...LOG_AGENTS }),
+  monitoring: Object.keys({ ...MONITORING_AGENTS, ...LOG_AGENTS }),
   signIn: ['sign-in'],
 };
 
 interface MachineParts {
-  readonly imageId: string | Output<string>;
+  readonly imageId: string | OutputReference<string>;
   readonly userData: string;
   readonly root?: { readonly encrypted: boolean; readonly volume?: Volume };
 }
@@ -129,13 +129,13 @@ const machinePlanner =
     step,
     kind: 'instance',
     name: `${name}-${step}`,
-    after: [ROUTE, RULES],
+    after: [ROUTE, SECURITY_GROUP_RULES_STEP],
     plan: {
       ...parts,
       instanceType,
       subnetId: output(SUBNET),
       publicIp: true,
-      securityGroupIds: [output(GROUP)],
+      securityGroupIds: [output(SECURITY_GROUP_STEP)],
       profileName: output(PROFILE, 'profileName'),
       // Stop rather than terminate on power-off, because the image is created from the builder's root volume.
       shutdownBehavior: 'stop',
@@ -151,8 +151,8 @@ const GATEWAY: StepName<'internet-gateway'> = 'network/internet-gateway';
 const SUBNET: StepName<'subnet'> = 'network/subnet';
 const ROUTE_TABLE: StepName<'route-table'> = 'network/route-table';
 const ROUTE: StepName<'route'> = 'network/route';
-export const GROUP: StepName<'security-group'> = 'network/security-group';
-export const RULES: StepName<'security-group-rules'> = 'network/security-group-rules';
+export const SECURITY_GROUP_STEP: StepName<'security-group'> = 'network/security-group';
+export const SECURITY_GROUP_RULES_STEP: StepName<'security-group-rules'> = 'network/security-group-rules';
 const ROLE: StepName<'role'> = 'access/role';
 const PROFILE: StepName<'instance-profile'> = 'access/profile';
 
@@ -206,18 +206,18 @@ function network({ availabilityZone }: BakeInfrastructure, name: string): Planne
       summary: 'routing to the internet',
     },
     {
-      step: GROUP,
+      step: SECURITY_GROUP_STEP,
       kind: 'security-group',
       name,
       plan: { vpcId, groupName: name, description: 'Builders: nothing in, everything out' },
       summary: 'creating security group',
     },
     {
-      step: RULES,
+      step: SECURITY_GROUP_RULES_STEP,
       kind: 'security-group-rules',
       name,
       plan: {
-        groupId: output(GROUP),
+        groupId: output(SECURITY_GROUP_STEP),
         ingress: [],
         egress: [{ protocol: '-1', peer: { cidr: '0.0.0.0/0' }, description: 'packages and the zone store' }],
       },

@@ -6,7 +6,7 @@
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
 
 /** Converts an integer to a number if that is exact or if it exceeds 64 bits; otherwise keeps the `bigint`. */
-export function integerOf(value: bigint): number | bigint {
+export function toNumberOrBigint(value: bigint): number | bigint {
   const nearest = Number(value);
   return Number.isSafeInteger(nearest) || BigInt.asIntN(64, value) !== value ? nearest : value;
 }
@@ -16,7 +16,7 @@ export function parseExactJson(text: string): unknown {
   if (!/\d{16}/.test(text)) return JSON.parse(text);
   return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => {
     const source = context?.source ?? '';
-    return /^-?\d{16,19}$/.test(source) ? integerOf(BigInt(source)) : value;
+    return /^-?\d{16,19}$/.test(source) ? toNumberOrBigint(BigInt(source)) : value;
   });
 }
 
@@ -24,7 +24,7 @@ export function parseExactJson(text: string): unknown {
 const UNSAFE_IN_YAML = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
 
 /** Serializes to JSON with sorted keys, escaped so that the YAML parsers of Helm and server-side apply read it too. */
-export function exactJson(value: unknown): string {
+export function stringifyExactJson(value: unknown): string {
   const text = JSON.stringify(value, (_key, item: unknown) => {
     if (typeof item === 'bigint') return rawJSON(String(item));
     if (typeof item !== 'object' || item === null || Array.isArray(item)) return item;

@@ -6,14 +6,14 @@ type AnySchema = z.core.$ZodTypes;
 
 /** The keys that a schema allows at a path, across all options of a union. */
 export function knownKeys(schema: Schema, path: readonly PropertyKey[]): string[] {
-  const at = path.reduce<Schema[]>(schemasAt, [schema]).flatMap(unwrapSchema);
+  const at = path.reduce<Schema[]>(childSchemas, [schema]).flatMap(unwrapSchema);
   return [
     ...new Set(at.flatMap(({ _zod: { def } }) => (def.type === 'object' ? Object.keys(def.shape) : []))),
   ];
 }
 
 /** Returns the schemas that apply to a child value: an object's field, a record's value or an array's element. */
-export const schemasAt = (schemas: readonly Schema[], key: PropertyKey): Schema[] =>
+export const childSchemas = (schemas: readonly Schema[], key: PropertyKey): Schema[] =>
   schemas.flatMap(unwrapSchema).flatMap(({ _zod: { def } }) => {
     if (typeof key === 'number') return def.type === 'array' ? [def.element] : [];
     if (def.type === 'record') return [def.valueType];

@@ -27,7 +27,7 @@ export const invalidKeys = (issues: readonly { readonly path?: PropertyKey[] | u
  * Refinement options that run a cross-field rule even if some fields are invalid, so the user sees all problems at
  * once.
  */
-export const EVEN_IF_INVALID = {
+export const REFINE_EVEN_IF_INVALID = {
   when: ({ value }: { readonly value: unknown }) =>
     typeof value === 'object' && value !== null && !Array.isArray(value),
 };

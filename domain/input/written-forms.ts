@@ -8,7 +8,7 @@ import { unwrapSchema } from './known-keys.ts';
 type Schema = z.core.$ZodType;
 
 /** Marks the schemas that expect a zone number. For those, a file can also give the zone's name, such as `zone03`. */
-export const zoneNumbers = z.registry<{ readonly isZoneNumber: true }>();
+export const zoneNumberSchemas = z.registry<{ readonly isZoneNumber: true }>();
 
 /** Matches a decimal number written as text. Leading zeros are rejected, because "010" could mean eight or ten. */
 export const QUOTED_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?$/;
@@ -46,7 +46,7 @@ function whenLeftOut(schemas: readonly Schema[]): { readonly data: unknown } | u
  * @param value the value that YAML parsed
  * @param source its text in the file, without quotes
  */
-export function scalarFor(schemas: readonly Schema[], value: unknown, source: string): unknown {
+export function coerceScalar(schemas: readonly Schema[], value: unknown, source: string): unknown {
   if (typeof value === 'string') return fromText(schemas, value);
   if (value === null || !expects(schemas, 'string')) return value;
   if (!expects(schemas, 'number', 'boolean', 'literal')) return source;
@@ -68,21 +68,21 @@ function otherMeaning(schemas: readonly Schema[], text: string): number | boolea
   if (text === 'true' || text === 'false') return text === 'true';
   if (QUOTED_NUMBER.test(text)) return Number(text);
   const [, index] = ZONE_NAME.exec(text) ?? [];
-  return index !== undefined && schemas.some(isZoneNumber) ? Number(index) : undefined;
+  return index !== undefined && schemas.some(isZoneNumberSchema) ? Number(index) : undefined;
 }
 
-export const isZoneNumber = (schema: Schema): boolean =>
-  unwrapSchema(schema).some((one) => zoneNumbers.get(one)?.isZoneNumber);
+export const isZoneNumberSchema = (schema: Schema): boolean =>
+  unwrapSchema(schema).some((one) => zoneNumberSchemas.get(one)?.isZoneNumber);
 
 /** The value of a map's key, or `undefined` where an empty section or `false` means the same as leaving the key out. */
-export function fieldFor(schemas: readonly Schema[], key: string, value: unknown): unknown {
-  if (value === null) return emptySection(schemas);
-  const isOff = (value === false || value === 'false') && canBeOff(schemas, key);
+export function coerceField(schemas: readonly Schema[], key: string, value: unknown): unknown {
+  if (value === null) return emptySectionValue(schemas);
+  const isOff = (value === false || value === 'false') && acceptsFalseAsOmitted(schemas, key);
   return isOff && parsedBy(schemas, value) === undefined ? undefined : value;
 }
 
 /** Interprets a YAML key without a value: `undefined` if it equals an omitted key, `[]` for a list, else `null`. */
-export function emptySection(schemas: readonly Schema[]): unknown {
+export function emptySectionValue(schemas: readonly Schema[]): unknown {
   if (!expects(schemas, 'object', 'record', 'array') || parsedBy(schemas, null) !== undefined) return null;
   const absent = whenLeftOut(schemas);
   if (absent === undefined) return expects(schemas, 'array') && parsedBy(schemas, []) ? [] : null;
@@ -91,7 +91,7 @@ export function emptySection(schemas: readonly Schema[]): unknown {
 }
 
 /** True for an optional feature that is disabled by default, so that `false` means the same as omitting it. */
-export function canBeOff(schemas: readonly Schema[], key: string): boolean {
+export function acceptsFalseAsOmitted(schemas: readonly Schema[], key: string): boolean {
   if (NEVER_OFF.has(key) || !expects(schemas, 'object', 'record', 'literal')) return false;
   const absent = whenLeftOut(schemas);
   return absent !== undefined && absent.data === undefined;

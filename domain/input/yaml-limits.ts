@@ -4,13 +4,13 @@
  * counts leave out the entries that a merge adds, the implicit map in `[a: b]`, and aliases of an empty value.
  */
 import { CST, Lexer } from 'yaml';
-import { LIMITS } from './limits.ts';
+import { USER_INPUT_LIMITS } from './limits.ts';
 
 /** Creates the error for a limit that is exceeded at an offset in the text. */
-type Refuse = (limit: keyof typeof LIMITS, at: number) => Error;
+type Refuse = (limit: keyof typeof USER_INPUT_LIMITS, at: number) => Error;
 
 /** The size of a node with its aliases expanded. */
-export interface Size {
+export interface ExpandedNodeSize {
   values: number;
   characters: number;
   depth: number;
@@ -30,8 +30,8 @@ export function lexemesWithinLimits(text: string, refuse: Refuse): string[] {
   let isScalar = false;
   for (const lexeme of new Lexer().lex(text)) {
     const type = CST.tokenType(lexeme);
-    if (!UNCOUNTED.has(type) && ++tokens > LIMITS.tokens) throw refuse('tokens', at);
-    if (lexeme.length > LIMITS.textLength && type !== 'comment') throw refuse('textLength', at);
+    if (!UNCOUNTED.has(type) && ++tokens > USER_INPUT_LIMITS.tokens) throw refuse('tokens', at);
+    if (lexeme.length > USER_INPUT_LIMITS.textLength && type !== 'comment') throw refuse('textLength', at);
     // The marker announces that the next lexeme is a plain or block scalar, whatever it begins with.
     if (isScalar) outline.add('scalar', lexeme, at);
     else if (type !== 'scalar' && type !== 'space') outline.add(type, lexeme, at);
@@ -49,7 +49,7 @@ interface Start {
   readonly values: number;
   readonly characters: number;
   /** The size of the node's anchor, to be filled in when the node ends. */
-  readonly anchor: Size | undefined;
+  readonly anchor: ExpandedNodeSize | undefined;
 }
 
 /** A list or map that has not ended yet. */
@@ -69,7 +69,7 @@ interface Collection {
 class Outline {
   readonly #refuse: Refuse;
   readonly #open: Collection[] = [];
-  readonly #anchors = new Map<string, Size>();
+  readonly #anchors = new Map<string, ExpandedNodeSize>();
   #documents = 0;
   #values = 0;
   #characters = 0;
@@ -78,7 +78,7 @@ class Outline {
   #lastScalar = '';
   #blockHeader: string | undefined;
   /** The size record of a YAML anchor that has been read, but whose node has not begun yet. */
-  #anchor: Size | undefined;
+  #anchor: ExpandedNodeSize | undefined;
   /** The start of the node on this line that becomes a map key if a `:` follows. Its anchor would belong to that map. */
   #key: Start | undefined;
   #isLineEmpty = true;
@@ -261,8 +261,8 @@ class Outline {
     this.#within('expandedCharacters', this.#characters, at);
   }
 
-  #within(limit: keyof typeof LIMITS, amount: number, at: number): void {
-    if (amount > LIMITS[limit]) throw this.#refuse(limit, at);
+  #within(limit: keyof typeof USER_INPUT_LIMITS, amount: number, at: number): void {
+    if (amount > USER_INPUT_LIMITS[limit]) throw this.#refuse(limit, at);
   }
 }
 

@@ -17,10 +17,10 @@ import {
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { invisibleCharacterIn } from '../text/spelling.ts';
-import { schemasAt } from './known-keys.ts';
-import { LIMITS, RESERVED_KEY, LIMIT_MESSAGES } from './limits.ts';
-import { fieldFor, keepSourceText, scalarFor } from './written-forms.ts';
-import { lexemesWithinLimits, type Size } from './yaml-limits.ts';
+import { childSchemas } from './known-keys.ts';
+import { USER_INPUT_LIMITS, RESERVED_KEY_MESSAGE, LIMIT_MESSAGES } from './limits.ts';
+import { coerceField, keepSourceText, coerceScalar } from './written-forms.ts';
+import { lexemesWithinLimits, type ExpandedNodeSize } from './yaml-limits.ts';
 
 type Schema = z.core.$ZodType;
 
@@ -56,7 +56,7 @@ function read(
   schema: Schema | undefined,
   maxDocuments: number,
 ): unknown[] {
-  if (source.length > LIMITS.fileBytes)
+  if (source.length > USER_INPUT_LIMITS.fileBytes)
     throw new InvalidInput(where, [{ path: 'file', value: where, expected: LIMIT_MESSAGES.fileBytes }]);
   // YAML allows a lone carriage return as a line end; the parser does not.
   const text = (typeof source === 'string' ? source : decoded(source, where)).replaceAll(/\r(?!\n)/g, '\n');
@@ -110,7 +110,8 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
       if (token.type === 'error' && ++errors > MAX_ERRORS) return tokens;
     }
     // The stack also holds the document and a scalar. `Tree` checks the limit exactly.
-    if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: LIMIT_MESSAGES.nesting }]);
+    if (parser.stack.length > USER_INPUT_LIMITS.nesting + 2)
+      throw refuse([{ at, expected: LIMIT_MESSAGES.nesting }]);
   }
   return [...tokens, ...parser.end()];
 }
@@ -154,7 +155,7 @@ class Tree {
   readonly #anchors = new Map<string, Node>();
   readonly #targets = new Map<unknown, Node>();
   /** The sizes of anchored nodes, once they are complete. */
-  readonly #sizes = new Map<Node, Size>();
+  readonly #sizes = new Map<Node, ExpandedNodeSize>();
   readonly #fields = new Map<unknown, ReadonlyMap<string, unknown>>();
   readonly #refuse: Refuse;
   readonly #hasSchema: boolean;
@@ -174,9 +175,9 @@ class Tree {
 
   value(written: unknown, schemas: readonly Schema[]): unknown {
     const node = this.#resolved(written);
-    if (isScalar(node)) return scalarFor(schemas, node.value, node.source ?? '');
+    if (isScalar(node)) return coerceScalar(schemas, node.value, node.source ?? '');
     if (isSeq(node)) {
-      const entry = schemasAt(schemas, 0);
+      const entry = childSchemas(schemas, 0);
       const list = node.items.map((item) => this.value(item, entry));
       for (const [at, item] of node.items.entries()) this.#keepSource(list, at, list[at], item);
       return list;
@@ -184,8 +185,8 @@ class Tree {
     const fields = this.#fields.get(node);
     if (fields === undefined) return null;
     const entries = [...fields].map(([key, item]) => {
-      const field = schemasAt(schemas, key);
-      return [key, fieldFor(field, key, this.value(item, field))] as const;
+      const field = childSchemas(schemas, key);
+      return [key, coerceField(field, key, this.value(item, field))] as const;
     });
     const map = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
     for (const [key, value] of entries) this.#keepSource(map, key, value, fields.get(key));
@@ -266,7 +267,7 @@ class Tree {
     const text = isScalar(node) && (node.source !== '' || node.value !== null) ? node.source : undefined;
     if (text === undefined)
       this.#report(key, 'a key that is text, in quotes if YAML could read it as another type');
-    if (text === '__proto__' && this.#hasSchema) this.#report(key, RESERVED_KEY);
+    if (text === '__proto__' && this.#hasSchema) this.#report(key, RESERVED_KEY_MESSAGE);
     return text ?? '';
   }
 
@@ -288,8 +289,9 @@ class Tree {
     this.#within(node, 'expandedCharacters', this.#characters);
   }
 
-  #within(node: unknown, limit: keyof typeof LIMITS, amount: number): void {
-    if (amount > LIMITS[limit]) throw this.#refuse([{ at: offsetOf(node), expected: LIMIT_MESSAGES[limit] }]);
+  #within(node: unknown, limit: keyof typeof USER_INPUT_LIMITS, amount: number): void {
+    if (amount > USER_INPUT_LIMITS[limit])
+      throw this.#refuse([{ at: offsetOf(node), expected: LIMIT_MESSAGES[limit] }]);
   }
 }
 

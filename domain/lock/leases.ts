@@ -2,11 +2,11 @@
 import { z } from 'zod';
 import { isAdoption } from './epoch.ts';
 import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
-import { scopesConflict, scopeSchema } from './scope.ts';
-import { storedFormat, type RawDocument } from '../store/formats.ts';
+import { scopesConflict, lockScopeSchema } from './scope.ts';
+import { declareStoredFormat, type RawDocument } from '../store/formats.ts';
 
 /** An operation that uses the lock, or one of its child operations under the same lease. */
-const participantSchema = scopeSchema.extend({
+const participantSchema = lockScopeSchema.extend({
   /** The operation id, as in the tags of the resources that it creates. */
   operation: z.string().min(1),
   workflowId: z.string().min(1),
@@ -26,9 +26,9 @@ const holderSchema = participantSchema.extend({
   /** When the holder's service lock was revoked, ISO 8601. Its API requests might still be in flight. */
   over: z.string().optional(),
 });
-export type Holder = z.output<typeof holderSchema>;
+export type LockHolder = z.output<typeof holderSchema>;
 
-export const requestSchema = participantSchema.extend({
+export const lockRequestSchema = participantSchema.extend({
   zone: z.string().min(1),
   /** The time of the request, ISO 8601, which determines its position in the queue. */
   askedAt: z.string(),
@@ -39,7 +39,7 @@ export const requestSchema = participantSchema.extend({
   /** The workflow id of the parent operation. While the parent holds the lock, this operation shares its lease. */
   under: z.string().optional(),
 });
-export type AdmissionRequest = z.output<typeof requestSchema>;
+export type LockRequest = z.output<typeof lockRequestSchema>;
 
 /**
  * `zones/<zone>/fence.json`: the fence and the lock's holders. It is written conditionally, so if two lock managers
@@ -65,7 +65,7 @@ export const lockStateSchema = leaseSchema.extend({
   /** The operation that got the lease, followed by those that share it. They stay listed until the zone is free. */
   holders: z.array(holderSchema),
 });
-storedFormat(lockStateSchema, { migrations: [{ from: 1, migrate: withHolders }] });
+declareStoredFormat(lockStateSchema, { migrations: [{ from: 1, migrate: withHolders }] });
 export type LockState = z.output<typeof lockStateSchema>;
 
 /**
@@ -77,7 +77,7 @@ function withHolders(fence: RawDocument): RawDocument {
   return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
 }
 
-export const keeperId = (zone: string): string => `keeper-${zone}`;
+export const lockManagerWorkflowId = (zone: string): string => `keeper-${zone}`;
 
 /** The lock state of a zone that has never been locked. */
 export const initialLockState = (zone: string): LockState => ({
@@ -90,7 +90,7 @@ export const initialLockState = (zone: string): LockState => ({
   holders: [],
 });
 
-export const isHeld = ({ operation }: Pick<LockState, 'operation'>): boolean => operation !== '';
+export const isLockHeld = ({ operation }: Pick<LockState, 'operation'>): boolean => operation !== '';
 
 /**
  * An operation's liveness. `at work`: it is running. `ended`: it finished by itself, so none of its requests is in
@@ -116,14 +116,14 @@ export interface LockObservations {
  */
 export function nextLockState(
   holding: LockState,
-  requests: readonly AdmissionRequest[],
+  requests: readonly LockRequest[],
   findings: LockObservations,
 ): LockState {
   const { lives, quiet, at } = findings;
   const isRunning = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
   const queued = inQueueOrder(requests).filter(isRunning);
   const number = holding.number + 1;
-  if (isHeld(holding)) {
+  if (isLockHeld(holding)) {
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
     return endTurns(holding, findings) ?? admitRequests(holding, queued, at);
   }
@@ -144,7 +144,7 @@ export function nextLockState(
  */
 function endTurns(holding: LockState, { lives, quiet, at }: LockObservations): LockState | undefined {
   const { holders, turns } = holding;
-  const isRunning = ({ turn }: Holder) =>
+  const isRunning = ({ turn }: LockHolder) =>
     holders.some((other) => other.turn?.number === turn?.number && lives.get(other.operation) === 'at work');
   const idle = holders.filter((holder) => holder.over === undefined && !isRunning(holder));
   if (idle.length > 0) {
@@ -164,12 +164,12 @@ const MAX_HOLDERS = 20;
  * Grants each lock request that conflicts with no holder and no earlier request. A child operation shares its
  * parent's lease.
  */
-function admitRequests(holding: LockState, requests: readonly AdmissionRequest[], since: string): LockState {
-  const waiting: AdmissionRequest[] = [];
+function admitRequests(holding: LockState, requests: readonly LockRequest[], since: string): LockState {
+  const waiting: LockRequest[] = [];
   let { turns } = holding;
   const holders = [...holding.holders];
   for (const request of requests) {
-    if (isHolder({ ...holding, holders }, request)) continue;
+    if (holdsLock({ ...holding, holders }, request)) continue;
     const parent = holders.find(({ workflowId, over }) => workflowId === request.under && over === undefined);
     const { operation, workflowId, firstRunId, type, services } = request;
     const holder = { operation, workflowId, firstRunId, type };
@@ -185,17 +185,17 @@ function admitRequests(holding: LockState, requests: readonly AdmissionRequest[]
   return holders.length === holding.holders.length ? holding : { ...holding, turns, holders };
 }
 
-const shareOf = ({ services, turn }: Holder, since: string) =>
+const shareOf = ({ services, turn }: LockHolder, since: string) =>
   turn === undefined ? {} : { services, turn, since };
 
-export const isTurnOver = ({ over }: Holder): boolean => over !== undefined;
+export const isServiceLockRevoked = ({ over }: LockHolder): boolean => over !== undefined;
 
 /** True if the operation currently holds the lock, alone or with others. */
-export const isHolder = (holding: LockState, { operation }: Pick<Holder, 'operation'>): boolean =>
-  isHeld(holding) &&
+export const holdsLock = (holding: LockState, { operation }: Pick<LockHolder, 'operation'>): boolean =>
+  isLockHeld(holding) &&
   holding.holders.some((holder) => holder.operation === operation && holder.over === undefined);
 
-export const inQueueOrder = (requests: readonly AdmissionRequest[]): AdmissionRequest[] =>
+export const inQueueOrder = (requests: readonly LockRequest[]): LockRequest[] =>
   requests.toSorted((a, b) => a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation));
 
 /** Builds the fencing token of the current lease. Pass the holder's service lock, or omit it for a whole-zone lock. */

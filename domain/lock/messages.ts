@@ -1,12 +1,12 @@
 /** Messages between operations and a zone's lock manager. Any of them may be delivered twice. */
 import { z } from 'zod';
 import type { Fence } from './fence.ts';
-import type { AdmissionRequest, Holder } from './leases.ts';
+import type { LockRequest, LockHolder } from './leases.ts';
 
-export const KEEPER_TYPE = 'ZoneKeeper';
+export const LOCK_MANAGER_WORKFLOW_TYPE = 'ZoneKeeper';
 
 /** The names of the lock manager's Temporal messages, for clients that cannot import the workflow definitions. */
-export const KEEPER_MESSAGES = {
+export const LOCK_MANAGER_MESSAGES = {
   ask: 'ask',
   release: 'release',
   standing: 'standing',
@@ -16,12 +16,12 @@ export const KEEPER_MESSAGES = {
 /**
  * The message by which an operation tells the lock manager that it is about to end. The lock is released once it has.
  */
-export const releaseSchema = z.object({
+export const lockReleaseSchema = z.object({
   operation: z.string().min(1),
   /** True if the operation destroyed the zone. The lock manager workflow then ends once its queue is empty. */
   last: z.boolean(),
 });
-export type Release = z.output<typeof releaseSchema>;
+export type LockRelease = z.output<typeof lockReleaseSchema>;
 
 /** The operation that holds the lease. */
 export interface LeaseOwner {
@@ -49,9 +49,9 @@ export interface QueuePosition {
   readonly by?: LockBlocker;
 }
 
-export interface SettleLockInput {
+export interface ReconcileLockInput {
   readonly zone: string;
-  readonly requests: readonly AdmissionRequest[];
+  readonly requests: readonly LockRequest[];
   /** Operations that have announced that they are about to end. */
   readonly ending: readonly string[];
   /** When the zone lock or a service lock was released. Set only after the wait for in-flight API requests is over. */
@@ -60,12 +60,12 @@ export interface SettleLockInput {
   readonly last?: boolean;
 }
 
-export interface SettleLockResult {
+export interface ReconcileLockResult {
   readonly fence: Fence;
   /** The operation that holds the lease. Absent when the zone is free. */
   readonly heldBy?: LeaseOwner;
   /** The operations that hold locks on individual services. Absent if the whole zone is locked or free. */
-  readonly turns?: readonly Holder[];
+  readonly turns?: readonly LockHolder[];
   /** The number of operations that hold the lock. */
   readonly holders: number;
   /** The operations whose lock requests have been granted. */

@@ -7,11 +7,11 @@ import { z } from 'zod';
  */
 const MAX_SERVICES = 10;
 
-export const scopeSchema = z.object({
+export const lockScopeSchema = z.object({
   /** The names of the services to lock. Absent if the whole zone is locked. */
   services: z.array(z.string().min(1)).min(1).max(MAX_SERVICES).optional(),
 });
-export type Scope = z.output<typeof scopeSchema>;
+export type LockScope = z.output<typeof lockScopeSchema>;
 
 /** The input fields that name an operation's target. */
 export interface OperationTarget {
@@ -22,7 +22,7 @@ export interface OperationTarget {
 }
 
 /** Returns what a service operation must lock: its services, or the whole zone if its input names none or too many. */
-export function lockScopeOf({ service, changes = [] }: OperationTarget): Scope {
+export function lockScopeOf({ service, changes = [] }: OperationTarget): LockScope {
   const services = service === undefined ? changes : [service];
   return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }
@@ -30,5 +30,5 @@ export function lockScopeOf({ service, changes = [] }: OperationTarget): Scope {
 /**
  * Whether two locks conflict. A zone lock conflicts with every lock; service locks conflict if they share a service.
  */
-export const scopesConflict = ({ services: one }: Scope, { services: other }: Scope): boolean =>
+export const scopesConflict = ({ services: one }: LockScope, { services: other }: LockScope): boolean =>
   one === undefined || other === undefined || one.some((service) => other.includes(service));

@@ -4,7 +4,7 @@
  */
 
 /** A line must contain one string from each group: `(refused|lost) by \d+` gives `[['refused', 'lost'], [' by ']]`. */
-export type NeededText = readonly (readonly string[])[];
+export type RequiredSubstrings = readonly (readonly string[])[];
 
 const TOKEN = new RegExp(
   [
@@ -27,14 +27,14 @@ type Token = Readonly<
  * Returns the literal strings that a line must contain to match a regular expression. The list is empty if the pattern
  * cannot be analyzed, for example because it has flags.
  */
-export function neededText(pattern: string): NeededText {
+export function requiredSubstrings(pattern: string): RequiredSubstrings {
   const found = [...pattern.matchAll(TOKEN)];
   if (found.map(([text]) => text).join('') !== pattern) return [];
   return eitherOf(found.map(({ groups = {} }) => groups).toReversed());
 }
 
 /** Parses the `|` alternatives of a regex group. `left` is the stack of remaining tokens, with the next one on top. */
-function eitherOf(left: Token[]): NeededText {
+function eitherOf(left: Token[]): RequiredSubstrings {
   const alternatives = [allOf(left)];
   while (left.pop()?.or !== undefined) alternatives.push(allOf(left));
   if (alternatives.length === 1) return alternatives[0]!;
@@ -44,7 +44,7 @@ function eitherOf(left: Token[]): NeededText {
 
 const shortest = (texts: readonly string[]): number => Math.min(...texts.map(({ length }) => length));
 
-function allOf(left: Token[]): NeededText {
+function allOf(left: Token[]): RequiredSubstrings {
   const needed: (readonly string[])[] = [];
   let text = '';
   const endText = () => {

@@ -75,11 +75,11 @@ export interface AgentSettings<S extends z.ZodType = z.ZodType> {
   readonly key: string;
   readonly schema: S;
   /** Derives the agent's settings from the zone's. Returns `undefined` if the agent gets none. */
-  readonly of: (zone: AgentZone) => z.input<S> | undefined;
+  readonly of: (zone: AgentZoneSettings) => z.input<S> | undefined;
 }
 
 /** The zone settings that agent settings are derived from. */
-export interface AgentZone {
+export interface AgentZoneSettings {
   readonly zone: string;
   readonly temporal: {
     readonly address: string;
@@ -138,7 +138,7 @@ export const unitName = (agent: string, { unit }: Agent): string =>
 /** The agent sections of `machine.json` for a role. */
 export const agentSettingsFor = (
   role: MachineRole,
-  zone: AgentZone,
+  zone: AgentZoneSettings,
   agents: Agents,
 ): Readonly<Record<string, unknown>> =>
   Object.fromEntries(

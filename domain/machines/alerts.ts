@@ -12,7 +12,7 @@ const receivers = z.array(
 export type AlertReceiver = z.output<typeof receivers>[number];
 
 /** The Alertmanager receivers from the zone file. If there are none, the default configuration in the image applies. */
-export const ALERTS: AgentSettings<typeof receivers> = {
+export const ALERT_SETTINGS: AgentSettings<typeof receivers> = {
   key: 'alerts',
   schema: receivers,
   of: ({ monitoring, alerts = [] }) => (monitoring ? [...alerts] : undefined),
@@ -30,7 +30,7 @@ export const alertmanager = {
   on: ['border'],
   onlyIfTold: true,
   user: { name: ALERTMANAGER_FILES.user, description: 'Alertmanager' },
-  settings: ALERTS,
+  settings: ALERT_SETTINGS,
   unit: {
     description: 'Alertmanager of the zone',
     type: 'exec',

@@ -1,7 +1,7 @@
 /** The agent that manages the keys and certificates of services on a worker node: `agents/credentials.ts`. */
 import { type Agent, nodeExecStart } from './agent.ts';
 
-export const credentials = {
+export const credentialsAgent = {
   on: ['worker'],
   program: 'agents/credentials.ts',
   unit: {

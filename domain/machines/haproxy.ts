@@ -5,8 +5,8 @@ import { signIn } from './sign-in.ts';
 
 const FOLDER = '/var/lib/zonewright-router';
 /** The path of HAProxy's configuration file, which the agent that manages the router writes. */
-export const ROUTER_FILE = `${FOLDER}/haproxy.cfg`;
-export const ROUTER_SOCKETS = '/run/zonewright-haproxy';
+export const ROUTER_CONFIG_PATH = `${FOLDER}/haproxy.cfg`;
+export const ROUTER_SOCKET_DIR = '/run/zonewright-haproxy';
 
 const user = { name: 'zonewright-haproxy', description: 'Router' } as const;
 
@@ -19,8 +19,8 @@ const GROUP = [
 ];
 const RUN = [
   '# The agent writes one before it does anything else.',
-  `ExecStartPre=/bin/sh -c 'until test -s ${ROUTER_FILE}; do sleep 0.1; done'`,
-  `ExecStart=/usr/sbin/haproxy -Ws -f ${ROUTER_FILE} \\\n  -S ${ROUTER_SOCKETS}/master.sock,mode,660`,
+  `ExecStartPre=/bin/sh -c 'until test -s ${ROUTER_CONFIG_PATH}; do sleep 0.1; done'`,
+  `ExecStart=/usr/sbin/haproxy -Ws -f ${ROUTER_CONFIG_PATH} \\\n  -S ${ROUTER_SOCKET_DIR}/master.sock,mode,660`,
   'KillMode=mixed',
   'SuccessExitStatus=143',
   'Restart=always',
@@ -52,7 +52,7 @@ export const haproxy = {
 
 const everyNode = z.literal(true);
 /** The setting that enables a router on each worker node. */
-export const EVERY_NODE: AgentSettings<typeof everyNode> = {
+export const NODE_ROUTER_SETTINGS: AgentSettings<typeof everyNode> = {
   key: 'router',
   schema: everyNode,
   of: ({ router }) => (router === 'every-node' ? true : undefined),
@@ -65,7 +65,7 @@ export const EVERY_NODE: AgentSettings<typeof everyNode> = {
 export const nodeRouter = {
   on: ['worker'],
   onlyIfTold: true,
-  settings: EVERY_NODE,
+  settings: NODE_ROUTER_SETTINGS,
   user,
   unit: {
     description: "This node's router of the zone's services",

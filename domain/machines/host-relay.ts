@@ -4,14 +4,14 @@
 import { z } from 'zod';
 import { type Agent, nodeExecStart } from './agent.ts';
 
-export const RELAY = { name: 'border.zone.local', port: 7444 };
+export const HOST_RELAY_ADDRESS = { name: 'border.zone.local', port: 7444 };
 /**
  * The file in which a host outside EC2 keeps its secret for the relay. It registers that secret using its join token.
  */
-export const HOST_SECRET = '/etc/zonewright/host-secret';
+export const HOST_SECRET_PATH = '/etc/zonewright/host-secret';
 
 /** Returns `{ hosts: true }` if the zone accepts hosts outside EC2, or else `{}`, for use in a machine's settings. */
-export const hostsFact = (zone: object): { readonly hosts?: true } =>
+export const externalHostsSetting = (zone: object): { readonly hosts?: true } =>
   'hosts' in zone && zone.hosts ? { hosts: true } : {};
 
 export const hostRelay = {
@@ -20,7 +20,9 @@ export const hostRelay = {
   settings: { key: 'hosts', schema: z.literal(true), of: ({ hosts }) => hosts },
   onlyIfTold: true,
   readsCertificatesOnce: true,
-  certificates: { 'host-relay': () => ({ authority: 'kubernetes', commonName: RELAY.name, serves: true }) },
+  certificates: {
+    'host-relay': () => ({ authority: 'kubernetes', commonName: HOST_RELAY_ADDRESS.name, serves: true }),
+  },
   unit: {
     description: 'Zone store for hosts that are not EC2',
     service: [

@@ -27,7 +27,7 @@ export const HTTPS_SETTINGS: AgentSettings<typeof settings> = {
  */
 export const HTTPS_FOLDER = '/var/lib/zonewright-https';
 
-export const https = {
+export const httpsAgent = {
   on: ['border'],
   program: 'agents/https.ts',
   settings: HTTPS_SETTINGS,

@@ -3,25 +3,25 @@
  * in one place, even after the machine or pod is gone.
  */
 import type { Agent } from './agent.ts';
-import { MONITORING } from './monitoring.ts';
+import { MONITORING_SETTINGS } from './monitoring.ts';
 
 /** The write-only port to which machines send logs. */
-export const LOGS_PORT = 19_532;
+export const LOG_INGEST_PORT = 19_532;
 /** The port for querying the log store. No security group opens it, so users connect through a tunnel. */
 export const LOG_STORE_PORT = 9_428;
 /** The directory of container logs: `<namespace>_<pod>_<uid>/<container>/<start>.log`. */
-export const POD_LOGS = '/var/log/pods';
+export const POD_LOGS_DIR = '/var/log/pods';
 
 /** The border that stores all logs of the zone, even if there are several borders. */
-export const LOG_BORDER = 'border-0';
-const BORDER = `http://${LOG_BORDER}.zone.local:${LOGS_PORT}/insert`;
+export const LOG_STORE_MACHINE = 'border-0';
+const BORDER = `http://${LOG_STORE_MACHINE}.zone.local:${LOG_INGEST_PORT}/insert`;
 const always = ['Restart=always', 'RestartSec=5', 'NoNewPrivileges=yes'];
 
 const journalSender = {
   on: ['border', 'director', 'worker'],
   onlyIfTold: true,
   user: { name: 'zonewright-sender', description: 'Sends the journal' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   unit: {
     description: 'Sends the journal of this machine to the border',
     type: 'exec',
@@ -40,14 +40,14 @@ const podLogs = {
   on: ['worker'],
   onlyIfTold: true,
   user: { name: 'zonewright-pod-logs', description: 'Sends what containers write' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   unit: {
     description: 'Sends what the containers of this node write to the border',
     type: 'exec',
     service: [
       'StateDirectory=zonewright-pod-logs',
       'ExecStart=/usr/local/bin/vlagent -httpListenAddr= -tmpDataPath=/var/lib/zonewright-pod-logs \\',
-      `  -fileCollector.glob=${POD_LOGS}/*/*/*.log -fileCollector.refreshInterval=1s \\`,
+      `  -fileCollector.glob=${POD_LOGS_DIR}/*/*/*.log -fileCollector.refreshInterval=1s \\`,
       `  -remoteWrite.url=${BORDER}/native -remoteWrite.queues=1 -remoteWrite.maxDiskUsagePerURL=1GB \\`,
       '  -memory.allowedBytes=16MB -loggerLevel=WARN',
       ...always,
@@ -62,7 +62,7 @@ const logStore = {
   on: ['border'],
   onlyIfTold: true,
   user: { name: 'zonewright-logs', description: 'Logs of machines and services' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   unit: {
     description: 'Logs of the zone',
     type: 'exec',
@@ -82,7 +82,7 @@ const logGate = {
   on: ['border'],
   onlyIfTold: true,
   user: { name: 'haproxy' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   unit: {
     description: 'Takes in logs of machines, and shows them none',
     type: 'exec',

@@ -4,7 +4,7 @@ import type { Agent, AgentHost, AgentSettings } from './agent.ts';
 import { alertmanager } from './alerts.ts';
 
 const enabled = z.literal(true);
-export const MONITORING: AgentSettings<typeof enabled> = {
+export const MONITORING_SETTINGS: AgentSettings<typeof enabled> = {
   key: 'monitoring',
   schema: enabled,
   of: ({ monitoring }) => (monitoring === true ? true : undefined),
@@ -16,7 +16,7 @@ export const isMonitored = (zone: object): boolean => 'monitoring' in zone && zo
 /**
  * Returns `{ monitoring: true }` if the zone has monitoring, or else `{}`, for use in a machine's certificate settings.
  */
-export const monitoringFact = (zone: object): { readonly monitoring?: true } =>
+export const monitoringSetting = (zone: object): { readonly monitoring?: true } =>
   isMonitored(zone) ? { monitoring: true } : {};
 
 /** The ports that Prometheus scrapes on other machines. */
@@ -27,7 +27,7 @@ export const MONITORED_PORTS = {
 } as const;
 
 /** The addresses that Prometheus scrapes on the border itself. */
-export const LOCAL_METRICS = {
+export const LOCAL_METRICS_ADDRESSES = {
   router: '127.0.0.1:8405',
   worker: '127.0.0.1:9464',
   borderAgent: '127.0.0.1:9466',
@@ -43,7 +43,7 @@ export const TEXTFILE_METRICS_DIR = '/var/lib/zonewright-metrics';
 /**
  * Name of the metric for when a certificate's renewal counts as late. Renewal is due after two thirds of its lifetime.
  */
-export const CERTIFICATE_LATE = 'zonewright_certificate_late_timestamp_seconds';
+export const CERTIFICATE_LATE_METRIC = 'zonewright_certificate_late_timestamp_seconds';
 /**
  * Returns when a renewal counts as late: halfway between its due time and the certificate's expiry, in milliseconds.
  */
@@ -59,7 +59,7 @@ const nodeExporter = {
   on: ['border', 'director', 'worker'],
   onlyIfTold: true,
   user: { name: 'zonewright-exporter', description: 'Metrics of this machine' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   unit: {
     description: 'Metrics of this machine and its units',
     type: 'exec',
@@ -78,7 +78,7 @@ const memberMetrics = {
   on: ['director'],
   onlyIfTold: true,
   user: { name: 'haproxy' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   unit: {
     description: "Lets the border read etcd's metrics",
     type: 'exec',
@@ -94,7 +94,7 @@ const prometheus = {
   on: ['border'],
   onlyIfTold: true,
   user: { name: 'zonewright-prometheus', description: 'Prometheus' },
-  settings: MONITORING,
+  settings: MONITORING_SETTINGS,
   certificates: {
     monitor: ({ instanceId }: AgentHost) => ({
       authority: 'kubernetes',
@@ -118,7 +118,7 @@ const prometheus = {
   },
 } as const satisfies Agent;
 
-export const MONITORS = {
+export const MONITORING_AGENTS = {
   'node-exporter': nodeExporter,
   'member-metrics': memberMetrics,
   prometheus,

@@ -1,6 +1,6 @@
 /** The DNS server on a border. It serves `*.zone.local`, and forwards other queries from inside the zone. */
 import { z } from 'zod';
-import { namesUser } from '../discovery/access.ts';
+import { dnsServerUser } from '../discovery/access.ts';
 import type { Agent, AgentSettings } from './agent.ts';
 
 const forwarding = z.strictObject({
@@ -10,7 +10,7 @@ const forwarding = z.strictObject({
 /**
  * The external domains for which the border's DNS server forwards or refuses queries. An empty `allow` list allows all.
  */
-export const FORWARDING: AgentSettings<typeof forwarding> = {
+export const DNS_FORWARDING_SETTINGS: AgentSettings<typeof forwarding> = {
   key: 'forwarding',
   schema: forwarding,
   of: ({ forwarding: { allow, deny } }) => ({ allow: [...new Set(allow)], deny: [...new Set(deny)] }),
@@ -19,11 +19,11 @@ export const FORWARDING: AgentSettings<typeof forwarding> = {
 export const nameServer = {
   on: ['border'],
   user: { name: 'zonewright-names', description: 'Name server' },
-  settings: FORWARDING,
+  settings: DNS_FORWARDING_SETTINGS,
   readsCertificatesOnce: true,
   certificates: {
     'discovery-names': (host) => {
-      const user = namesUser(host.instanceId);
+      const user = dnsServerUser(host.instanceId);
       return { authority: 'discovery', commonName: user.name, user };
     },
   },

@@ -18,7 +18,7 @@ export const SIGN_IN_SETTINGS: AgentSettings<typeof settings> = {
 export type SignInSettings = z.output<typeof settings>;
 
 /** The id under which a border requests the OAuth client secret. */
-export const SIGN_IN = 'sign-in';
+export const SIGN_IN_SECRET_ID = 'sign-in';
 const USER = 'zonewright-sign-in';
 const CONFIG = '/etc/zonewright/sign-in.cfg';
 

@@ -1,5 +1,5 @@
 /** The SSH server. Both users and hosts authenticate with certificates. */
-import { SSH_HOST } from '../pki/authorities.ts';
+import { SSH_HOST_FILES } from '../pki/authorities.ts';
 import { nodeName } from '../pki/facts.ts';
 import type { Agent } from './agent.ts';
 
@@ -7,7 +7,7 @@ export const ssh = {
   on: ['border', 'director', 'worker'],
   readsCertificatesOnce: true,
   certificates: {
-    [SSH_HOST.id]: (host) => ({ authority: 'ssh-hosts', commonName: nodeName(host) }),
+    [SSH_HOST_FILES.id]: (host) => ({ authority: 'ssh-hosts', commonName: nodeName(host) }),
   },
   unit: {
     description: 'SSH for people whom the zone knows',

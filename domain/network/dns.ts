@@ -40,7 +40,7 @@ export interface Dns {
 /**
  * The sorted values of the records of one type. Only NS records are filtered by name, so addresses can follow a CNAME.
  */
-export const valuesOfType = (
+export const dnsRecordValues = (
   records: readonly DnsAnswerRecord[],
   type: RecordType,
   name?: string,
@@ -80,7 +80,7 @@ export async function delegatedNameServers(
 ): Promise<string[]> {
   const { answers, authority } = await dns.askAuthority(parent.nameServers, domain, 'NS', signal);
   // A delegation is a referral, in the authority section; a server that also serves the domain answers itself.
-  return [...new Set(valuesOfType([...answers, ...authority], 'NS', domain))];
+  return [...new Set(dnsRecordValues([...answers, ...authority], 'NS', domain))];
 }
 
 /** Normalizes a domain name. Route 53 returns `*` as `\052`, and servers end names with a dot. */

@@ -2,7 +2,7 @@
 import ipaddr from 'ipaddr.js';
 import { InvalidInput } from '../errors.ts';
 
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
 /**
  * Destinations that always bypass the HTTP proxy. Through a proxy, loopback and instance metadata addresses would refer
@@ -23,7 +23,7 @@ const NEVER_PROXIED = [
 
 /** Reads a proxy environment variable. The lower-case name takes precedence, and an empty value counts as unset. */
 function variable(
-  env: Environment,
+  env: EnvironmentVariables,
   name: string,
 ): { readonly name: string; readonly value: string } | undefined {
   return [name, name.toUpperCase()]
@@ -31,7 +31,7 @@ function variable(
     .find(({ value }) => value !== '');
 }
 
-export const hasProxy = (env: Environment): boolean =>
+export const hasProxy = (env: EnvironmentVariables): boolean =>
   (variable(env, 'https_proxy') ?? variable(env, 'http_proxy')) !== undefined;
 
 /**
@@ -39,7 +39,7 @@ export const hasProxy = (env: Environment): boolean =>
  *
  * @throws {InvalidInput} if the variable that applies is not the URL of an HTTP proxy
  */
-export function proxyFor(target: string | URL, env: Environment): string | undefined {
+export function proxyFor(target: string | URL, env: EnvironmentVariables): string | undefined {
   const url = new URL(target);
   const isSecure = url.protocol === 'https:' || url.protocol === 'wss:';
   const proxy = variable(env, isSecure ? 'https_proxy' : 'http_proxy');

@@ -36,11 +36,11 @@ export const operationInput = z.strictObject({
 export type OperationInput = z.infer<typeof operationInput>;
 
 /** True if the actor is a schedule, such as `schedule:nightly`. */
-export const isSchedule = (actor: string): boolean => actor.startsWith('schedule:');
+export const isScheduleActor = (actor: string): boolean => actor.startsWith('schedule:');
 
 /** Returns the actor name of the ZoneWatch workflow, which starts operations that a user has authorized in advance. */
 export const watchActor = (zone: string): string => `watch:${zone}`;
-export const isWatch = (actor: string): boolean => actor.startsWith(watchActor(''));
+export const isZoneWatchActor = (actor: string): boolean => actor.startsWith(watchActor(''));
 
 /** The input fields that all operations on an existing zone share. */
 export const zoneOperationInput = operationInput.extend({
@@ -50,7 +50,7 @@ export const zoneOperationInput = operationInput.extend({
 });
 
 /** The total time limit that a schedule gives its operation. It is shorter than the schedule's interval. */
-export const limitMs = z.number().int().min(60_000);
+export const timeLimitMsSchema = z.number().int().min(60_000);
 
 export type InputSchema = z.ZodType<OperationInput & OperationTarget>;
 

@@ -1,7 +1,7 @@
 /** Workflow input fields that 0.1.0 had. Programs and schedules still send them; `docs/upgrading.md` lists them. */
 import { retentionSchema } from '../etcd/retention.ts';
 import { parse } from '../input/parse.ts';
-import { withoutIdleServices } from '../services/spec/deprecated.ts';
+import { withoutUnrunnableServices } from '../services/spec/deprecated.ts';
 import { servicesSchema, servicesText } from '../services/spec/spec.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -26,7 +26,7 @@ export function inlineServices(
   input: unknown,
 ): { readonly digest: string; readonly text: string } | undefined {
   if (!isFields(input) || !isFields(input['services'])) return undefined;
-  const services = withoutIdleServices(input['services']);
+  const services = withoutUnrunnableServices(input['services']);
   return servicesText(parse(servicesSchema, services, 'the services in the input of ApplyServices'));
 }
 
@@ -35,7 +35,7 @@ export function inlineServices(
  *
  * @throws {InvalidInput} as `inlineServices` does
  */
-export function currentInput(workflowType: string, input: unknown): unknown {
+export function migrateDeprecatedInput(workflowType: string, input: unknown): unknown {
   if (!isFields(input)) return input;
   // Drop `under`, which named another operation whose zone lock to share. Every operation now takes its own lock.
   const { under: _under, ...fields } = input;
@@ -45,7 +45,7 @@ export function currentInput(workflowType: string, input: unknown): unknown {
 }
 
 /** One note for each deprecated field that an input has. */
-export function inputNotes(workflowType: string, input: unknown): string[] {
+export function inputDeprecationNotes(workflowType: string, input: unknown): string[] {
   return DEPRECATED_FIELDS.filter(({ type = workflowType }) => type === workflowType)
     .filter(({ path, isOld = isPresent }) => isOld(path.split('.').reduce(fieldOf, input)))
     .map(({ path, advice }) => `"${path}" in the input of ${workflowType}: ${advice}`);

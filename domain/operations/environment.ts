@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
-import { limitMs, operationInput, type OperationDefinition } from './definition.ts';
+import { timeLimitMsSchema, operationInput, type OperationDefinition } from './definition.ts';
 
 export const environmentOperations = {
   CleanUp: {
@@ -14,7 +14,7 @@ export const environmentOperations = {
     input: operationInput.extend({
       /** Remove the leftovers. Default: only report them. */
       remove: z.boolean().default(false),
-      limitMs: limitMs.default(HOUR),
+      limitMs: timeLimitMsSchema.default(HOUR),
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { deprecatedBackupFields } from './deprecated-inputs.ts';
-import { limitMs, zoneOperationInput, type OperationDefinition } from './definition.ts';
+import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 
 export const etcdOperations = {
   EtcdBackupRestore: {
@@ -11,7 +11,10 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
-    input: zoneOperationInput.extend({ limitMs: limitMs.default(4 * HOUR), ...deprecatedBackupFields }),
+    input: zoneOperationInput.extend({
+      limitMs: timeLimitMsSchema.default(4 * HOUR),
+      ...deprecatedBackupFields,
+    }),
   },
   ProveBackup: {
     summary: 'Prove a backup again by restoring it into a scratch etcd',
@@ -20,7 +23,10 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
-    input: zoneOperationInput.extend({ backup: z.string().min(1), limitMs: limitMs.default(2 * HOUR) }),
+    input: zoneOperationInput.extend({
+      backup: z.string().min(1),
+      limitMs: timeLimitMsSchema.default(2 * HOUR),
+    }),
   },
   EtcdRestore: {
     summary: "Restore a zone's etcd from a proven backup onto a new director",

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { bakeContentSchema } from '../image/bake.ts';
+import { bakeInputsSchema } from '../image/bake.ts';
 import { operationInput, type OperationDefinition } from './definition.ts';
 
 export const imageOperations = {
@@ -11,7 +11,7 @@ export const imageOperations = {
     approval: false,
     onFailure: 'roll-back',
     input: operationInput.extend({
-      content: bakeContentSchema,
+      content: bakeInputsSchema,
       bucket: z.string().min(3),
       availabilityZone: z.string().min(1),
     }),

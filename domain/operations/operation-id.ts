@@ -6,7 +6,7 @@ export const operationIdOf = (workflowId: string, firstRunId: string): string =>
   `${workflowId}.${firstRunId.slice(-8)}`;
 
 /** A run from Temporal's list or describe API. The two put the first run's id in different fields. */
-export interface Run {
+export interface WorkflowRunInfo {
   readonly workflowId: string;
   readonly runId: string;
   readonly raw: { readonly firstRunId?: string | null; readonly workflowExecutionInfo?: FirstRun | null };
@@ -16,10 +16,11 @@ interface FirstRun {
 }
 
 /** The id of the first run in a continue-as-new chain. */
-export const firstRunOf = ({ runId, raw }: Run): string =>
+export const firstRunOf = ({ runId, raw }: WorkflowRunInfo): string =>
   raw.firstRunId || raw.workflowExecutionInfo?.firstRunId || runId;
 
 /** The id of the operation that a run belongs to: `roll-zone03-web.c2ca84dc`. */
-export const operationOf = (run: Run): string => operationIdOf(run.workflowId, firstRunOf(run));
+export const operationIdOfRun = (run: WorkflowRunInfo): string =>
+  operationIdOf(run.workflowId, firstRunOf(run));
 
 export const workflowIdOf = (operation: string): string => operation.slice(0, operation.lastIndexOf('.'));

@@ -17,7 +17,7 @@ export interface InterruptedOperation {
 }
 
 /** True if an operation's leftovers can be removed: no user chose to keep them, and it is known to have ended. */
-export const mayBeRemoved = ({ outcome }: InterruptedOperation): boolean =>
+export const canRemoveLeftovers = ({ outcome }: InterruptedOperation): boolean =>
   outcome !== 'kept' && outcome !== 'unknown';
 
 /** Resource kinds that other operations might use by now. `image gc` and backup retention decide when to remove them. */
@@ -30,4 +30,4 @@ const SHARED: readonly Kind[] = [
 ];
 
 /** The resource kinds that belong exclusively to an operation that has no zone. */
-export const EXCLUSIVE_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));
+export const UNSHARED_RESOURCE_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));

@@ -3,7 +3,12 @@ import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/layout/facts.ts';
 import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
-import { limitMs, zoneOperationInput, operationInput, type OperationDefinition } from './definition.ts';
+import {
+  timeLimitMsSchema,
+  zoneOperationInput,
+  operationInput,
+  type OperationDefinition,
+} from './definition.ts';
 
 /** DNS names that point at the promoted zone in addition to the wildcard. */
 const followingNames = z.array(z.string().min(1)).max(100).default([]);
@@ -117,7 +122,7 @@ export const zoneOperations = {
     startedBy: ['person', 'schedule', 'watch'],
     approval: false,
     onFailure: 'keep',
-    input: zoneOperationInput.extend({ limitMs: limitMs.optional() }),
+    input: zoneOperationInput.extend({ limitMs: timeLimitMsSchema.optional() }),
   },
   PromoteZone: {
     summary: "Point the environment's DNS records at a zone, and wait for cached answers to expire",

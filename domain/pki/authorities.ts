@@ -41,7 +41,7 @@ export const SERVICE_ACCOUNT_KEY = {
 /**
  * The id of a machine's SSH host certificate, and the paths of that certificate and the user CA key in OpenSSH format.
  */
-export const SSH_HOST = {
+export const SSH_HOST_FILES = {
   id: 'ssh-host',
   certificate: '/etc/zonewright/pki/ssh-host-cert.pub',
   people: '/etc/zonewright/pki/ssh-people.pub',

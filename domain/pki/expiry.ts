@@ -3,7 +3,7 @@ import { DAY } from '../durations.ts';
 
 export type CertificateKind = 'machine' | 'ca' | 'zone-proxy';
 
-export interface Validity {
+export interface CertificateValidity {
   readonly kind: CertificateKind;
   /** Identifies the certificate, e.g. `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
   readonly name: string;
@@ -32,7 +32,7 @@ export interface ZoneCertificates {
 /** Warn at most this long before expiry. Without the cap, a ten-year CA would warn for twenty months and be ignored. */
 const LONGEST_WARNING_MS = 90 * DAY;
 
-export function earliestOfEachKind(all: readonly Validity[], now: number): CertificateExpiry[] {
+export function earliestExpiryPerKind(all: readonly CertificateValidity[], now: number): CertificateExpiry[] {
   const sorted = all.toSorted((a, b) => a.notAfter - b.notAfter);
   return [...Map.groupBy(sorted, ({ kind }) => kind).values()].flatMap(([first]) =>
     first === undefined ? [] : expiryOf(first, now),
@@ -43,7 +43,7 @@ export function earliestOfEachKind(all: readonly Validity[], now: number): Certi
  * Computes a certificate's expiry state. It is `expiring` with a sixth of its lifetime left: renewal was due at a
  * third.
  */
-function expiryOf({ kind, name, notBefore, notAfter }: Validity, now: number): CertificateExpiry {
+function expiryOf({ kind, name, notBefore, notAfter }: CertificateValidity, now: number): CertificateExpiry {
   const warnAt = notAfter - Math.min((notAfter - notBefore) / 6, LONGEST_WARNING_MS);
   return {
     kind,

@@ -1,8 +1,8 @@
 import ipaddr from 'ipaddr.js';
 import { z } from 'zod';
 
-export const ROLES = ['border', 'director', 'worker'] as const;
-export type MachineRole = (typeof ROLES)[number];
+export const MACHINE_ROLES = ['border', 'director', 'worker'] as const;
+export type MachineRole = (typeof MACHINE_ROLES)[number];
 
 /**
  * The machine details that go into its certificates. They come from the plan and from EC2, never from the machine
@@ -11,7 +11,7 @@ export type MachineRole = (typeof ROLES)[number];
 export const machineFactsSchema = z.strictObject({
   /** Domain of the zone, e.g. `zone03.prod.example.com`. */
   domain: z.string().min(1),
-  role: z.enum(ROLES),
+  role: z.enum(MACHINE_ROLES),
   slot: z.number().int().min(0),
   instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an instance'),
   privateIp: z.ipv4(),

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A CA of a zone, or its service account key pair. The private key is stored encrypted in the zone store. */
-export const authority = resource({
+export const authority = defineResourceKind({
   kind: 'authority',
   noun: 'certificate authority',
   plan: z.strictObject({

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { etcdVolume } from '../volume.ts';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** An empty EBS volume that outlives the instances it is attached to. */
-export const dataVolume = resource({
+export const dataVolume = defineResourceKind({
   kind: 'data-volume',
   noun: 'volume',
   plan: z.strictObject({ availabilityZone: z.string(), encrypted: z.boolean(), volume: etcdVolume }),

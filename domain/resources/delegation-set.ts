@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** The account's reusable delegation set. It is created on first use, shared by all zones, and never deleted. */
-export const delegationSet = resource({
+export const delegationSet = defineResourceKind({
   kind: 'delegation-set',
   noun: 'reusable delegation set',
   plan: z.strictObject({ callerReference: z.string().min(1).max(128) }),

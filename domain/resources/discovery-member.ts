@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /**
  * Registers a worker node or a border in the etcd cluster for service discovery, and creates etcd users for its agents.
  */
-export const discoveryMember = resource({
+export const discoveryMember = defineResourceKind({
   kind: 'discovery-member',
   noun: 'discovery registration',
   plan: z.strictObject({

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** The PodDisruptionBudget of a service, covering the pods of all its versions. Undo restores the previous budget. */
-export const disruptionBudget = resource({
+export const disruptionBudget = defineResourceKind({
   kind: 'disruption-budget',
   noun: 'disruption budget',
   plan: z.strictObject({ service: z.string(), minAvailable: z.number().int().min(0) }),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 export const dnsRecord = z.strictObject({
   /** The fully qualified DNS name, without the trailing dot. */
@@ -26,7 +26,7 @@ const weighted = z.strictObject({ identifier: z.string(), weight: z.number().int
 const aliasIn = z.string().optional();
 
 /** Record sets of one hosted zone, changed as one batch. */
-export const dnsRecords = resource({
+export const dnsRecords = defineResourceKind({
   kind: 'dns-records',
   noun: 'DNS records',
   plan: z.strictObject({

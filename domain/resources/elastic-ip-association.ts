@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const elasticIpAssociation = resource({
+export const elasticIpAssociation = defineResourceKind({
   kind: 'elastic-ip-association',
   noun: 'Elastic IP association',
   plan: z.strictObject({ allocationId: z.string(), networkInterfaceId: z.string() }),

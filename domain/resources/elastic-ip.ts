@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** An Elastic IP address, not yet attached to anything. */
-export const elasticIp = resource({
+export const elasticIp = defineResourceKind({
   kind: 'elastic-ip',
   noun: 'Elastic IP',
   plan: z.strictObject({}),

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { dnsRecord } from './dns-records.ts';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A DNS record that can be weighted, to receive a share of the traffic for its name. */
 export const trafficRecordSchema = dnsRecord.extend({
@@ -19,7 +19,7 @@ export const trafficRecordSchema = dnsRecord.extend({
 /**
  * The DNS records that point an environment's wildcard and other names at the promoted zone. They change in one batch.
  */
-export const environmentNames = resource({
+export const environmentNames = defineResourceKind({
   kind: 'environment-names',
   noun: 'DNS records of the environment',
   plan: z.strictObject({

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A Route 53 health check that connects to a domain on a TCP port. */
-export const healthCheck = resource({
+export const healthCheck = defineResourceKind({
   kind: 'health-check',
   noun: 'health check',
   plan: z.strictObject({ domain: z.string(), port: z.number().int().min(1).max(65_535) }),

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const hostedZone = resource({
+export const hostedZone = defineResourceKind({
   kind: 'hosted-zone',
   noun: 'hosted zone',
   plan: z.strictObject({

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** The tag that marks an image as having booted and passed its tests. */
-export const imageVerification = resource({
+export const imageVerification = defineResourceKind({
   kind: 'image-verification',
   noun: 'image verification',
   plan: z.strictObject({

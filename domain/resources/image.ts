@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** An AMI made from a stopped instance. */
-export const image = resource({
+export const image = defineResourceKind({
   kind: 'image',
   noun: 'image',
   plan: z.strictObject({

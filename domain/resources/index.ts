@@ -16,7 +16,7 @@ import { host } from './host.ts';
 import { hostedZone } from './hosted-zone.ts';
 import { image } from './image.ts';
 import { imageVerification } from './image-verification.ts';
-import { instanceHalt } from './instance-halt.ts';
+import { instanceStop } from './instance-halt.ts';
 import { instance } from './instance.ts';
 import { instanceProfile } from './instance-profile.ts';
 import { internetGateway } from './internet-gateway.ts';
@@ -30,7 +30,7 @@ import { nodeAdmission } from './node-admission.ts';
 import { nodeCordon } from './node-cordon.ts';
 import { nodeLabels } from './node-labels.ts';
 import { nodeOutOfService } from './node-out-of-service.ts';
-import { nodeWithdrawal } from './node-withdrawal.ts';
+import { nodeDeregistration } from './node-withdrawal.ts';
 import { role } from './role.ts';
 import { route } from './route.ts';
 import { routeTable } from './route-table.ts';
@@ -39,10 +39,10 @@ import { securityGroup } from './security-group.ts';
 import { securityGroupRules } from './security-group-rules.ts';
 import { serviceDefinition } from './service-definition.ts';
 import { serviceGeneration } from './service-generation.ts';
-import { serviceGrowth } from './service-growth.ts';
+import { serviceScaleUp } from './service-growth.ts';
 import { servicePlacement } from './service-placement.ts';
-import { serviceShrink } from './service-shrink.ts';
-import { serviceWithdrawal } from './service-withdrawal.ts';
+import { serviceScaleDown } from './service-shrink.ts';
+import { serviceDeregistration } from './service-withdrawal.ts';
 import { snapshotCopy } from './snapshot-copy.ts';
 import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
@@ -86,7 +86,7 @@ export const resources = {
   'node-admission': nodeAdmission,
   'node-cordon': nodeCordon,
   'node-labels': nodeLabels,
-  'node-withdrawal': nodeWithdrawal,
+  'node-withdrawal': nodeDeregistration,
   'node-out-of-service': nodeOutOfService,
   'etcd-member': etcdMember,
   'etcd-voter': etcdVoter,
@@ -94,11 +94,11 @@ export const resources = {
   'service-placement': servicePlacement,
   'service-definition': serviceDefinition,
   'service-generation': serviceGeneration,
-  'service-growth': serviceGrowth,
-  'service-withdrawal': serviceWithdrawal,
-  'service-shrink': serviceShrink,
+  'service-growth': serviceScaleUp,
+  'service-withdrawal': serviceDeregistration,
+  'service-shrink': serviceScaleDown,
   'etcd-backup': etcdBackup,
-  'instance-halt': instanceHalt,
+  'instance-halt': instanceStop,
   'snapshot-copy': snapshotCopy,
 } as const;
 
@@ -110,7 +110,7 @@ export const kinds = Object.keys(resources) as Kind[];
 /** Kinds whose activities run on the signer, the only Temporal worker that can read CA keys. */
 export const PKI_KINDS = ['authority', 'machine-certificates'] as const satisfies readonly Kind[];
 /** Resource kinds whose activities connect to the zone's machines, and so run on the border's Temporal worker. */
-export const ZONE_KINDS = [
+export const IN_ZONE_KINDS = [
   'discovery-member',
   'node',
   'node-admission',

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Stops an instance without terminating it. Undo starts it again. */
-export const instanceHalt = resource({
+export const instanceStop = defineResourceKind({
   kind: 'instance-halt',
   noun: 'temporary stop of an instance',
   plan: z.strictObject({ instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an instance') }),

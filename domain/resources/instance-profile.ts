@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** An IAM instance profile with one role. A new profile takes a few seconds to become visible to EC2. */
-export const instanceProfile = resource({
+export const instanceProfile = defineResourceKind({
   kind: 'instance-profile',
   noun: 'instance profile',
   plan: z.strictObject({ profileName: z.string().max(128), roleName: z.string().max(64) }),

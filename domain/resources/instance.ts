@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { rootVolume } from '../volume.ts';
 import { instanceOptionFields } from './instance-options.ts';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A reference to text in the zone store, with its checksum. Used for text too long for histories and manifests. */
 const storedText = z.strictObject({ bucket: z.string(), key: z.string(), sha256: z.string().length(64) });
 export type StoredText = z.output<typeof storedText>;
 
 /** An EC2 instance. Retries with the same client token must send an identical request, including the user data. */
-export const instance = resource({
+export const instance = defineResourceKind({
   kind: 'instance',
   noun: 'instance',
   plan: z.strictObject({

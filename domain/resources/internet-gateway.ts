@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const internetGateway = resource({
+export const internetGateway = defineResourceKind({
   kind: 'internet-gateway',
   noun: 'internet gateway',
   plan: z.strictObject({ vpcId: z.string() }),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Name prefix that identifies zonewright's load balancers, because Elastic Load Balancing cannot filter by tag. */
 export const BALANCER_PREFIX = 'zw-';
@@ -23,7 +23,7 @@ const ELB_ACTIONS = [
 ];
 
 /** An internet-facing Network Load Balancer, with a listener and a target group for each TCP port. */
-export const loadBalancer = resource({
+export const loadBalancer = defineResourceKind({
   kind: 'load-balancer',
   noun: 'load balancer',
   plan: z.strictObject({

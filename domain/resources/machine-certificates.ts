@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /**
  * The certificates of one machine. The signer reads the signing requests from the machine's prefix in the zone store
  * and writes the certificates there. It signs only if EC2 and the zone manifest confirm the instance in the plan.
  */
-export const machineCertificates = resource({
+export const machineCertificates = defineResourceKind({
   kind: 'machine-certificates',
   noun: 'machine certificates',
   plan: z.strictObject({

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const natGateway = resource({
+export const natGateway = defineResourceKind({
   kind: 'nat-gateway',
   noun: 'NAT gateway',
   plan: z.strictObject({

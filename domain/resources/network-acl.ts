@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 const entry = z.strictObject({
   action: z.enum(['allow', 'deny']),
@@ -10,7 +10,7 @@ const entry = z.strictObject({
 });
 
 /** A network ACL and its subnets. Rules are stateless, and the first match applies. */
-export const networkAcl = resource({
+export const networkAcl = defineResourceKind({
   kind: 'network-acl',
   noun: 'network ACL',
   plan: z.strictObject({

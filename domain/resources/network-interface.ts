@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A network interface that outlives its instance, so a replacement keeps the address and security groups. */
-export const networkInterface = resource({
+export const networkInterface = defineResourceKind({
   kind: 'network-interface',
   noun: 'network interface',
   plan: z.strictObject({

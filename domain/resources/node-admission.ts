@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Makes a joined node schedulable: sets its labels and removes the joining taint. */
-export const nodeAdmission = resource({
+export const nodeAdmission = defineResourceKind({
   kind: 'node-admission',
   noun: 'node admission',
   plan: z.strictObject({

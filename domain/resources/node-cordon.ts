@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Cordons a node, and records the responsible operation in an annotation. */
-export const nodeCordon = resource({
+export const nodeCordon = defineResourceKind({
   kind: 'node-cordon',
   noun: 'node cordon',
   plan: z.strictObject({
@@ -17,4 +17,4 @@ export const nodeCordon = resource({
 });
 
 /** Annotation that names the operation that cordoned a node. Only that operation uncordons it. */
-export const CORDONED_BY = 'zonewright.dev/cordoned-by';
+export const CORDONED_BY_ANNOTATION = 'zonewright.dev/cordoned-by';

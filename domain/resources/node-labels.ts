@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 const labelChange = z.record(z.string(), z.string().nullable());
 
 /** Sets or removes labels on a node. */
-export const nodeLabels = resource({
+export const nodeLabels = defineResourceKind({
   kind: 'node-labels',
   noun: 'node labels',
   plan: z.strictObject({

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Taints a node whose machine is down, so that Kubernetes deletes its pods without waiting for the kubelet. */
-export const nodeOutOfService = resource({
+export const nodeOutOfService = defineResourceKind({
   kind: 'node-out-of-service',
   noun: 'out-of-service taint of a node',
   plan: z.strictObject({
@@ -20,4 +20,4 @@ export const nodeOutOfService = resource({
  * The Kubernetes taint for a node that has shut down non-gracefully:
  * https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
  */
-export const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
+export const OUT_OF_SERVICE_TAINT = 'node.kubernetes.io/out-of-service';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Deregisters a node's service pods from the routers, as far as their disruption budgets allow. */
-export const nodeWithdrawal = resource({
+export const nodeDeregistration = defineResourceKind({
   kind: 'node-withdrawal',
   noun: 'deregistration of the services of a node',
   plan: z.strictObject({

@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /**
  * The Node object of an instance. The kubelet creates it. An operation waits for it, and deletes it after the instance.
  */
-export const node = resource({
+export const node = defineResourceKind({
   kind: 'node',
   noun: 'node',
   plan: z.strictObject({

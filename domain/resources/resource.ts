@@ -23,7 +23,7 @@ export interface ResourceKind<K extends string, Plan extends z.ZodType, Ref exte
   readonly readySeconds?: number;
 }
 
-export const resource = <K extends string, Plan extends z.ZodType, Ref extends z.ZodType>(
+export const defineResourceKind = <K extends string, Plan extends z.ZodType, Ref extends z.ZodType>(
   kind: ResourceKind<K, Plan, Ref>,
 ): ResourceKind<K, Plan, Ref> => kind;
 
@@ -56,10 +56,10 @@ export function ownerTags(owner: Owner, attempt: number): Record<string, string>
   return tags;
 }
 
-export const ownsByTags = (owner: Owner, tags: Readonly<Record<string, string>>): boolean =>
+export const tagsMatchOwner = (owner: Owner, tags: Readonly<Record<string, string>>): boolean =>
   tags[`${TAG_PREFIX}operation`] === owner.operation &&
   tags[`${TAG_PREFIX}step`] === owner.step &&
   tags[`${TAG_PREFIX}incarnation`] === String(owner.incarnation);
 
-export const attemptOf = (tags: Readonly<Record<string, string>>): number =>
+export const attemptFromTags = (tags: Readonly<Record<string, string>>): number =>
   Number(tags[`${TAG_PREFIX}attempt`] ?? 0);

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 const statement = z.strictObject({
   Effect: z.enum(['Allow', 'Deny']),
@@ -9,7 +9,7 @@ const statement = z.strictObject({
 });
 
 /** An IAM role that EC2 instances assume, with one inline policy. */
-export const role = resource({
+export const role = defineResourceKind({
   kind: 'role',
   noun: 'IAM role',
   plan: z.strictObject({ roleName: z.string().max(64), statements: z.array(statement) }),

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A route table and its subnet associations. Its routes are separate resources. */
-export const routeTable = resource({
+export const routeTable = defineResourceKind({
   kind: 'route-table',
   noun: 'route table',
   plan: z.strictObject({ vpcId: z.string(), subnetIds: z.array(z.string()) }),

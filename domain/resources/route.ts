@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const route = resource({
+export const route = defineResourceKind({
   kind: 'route',
   noun: 'route',
   plan: z.strictObject({

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 const rule = z.strictObject({
   /** `-1` means all protocols, and takes no ports. */
@@ -11,7 +11,7 @@ const rule = z.strictObject({
 });
 
 /** The rules of one security group. They are a separate resource because groups refer to each other. */
-export const securityGroupRules = resource({
+export const securityGroupRules = defineResourceKind({
   kind: 'security-group-rules',
   noun: 'security group rules',
   plan: z.strictObject({ groupId: z.string(), ingress: z.array(rule), egress: z.array(rule) }),

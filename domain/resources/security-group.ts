@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A security group without rules: AWS's default egress rule is revoked at creation. */
-export const securityGroup = resource({
+export const securityGroup = defineResourceKind({
   kind: 'security-group',
   noun: 'security group',
   plan: z.strictObject({

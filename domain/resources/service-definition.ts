@@ -1,12 +1,12 @@
 import { z } from 'zod';
 import { definitionSchema } from '../discovery/values.ts';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /**
  * A service's routing settings, stored at `/definitions/<service>` in the discovery etcd. Undo restores the previous
  * ones.
  */
-export const serviceDefinition = resource({
+export const serviceDefinition = defineResourceKind({
   kind: 'service-definition',
   noun: 'service definition',
   plan: z.strictObject({

@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /**
  * The instances of one version of a service: a StatefulSet that is created empty and scaled up in batches. Deletion
  * loses no requests: the instances are deregistered, dropped by every router, drained, and only then stopped.
  */
-export const serviceGeneration = resource({
+export const serviceGeneration = defineResourceKind({
   kind: 'service-generation',
   noun: 'service generation',
   plan: z.strictObject({

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** The worker nodes that a service is placed on. */
 export const placementSchema = z.object({
@@ -11,7 +11,7 @@ export const placementSchema = z.object({
 export type Placement = z.output<typeof placementSchema>;
 
 /** Labels the nodes that a service is allowed to run on. Undo restores the previous placement. */
-export const servicePlacement = resource({
+export const servicePlacement = defineResourceKind({
   kind: 'service-placement',
   noun: 'service placement',
   plan: z.strictObject({

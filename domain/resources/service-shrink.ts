@@ -1,13 +1,13 @@
 import { z } from 'zod';
-import { numberedInstances, statefulSetRef } from './numbered-instances.ts';
-import { resource } from './resource.ts';
+import { instanceRangeFields, statefulSetRef } from './numbered-instances.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** Stops deregistered instances of a generation, from the highest ordinal down. Undo starts them again. */
-export const serviceShrink = resource({
+export const serviceScaleDown = defineResourceKind({
   kind: 'service-shrink',
   noun: 'scale-down of a service',
   plan: z.strictObject({
-    ...numberedInstances,
+    ...instanceRangeFields,
     /** How many of the instances to stop were running at planning time. Undo waits until that many run again. */
     up: z.number().int().min(0),
   }),

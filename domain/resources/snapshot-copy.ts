@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A copy of an etcd snapshot in a machine's own prefix of the zone store, where the machine can read it. */
-export const snapshotCopy = resource({
+export const snapshotCopy = defineResourceKind({
   kind: 'snapshot-copy',
   noun: 'snapshot copy',
   plan: z.strictObject({

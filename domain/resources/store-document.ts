@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
 /** A JSON document in the zone store. It is written once, and never overwrites a document of another owner. */
-export const storeDocument = resource({
+export const storeDocument = defineResourceKind({
   kind: 'store-document',
   noun: 'document in the zone store',
   plan: z.strictObject({ bucket: z.string(), key: z.string(), content: z.json() }),

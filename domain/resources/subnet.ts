@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const subnet = resource({
+export const subnet = defineResourceKind({
   kind: 'subnet',
   noun: 'subnet',
   plan: z.strictObject({

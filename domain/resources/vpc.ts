@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { resource } from './resource.ts';
+import { defineResourceKind } from './resource.ts';
 
-export const vpc = resource({
+export const vpc = defineResourceKind({
   kind: 'vpc',
   noun: 'VPC',
   plan: z.strictObject({ cidr: z.cidrv4() }),

@@ -32,7 +32,7 @@ const readers = new WeakMap<z.ZodType, z.ZodType>();
  * Declares how `parseStored` reads documents of this schema. A schema that declares nothing has format 1 and no
  * migrations.
  */
-export function storedFormat(schema: z.ZodType, format: StoredFormat): void {
+export function declareStoredFormat(schema: z.ZodType, format: StoredFormat): void {
   formats.set(schema, format);
 }
 
@@ -49,7 +49,7 @@ export function parseStored<S extends z.ZodType>(schema: S, value: unknown, what
   readers.set(schema, reader);
   return parse(
     reader as S,
-    isDocument(value) ? migrated(withFormat(schema, value), format, what) : value,
+    isJsonObject(value) ? migrated(withFormat(schema, value), format, what) : value,
     what,
   );
 }
@@ -87,14 +87,14 @@ export async function skipUnreadable<T>(
   }
 }
 
-export const isDocument = (value: unknown): value is RawDocument =>
+export const isJsonObject = (value: unknown): value is RawDocument =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const formatOf = (document: RawDocument): unknown => document['format'] ?? 1;
 
 /** Why this release cannot read a document, if the reason is a newer format. */
 export function newerFormatIssue(document: unknown, newest = 1): InputIssue | undefined {
-  const found = isDocument(document) ? formatOf(document) : undefined;
+  const found = isJsonObject(document) ? formatOf(document) : undefined;
   if (typeof found !== 'number' || found <= newest) return undefined;
   const expected = `at most ${newest}; a newer release wrote this document, so upgrade zonewright`;
   return { path: 'format', value: found, expected };
@@ -116,7 +116,11 @@ export type ObjectMetadata = Readonly<Record<string, string>>;
 export const FORMAT_METADATA: ObjectMetadata = { format: '1' };
 
 /** @throws {InvalidInput} if the object's metadata names a newer format */
-export function refuseNewerObject(metadata: ObjectMetadata | undefined, bucket: string, key: string): void {
+export function refuseNewerObjectFormat(
+  metadata: ObjectMetadata | undefined,
+  bucket: string,
+  key: string,
+): void {
   refuseNewerFormat({ format: Number(metadata?.['format']) || 1 }, `"${bucket}/${key}"`);
 }
 

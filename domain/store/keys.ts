@@ -1,7 +1,7 @@
 import { partitionOf } from '../aws/partitions.ts';
 
 /** The alias of the account's KMS key that encrypts the secrets of zones. */
-export const SEALING_KEY = 'alias/zonewright';
+export const SECRETS_KMS_KEY_ALIAS = 'alias/zonewright';
 
 /**
  * Returns the IAM statement that lets S3 use any KMS key on the caller's behalf, only for objects in the zone store's

@@ -7,29 +7,29 @@ export const operationFolder = (operation: string): string => `operations/${oper
 const PAGE_LENGTH = 16_000;
 
 /** One page of a text. */
-export interface Page {
+export interface TextPage {
   readonly text: string;
   readonly pages: number;
 }
 
-export const pageOf = (text: string, page: number): Page => ({
+export const textPageAt = (text: string, page: number): TextPage => ({
   text: text.slice(page * PAGE_LENGTH, (page + 1) * PAGE_LENGTH),
   pages: Math.ceil(text.length / PAGE_LENGTH),
 });
 
 /** All pages of a text that may be too long for one payload. */
-export const pagesOf = (text: string): string[] =>
-  Array.from({ length: pageOf(text, 0).pages }, (_, page) => pageOf(text, page).text);
+export const splitIntoPages = (text: string): string[] =>
+  Array.from({ length: textPageAt(text, 0).pages }, (_, page) => textPageAt(text, page).text);
 
 /** Returns the name under which a workflow run stores its state at continue-as-new. Runs are numbered from 1. */
 export const runStateName = (run: number): string => `run-${run}`;
 
-export interface PageName {
+export interface TextPageId {
   readonly operation: string;
   /** The name of the stored text that the page belongs to, such as `run-1`. */
   readonly of: string;
   readonly page: number;
 }
 
-export const pageKey = ({ operation, of, page }: PageName): string =>
+export const pageKey = ({ operation, of, page }: TextPageId): string =>
   `${operationFolder(operation)}${of}-${page}.txt`;

@@ -5,7 +5,7 @@ import { operationFolder } from './operation-text.ts';
 export const planKey = (operation: string): string => `${operationFolder(operation)}plan.json`;
 
 /** Returns the name under which a plan's input is stored if it is too long for one Temporal payload. */
-export const planInput = ({ again = false }: { readonly again?: boolean }): string =>
+export const planInputTextName = ({ again = false }: { readonly again?: boolean }): string =>
   again ? 'plan-input-again' : 'plan-input';
 
 /** Returns the zone store key that holds the hash of everything that an operation's plan was computed from. */
@@ -15,7 +15,7 @@ export const planSourcesKey = (operation: string): string => `${operationFolder(
 export type PlanPath = readonly (string | number)[];
 
 /** The JSON text of the value at a path in a plan. */
-export function partOfPlan(text: string, path: PlanPath): string {
+export function planJsonAtPath(text: string, path: PlanPath): string {
   if (path.length === 0) return text;
   const part = path.reduce<unknown>(
     (whole, name) => (whole as Readonly<Record<string | number, unknown>>)[name],

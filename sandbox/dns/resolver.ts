@@ -6,7 +6,7 @@ import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
 import type { HostedZone } from '../aws/route53/store.ts';
-import { linkAddresses } from '../network/names.ts';
+import { internetLinkAddresses } from '../network/names.ts';
 import { RESOLVER_SERVICE_ADDRESS, ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
 import { NamespaceServer } from './child.ts';
 
@@ -51,8 +51,8 @@ function viewsOf(zones: readonly HostedZone[]): string {
     if (vpcId === undefined) return [];
     const records = own.flatMap((zone) => zone.records).filter(({ type }) => type !== 'NS');
     return [
-      `server:\n  access-control: ${linkAddresses(vpcId).router}/32 allow`,
-      `  access-control-view: ${linkAddresses(vpcId).router}/32 ${vpcId}`,
+      `server:\n  access-control: ${internetLinkAddresses(vpcId).router}/32 allow`,
+      `  access-control-view: ${internetLinkAddresses(vpcId).router}/32 ${vpcId}`,
       `view:\n  name: ${vpcId}\n  view-first: yes`,
       ...own.map(({ name }) => `  local-zone: "${name}" static`),
       ...records.flatMap(({ name, ttl, type, values }) =>

@@ -41,7 +41,7 @@ export interface LoadReport {
   readonly seconds: number;
 }
 
-export interface Load {
+export interface LoadGenerator {
   report(): LoadReport;
   /** Stops sending and waits for in-flight requests. */
   stop(): Promise<LoadReport>;
@@ -51,7 +51,7 @@ const TICK_MS = 5;
 /** How long idle connections are kept. Below HAProxy's 10 s, since a request sent just as it closes is lost. */
 const IDLE_MS = 5_000;
 
-export function startLoad(options: LoadOptions): Load {
+export function startLoad(options: LoadOptions): LoadGenerator {
   const run = new LoadRun(options);
   const timer = setInterval(() => run.catchUp(), TICK_MS);
   return {

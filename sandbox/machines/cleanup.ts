@@ -2,18 +2,18 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '../network/commands.ts';
+import { runHostCommand } from '../network/commands.ts';
 import { destroyNetwork } from '../network/destroy.ts';
-import { readState } from '../state.ts';
+import { readSandboxState } from '../state.ts';
 import { removeCgroups } from './cgroups.ts';
-import { diskOf, machinesFolder } from './disk.ts';
+import { machineDiskPaths, machinesFolder } from './disk.ts';
 import { MachineError } from './errors.ts';
 import { mountPoints } from './mount-points.ts';
 import { volumesFolder } from './volumes.ts';
 import {
-  eventually,
+  pollUntilTrue,
   containerInitPid,
-  killNow,
+  killProcesses,
   nspawnProcessesBelow,
   processesRootedBelow,
   startTicks,
@@ -25,7 +25,7 @@ import {
  */
 export async function destroySandboxResources(
   home: string,
-  index = readState(home)?.addresses.index,
+  index = readSandboxState(home)?.addresses.index,
 ): Promise<void> {
   await removeMachines(home);
   await rm(volumesFolder(home), { recursive: true, force: true });
@@ -54,11 +54,11 @@ async function killMachines(home: string, instances: readonly string[]): Promise
     ]),
   ];
   // Repeat, because a machine that is still starting may appear after the first scan.
-  const gone = await eventually(10_000, () => {
+  const gone = await pollUntilTrue(10_000, () => {
     const pids = left();
     // Kill each machine's PID 1 first. Killing systemd-nspawn first would orphan it.
-    killNow(pids.map((pid) => containerInitPid(pid)).filter((pid) => pid !== undefined));
-    killNow(pids);
+    killProcesses(pids.map((pid) => containerInitPid(pid)).filter((pid) => pid !== undefined));
+    killProcesses(pids);
     return pids.length === 0;
   });
   if (!gone)
@@ -69,7 +69,7 @@ async function killMachines(home: string, instances: readonly string[]): Promise
 
 /** The systemd-nspawn pid recorded at the instance's last boot, if that process is still running. */
 function recordedProcess(home: string, instanceId: string): number[] {
-  const path = diskOf(home, instanceId).record;
+  const path = machineDiskPaths(home, instanceId).record;
   if (!existsSync(path)) return [];
   const record = parseRecord(readFileSync(path, 'utf8'));
   return record !== undefined && startTicks(record.pid) === record.startTicks ? [record.pid] : [];
@@ -87,5 +87,5 @@ function parseRecord(text: string): { readonly pid: number; readonly startTicks:
 /** Unmounts what is mounted at or below a folder, innermost first. */
 async function removeMounts(folder: string): Promise<void> {
   const points = mountPoints().filter((point) => point === folder || point.startsWith(join(folder, '/')));
-  for (const point of points.toReversed()) await run('umount', ['--lazy', point]);
+  for (const point of points.toReversed()) await runHostCommand('umount', ['--lazy', point]);
 }

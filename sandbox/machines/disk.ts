@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { run } from '../network/commands.ts';
+import { runHostCommand } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
 import type { MachineSpec } from './model.ts';
 
@@ -22,7 +22,7 @@ export interface MachineDisk {
 
 export const machinesFolder = (home: string): string => join(home, 'machines');
 
-export function diskOf(home: string, instanceId: string): MachineDisk {
+export function machineDiskPaths(home: string, instanceId: string): MachineDisk {
   const folder = join(machinesFolder(home), instanceId);
   const at = (name: string): string => join(folder, name);
   return {
@@ -47,7 +47,7 @@ export async function prepareDisk(disk: MachineDisk, spec: MachineSpec): Promise
   const source = uppermostContainerd(spec.layers);
   // Copy directly from the layer. Reading through an overlay would hide the whiteouts in container images.
   if (source === undefined) await mkdir(disk.containerd, { mode: 0o711 });
-  else await run('cp', ['-a', '--reflink=auto', source, disk.containerd]);
+  else await runHostCommand('cp', ['-a', '--reflink=auto', source, disk.containerd]);
 }
 
 /** Finds containerd's data folder in the topmost layer that has one. That layer holds the complete data. */

@@ -6,12 +6,12 @@ import type { Network } from '../network/model.ts';
 import { createCgroups, removeCgroups } from './cgroups.ts';
 import { removeMachines } from './cleanup.ts';
 import { readConsole } from './console.ts';
-import { captureDisk, diskOf, prepareDisk } from './disk.ts';
+import { captureDisk, machineDiskPaths, prepareDisk } from './disk.ts';
 import type { MachineDisk } from './disk.ts';
 import { MachineError } from './errors.ts';
 import { REBOOT_STATUS, launchMachine } from './launch.ts';
 import type { ExitReason, MachineSpec, Machines } from './model.ts';
-import { eventually, containerInitPid, startTicks } from './processes.ts';
+import { pollUntilTrue, containerInitPid, startTicks } from './processes.ts';
 import { RunningMachine } from './running-machine.ts';
 import { Volumes } from './volumes.ts';
 
@@ -114,7 +114,7 @@ class SystemdMachines implements Machines {
   }
 
   #disk(instanceId: string): MachineDisk {
-    return diskOf(this.#settings.home, instanceId);
+    return machineDiskPaths(this.#settings.home, instanceId);
   }
 
   async #boot(spec: MachineSpec): Promise<void> {
@@ -132,7 +132,7 @@ class SystemdMachines implements Machines {
     await writeFile(disk.record, JSON.stringify(record));
     // Look for PID 1 only until it is first seen: it can briefly disappear while systemd-nspawn reparents it.
     const isSettled = () => child.exitCode !== null || containerInitPid(machine.pid) !== undefined;
-    if ((await eventually(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
+    if ((await pollUntilTrue(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
     await machine.kill();
     const consoleOutput = (await this.console(spec.instanceId)).trim();
     throw new MachineError(

@@ -52,7 +52,7 @@ export function nspawnProcessesBelow(folder: string): number[] {
 }
 
 /** Sends SIGKILL to each process. */
-export function killNow(pids: Iterable<number>): void {
+export function killProcesses(pids: Iterable<number>): void {
   for (const pid of pids) signalProcess(pid, 'SIGKILL');
 }
 
@@ -67,7 +67,7 @@ export function signalProcess(pid: number | undefined, what: NodeJS.Signals | nu
 }
 
 /** Polls `condition` until it holds. Resolves to false if it does not within `milliseconds`. */
-export async function eventually(milliseconds: number, condition: () => boolean): Promise<boolean> {
+export async function pollUntilTrue(milliseconds: number, condition: () => boolean): Promise<boolean> {
   const end = performance.now() + milliseconds;
   while (!condition()) {
     if (performance.now() > end) return false;

@@ -4,7 +4,7 @@ import { createReadStream, existsSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, readFile, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { run } from '../network/commands.ts';
+import { runHostCommand } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
 import { SOURCE_IMAGE_LINKS, sourceImageFiles } from './source-image-files.ts';
 import type { SourceImageServices } from './source-image-files.ts';
@@ -50,7 +50,15 @@ export async function buildSourceImage(
 ): Promise<void> {
   const { baseRootTar, folder } = options;
   await mkdir(folder, { mode: 0o755 });
-  await run('tar', ['-xf', baseRootTar, '-C', folder, '--numeric-owner', '--xattrs', '--xattrs-include=*']);
+  await runHostCommand('tar', [
+    '-xf',
+    baseRootTar,
+    '-C',
+    folder,
+    '--numeric-owner',
+    '--xattrs',
+    '--xattrs-include=*',
+  ]);
   for (const file of sourceImageFiles(options)) await putFile(folder, file.path, file.text, file.mode);
   for (const [path, target] of Object.entries(SOURCE_IMAGE_LINKS)) await putLink(folder, path, target);
   for (const unit of DISABLED_UNITS)
@@ -101,7 +109,7 @@ async function patchDmiLookup(folder: string): Promise<void> {
 
 /** Precompiles the patched file. Otherwise every machine would compile it on every boot. */
 async function compilePython(folder: string, path: string): Promise<void> {
-  await run('chroot', [folder, 'python3', '-m', 'py_compile', path.slice(folder.length)]);
+  await runHostCommand('chroot', [folder, 'python3', '-m', 'py_compile', path.slice(folder.length)]);
 }
 
 /** Removes files that must be unique per machine or that come from the host that built the archive. */

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, rm, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { run } from '../network/commands.ts';
+import { runHostCommand } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
 import { loopDevicesBelow } from './loop-devices.ts';
 
@@ -41,14 +41,14 @@ async function openVolume(home: string, { id, gib }: MachineVolume): Promise<str
     await sleep(50);
   }
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  if (!existsSync(file)) await run('truncate', ['--size', `${gib}G`, file]);
-  return (await run('losetup', ['--find', '--show', file])).trim();
+  if (!existsSync(file)) await runHostCommand('truncate', ['--size', `${gib}G`, file]);
+  return (await runHostCommand('losetup', ['--find', '--show', file])).trim();
 }
 
 /** Detaches a volume's loop devices. Idempotent. The kernel detaches a busy device when its last user closes it. */
 async function closeVolume(home: string, id: string): Promise<void> {
   for (const device of loopDevicesBelow(folderOf(home, id)))
-    await run('losetup', ['--detach', `/dev/${device}`]);
+    await runHostCommand('losetup', ['--detach', `/dev/${device}`]);
 }
 
 /** Deletes a volume's data from the host. Idempotent. */
@@ -99,7 +99,7 @@ export class Volumes {
         .trim()
         .split(':');
       const path = `/proc/${init}/root${deviceName(volume, attached.length)}`;
-      await run('mknod', ['--mode=0600', path, 'b', ...numbers]);
+      await runHostCommand('mknod', ['--mode=0600', path, 'b', ...numbers]);
       for (const { name, target } of linksOf(volume, attached.length)) {
         const link = `/proc/${init}/root${name}`;
         await mkdir(dirname(link), { recursive: true });

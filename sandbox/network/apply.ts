@@ -1,5 +1,5 @@
 /** Applies a network plan to the host by running only the commands that differ from the previous plan. */
-import { run, runInNamespace } from './commands.ts';
+import { runHostCommand, runInNamespace } from './commands.ts';
 import { namespacePath } from './names.ts';
 import { LINK_GROUP } from './plan.ts';
 import type { LinkEnd, LinkPlan, NamespacePlan, NetworkPlan, IpStep } from './plan.ts';
@@ -56,7 +56,7 @@ async function create(
     ),
     'END',
   ];
-  await run('sh', shell(lenient), { input: script.join('\n'), lenient });
+  await runHostCommand('sh', shell(lenient), { input: script.join('\n'), lenient });
 }
 
 const shell = (lenient: boolean): readonly string[] => (lenient ? ['-s'] : ['-es']);
@@ -79,7 +79,7 @@ async function updateNamespace(
   after: NamespacePlan,
   lenient: boolean,
 ): Promise<void> {
-  const commands = diffSteps(before?.steps ?? [], after.steps);
+  const commands = diffIpSteps(before?.steps ?? [], after.steps);
   const rules = before?.ruleset === after.ruleset ? '' : after.ruleset;
   if (commands.length + rules.length === 0) return;
   const script = [
@@ -90,7 +90,7 @@ async function updateNamespace(
 }
 
 /** The commands that turn one list of steps into another: removals in reverse order, then additions in order. */
-export function diffSteps(before: readonly IpStep[], after: readonly IpStep[]): readonly string[] {
+export function diffIpSteps(before: readonly IpStep[], after: readonly IpStep[]): readonly string[] {
   const had = new Set(before.map((step) => step.add));
   const has = new Set(after.map((step) => step.add));
   // `ip … replace` swaps an entry atomically. Removing the old one first would drop packets.
@@ -117,7 +117,7 @@ async function remove(
     ),
     ...namespaces.map((each) => `ip netns del ${each.name}`),
   ];
-  await run('sh', shell(lenient), { input: script.join('\n'), lenient });
+  await runHostCommand('sh', shell(lenient), { input: script.join('\n'), lenient });
 }
 
 const linkKey = (link: LinkPlan): string => link.ends.map(device).join(' = ');

@@ -14,7 +14,11 @@ export interface CommandOptions {
 }
 
 /** Runs a command and returns its standard output. @throws {CommandError} with its error output, unless lenient */
-export function run(command: string, args: readonly string[], options: CommandOptions = {}): Promise<string> {
+export function runHostCommand(
+  command: string,
+  args: readonly string[],
+  options: CommandOptions = {},
+): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] });
     let output = '';
@@ -45,5 +49,5 @@ export function runInNamespace(
   args: readonly string[],
   options?: CommandOptions,
 ): Promise<string> {
-  return run('nsenter', [`--net=${namespacePath(namespace)}`, command, ...args], options);
+  return runHostCommand('nsenter', [`--net=${namespacePath(namespace)}`, command, ...args], options);
 }

@@ -1,8 +1,8 @@
 /** The simulated internet: a namespace that connects VPCs (by Elastic IP), name servers, service addresses and the host. */
 import { AWS_SERVICE_ADDRESS, SERVICE_CIDR, TEMPORAL_SERVICE_ADDRESS } from './model.ts';
 import type { NetworkModel, SandboxAddresses, VpcModel } from './model.ts';
-import { COMPUTER_LINK, internetName, linkAddresses, natLink, routerLink } from './names.ts';
-import { declareChain, replaceTable } from './plan.ts';
+import { COMPUTER_LINK, internetNamespaceName, internetLinkAddresses, natLink, routerLink } from './names.ts';
+import { declareNftChain, renderNftTable } from './plan.ts';
 import type { NamespacePlan, IpStep } from './plan.ts';
 import { activeNatGateways } from './route-tables.ts';
 
@@ -35,7 +35,7 @@ const SETTINGS = {
 /** Renders the internet namespace. It has no default route, so unknown destinations are unreachable. Pure. */
 export function renderInternet(model: NetworkModel, settings: NetworkSettings): NamespacePlan {
   return {
-    name: internetName(settings.addresses.index),
+    name: internetNamespaceName(settings.addresses.index),
     settings: SETTINGS,
     ruleset: renderRules(settings),
     steps: [...renderOwn(settings), ...model.vpcs.flatMap((vpc) => renderVpc(model, vpc))],
@@ -45,19 +45,19 @@ export function renderInternet(model: NetworkModel, settings: NetworkSettings): 
 function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): string {
   const service = (address: string, port: number, to: Endpoint): string =>
     `iifname != "${COMPUTER_LINK}" ip daddr ${address} tcp dport ${port} dnat to ${to.host}:${to.port}`;
-  return replaceTable(
+  return renderNftTable(
     [
-      declareChain('translate-in', 'nat hook prerouting priority dstnat', [
+      declareNftChain('translate-in', 'nat hook prerouting priority dstnat', [
         service(AWS_SERVICE_ADDRESS, 80, awsEndpoint),
         service(TEMPORAL_SERVICE_ADDRESS, 7233, temporal),
       ]),
-      declareChain('arriving', 'filter hook input priority filter', [
+      declareNftChain('arriving', 'filter hook input priority filter', [
         'iifname "lo" accept',
         'ct state established,related accept',
         `ip daddr { ${SERVICE_CIDR}, ${addresses.nameServerCidr} } accept`,
         'drop',
       ]),
-      declareChain('forward', 'filter hook forward priority filter', [
+      declareNftChain('forward', 'filter hook forward priority filter', [
         'ct state established,related accept',
         'ct state invalid drop',
         `oifname != "${COMPUTER_LINK}" ip daddr ${addresses.elasticCidr} accept`,
@@ -102,7 +102,7 @@ function renderVpc(model: NetworkModel, vpc: VpcModel): IpStep[] {
 }
 
 function renderLink(id: string, link: string, publicIps: readonly string[]): IpStep[] {
-  const { internet, router } = linkAddresses(id);
+  const { internet, router } = internetLinkAddresses(id);
   return [
     { add: `addr replace ${internet} peer ${router} dev ${link}` },
     { add: `link set ${link} up` },

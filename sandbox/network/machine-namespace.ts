@@ -1,14 +1,18 @@
 /** A machine's network namespace. Its single link is configured before boot, so the machine needs no network setup. */
 import { prefixLength, subnetAddress } from './addresses.ts';
 import type { InterfaceModel, SubnetModel } from './model.ts';
-import { MACHINE_LINK, machineName } from './names.ts';
+import { MACHINE_LINK, machineNamespaceName } from './names.ts';
 import type { NamespacePlan } from './plan.ts';
 
 /** Renders an interface's namespace. Its firewall rules are in the VPC router's namespace. Pure. */
-export function renderMachine(nic: InterfaceModel, subnet: SubnetModel, index: number): NamespacePlan {
+export function renderMachineNamespace(
+  nic: InterfaceModel,
+  subnet: SubnetModel,
+  index: number,
+): NamespacePlan {
   const address = nic.outside ? `${nic.outside}/32` : `${nic.privateIp}/${prefixLength(subnet.cidr)}`;
   return {
-    name: machineName(index, nic.id),
+    name: machineNamespaceName(index, nic.id),
     settings: {
       'ipv4/conf/all/rp_filter': '0',
       'ipv4/conf/default/rp_filter': '0',

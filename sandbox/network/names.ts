@@ -15,13 +15,14 @@ export const COMPUTER_LINK = 'computer';
 export const MACHINE_LINK = 'host0';
 
 export const sandboxPrefix = (index: number): string => `zw${index}-`;
-export const internetName = (index: number): string => `${sandboxPrefix(index)}inet`;
-export const routerName = (index: number, vpcId: string): string => `${sandboxPrefix(index)}${vpcId}`;
-export const machineName = (index: number, interfaceId: string): string =>
+export const internetNamespaceName = (index: number): string => `${sandboxPrefix(index)}inet`;
+export const routerNamespaceName = (index: number, vpcId: string): string =>
+  `${sandboxPrefix(index)}${vpcId}`;
+export const machineNamespaceName = (index: number, interfaceId: string): string =>
   `${sandboxPrefix(index)}${interfaceId}`;
 export const namespacePath = (name: string): string => `${NETNS_FOLDER}/${name}`;
 /** The host's end of its link to the sandbox's internet. */
-export const computerLink = (index: number): string => `zw${index}`;
+export const hostLinkName = (index: number): string => `zw${index}`;
 
 /** Link names use the end of the id, because the kernel allows only 15 characters. */
 const linkName = (letter: string, id: string): string => `${letter}-${id.slice(-12)}`;
@@ -33,10 +34,10 @@ export const routerLink = (vpcId: string): string => linkName('v', vpcId);
 export const natLink = (natGatewayId: string): string => linkName('n', natGatewayId);
 
 /** Number of the kernel routing table in which a VPC router keeps the VPC's implicit local route. */
-export const LOCAL_TABLE = 100;
+export const LOCAL_ROUTING_TABLE = 100;
 
 /** The kernel table number for a route table. Derived from its id, so it is unaffected by other tables. */
-export function tableNumber(routeTableId: string): number {
+export function routingTableNumber(routeTableId: string): number {
   return 1000 + (digest(routeTableId) % 0x10000000);
 }
 
@@ -45,7 +46,7 @@ export function tableNumber(routeTableId: string): number {
  * (RFC 6598), which the sandbox does not otherwise use. Hashing the id keeps them stable, and collisions are unlikely with
  * so few links.
  */
-export function linkAddresses(id: string): { readonly internet: string; readonly router: string } {
+export function internetLinkAddresses(id: string): { readonly internet: string; readonly router: string } {
   const offset = (digest(id) % 0x200000) * 2;
   const address = (n: number): string => `100.${64 + (n >>> 16)}.${(n >>> 8) & 255}.${n & 255}`;
   return { internet: address(offset), router: address(offset + 1) };

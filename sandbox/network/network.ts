@@ -2,22 +2,22 @@
 import { isIPv4 } from 'node:net';
 import pLimit from 'p-limit';
 import { EMPTY_NETWORK_PLAN, applyPlanDiff } from './apply.ts';
-import { CommandError, run, runInNamespace } from './commands.ts';
+import { CommandError, runHostCommand, runInNamespace } from './commands.ts';
 import { destroyNetwork } from './destroy.ts';
 import type { NetworkSettings } from './internet.ts';
 import type { NetworkModel, ObservableNetwork } from './model.ts';
 import {
-  computerLink,
+  hostLinkName,
   interfaceLink,
-  internetName,
-  machineName,
+  internetNamespaceName,
+  machineNamespaceName,
   namespacePath,
-  routerName,
+  routerNamespaceName,
 } from './names.ts';
-import { TABLE, declareChain } from './plan.ts';
+import { NFT_TABLE, declareNftChain } from './plan.ts';
 import type { NetworkPlan } from './plan.ts';
 import { renderNetwork } from './render.ts';
-import { CUT_SET } from './router-rules.ts';
+import { DISCONNECTED_LINKS_SET } from './router-rules.ts';
 
 const EMPTY: NetworkModel = {
   vpcs: [],
@@ -44,9 +44,9 @@ export async function openNetwork(settings: NetworkSettings): Promise<Observable
   return {
     apply: (model) => state.apply(model),
     destroy: () => destroyNetwork(index),
-    machineNamespace: (interfaceId) => namespacePath(machineName(index, interfaceId)),
-    internetNamespace: () => namespacePath(internetName(index)),
-    routerNamespace: (vpcId) => namespacePath(routerName(index, vpcId)),
+    machineNamespace: (interfaceId) => namespacePath(machineNamespaceName(index, interfaceId)),
+    internetNamespace: () => namespacePath(internetNamespaceName(index)),
+    routerNamespace: (vpcId) => namespacePath(routerNamespaceName(index, vpcId)),
     setLink: (interfaceId, up) => state.setLink(interfaceId, up),
     renewMachine: (interfaceId) => state.renewMachine(interfaceId),
     onApplied: (listener) => state.onApplied(listener),
@@ -64,7 +64,7 @@ function checkEndpoints({ addresses, awsEndpoint, temporal }: NetworkSettings): 
 
 /** Configures the host: adds routes to Elastic IPs and name servers, and blocks forwarding to or from the sandbox. */
 async function connectHost({ addresses }: NetworkSettings): Promise<void> {
-  const link = computerLink(addresses.index);
+  const link = hostLinkName(addresses.index);
   const commands = [
     `addr replace ${addresses.computer} peer ${addresses.internet} dev ${link}`,
     `link set ${link} addrgenmode none`,
@@ -73,17 +73,17 @@ async function connectHost({ addresses }: NetworkSettings): Promise<void> {
       (cidr) => `route replace ${cidr} via ${addresses.internet} dev ${link} src ${addresses.computer}`,
     ),
   ];
-  await run('ip', ['-batch', '-'], { input: commands.join('\n') });
-  const chain = declareChain('forward', 'filter hook forward priority filter', [
+  await runHostCommand('ip', ['-batch', '-'], { input: commands.join('\n') });
+  const chain = declareNftChain('forward', 'filter hook forward priority filter', [
     `iifname "${link}" drop`,
     `oifname "${link}" drop`,
   ]);
   // Linux accepts packets for any local address on any link, which would expose the sandbox to the host's LAN.
-  const arriving = declareChain('arriving', 'filter hook input priority filter', [
+  const arriving = declareNftChain('arriving', 'filter hook input priority filter', [
     `iifname != { "lo", "${link}" } ip daddr { ${addresses.computer}, ${addresses.elasticCidr}, ${addresses.nameServerCidr} } drop`,
   ]);
-  await run('nft', ['-f', '-'], {
-    input: `table ip ${TABLE}-${addresses.index} {\n${chain}${arriving}}\n`,
+  await runHostCommand('nft', ['-f', '-'], {
+    input: `table ip ${NFT_TABLE}-${addresses.index} {\n${chain}${arriving}}\n`,
   });
 }
 
@@ -127,10 +127,10 @@ class NetworkState {
           `Cannot set the link state of "${interfaceId}": the interface is not in the network model`,
         );
       if (this.#cut.has(interfaceId) !== up) return;
-      const router = routerName(this.#settings.addresses.index, nic.vpcId);
+      const router = routerNamespaceName(this.#settings.addresses.index, nic.vpcId);
       const verb = up ? 'delete' : 'add';
       await runInNamespace(router, 'nft', [
-        `${verb} element ip ${TABLE} ${CUT_SET} { "${interfaceLink(interfaceId)}" }`,
+        `${verb} element ip ${NFT_TABLE} ${DISCONNECTED_LINKS_SET} { "${interfaceLink(interfaceId)}" }`,
       ]);
       if (up) this.#cut.delete(interfaceId);
       else this.#cut.add(interfaceId);
@@ -143,7 +143,7 @@ class NetworkState {
     return this.#lock(async () => {
       const bare = withoutMachine(
         this.#plan,
-        machineName(this.#settings.addresses.index, interfaceId),
+        machineNamespaceName(this.#settings.addresses.index, interfaceId),
         interfaceId,
       );
       await applyPlanDiff(this.#plan, bare);

@@ -36,15 +36,15 @@ export interface NetworkPlan {
 export const LINK_GROUP = 198;
 
 /** The name of the nftables table in each sandbox namespace. */
-export const TABLE = 'zonewright';
+export const NFT_TABLE = 'zonewright';
 
 /** A ruleset that replaces the whole table. Chains use policy accept and end in `drop`, so the swap loses no packets. */
-export function replaceTable(body: string): string {
-  return `table ip ${TABLE}\ndelete table ip ${TABLE}\ntable ip ${TABLE} {\n${body}}\n`;
+export function renderNftTable(body: string): string {
+  return `table ip ${NFT_TABLE}\ndelete table ip ${NFT_TABLE}\ntable ip ${NFT_TABLE} {\n${body}}\n`;
 }
 
 /** Declares a named nftables set or map. An empty element list is omitted, because nft rejects it. */
-export function declareSet(
+export function declareNftSet(
   kind: 'set' | 'map',
   name: string,
   type: string,
@@ -55,7 +55,7 @@ export function declareSet(
 }
 
 /** Declares a base chain if `hook` is given, or else a regular chain that others jump to. */
-export function declareChain(name: string, hook: string | undefined, rules: readonly string[]): string {
+export function declareNftChain(name: string, hook: string | undefined, rules: readonly string[]): string {
   const head = hook === undefined ? [] : [`type ${hook}; policy accept;`];
   return `  chain ${name} {\n${[...head, ...rules].map((rule) => `    ${rule}\n`).join('')}  }\n`;
 }

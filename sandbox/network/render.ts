@@ -1,7 +1,7 @@
 /** Converts the network model into a plan. Pure, so the same model always produces the same commands. */
 import { renderInternet } from './internet.ts';
 import type { NetworkSettings } from './internet.ts';
-import { renderMachine } from './machine-namespace.ts';
+import { renderMachineNamespace } from './machine-namespace.ts';
 import type { InterfaceModel, NetworkModel, VpcModel } from './model.ts';
 import * as names from './names.ts';
 import type { LinkPlan, NetworkPlan } from './plan.ts';
@@ -26,7 +26,7 @@ export function renderNetwork(
       ...model.vpcs.map((vpc) => renderRouter(placed, vpc, index, cut)),
       ...interfaces.flatMap((nic) => {
         const subnet = subnets.get(nic.subnetId);
-        return subnet === undefined ? [] : [renderMachine(nic, subnet, index)];
+        return subnet === undefined ? [] : [renderMachineNamespace(nic, subnet, index)];
       }),
     ],
     links: [
@@ -45,8 +45,8 @@ export function renderNetwork(
 function computerPair(index: number): LinkPlan {
   return {
     ends: [
-      { namespace: undefined, name: names.computerLink(index) },
-      { namespace: names.internetName(index), name: names.COMPUTER_LINK },
+      { namespace: undefined, name: names.hostLinkName(index) },
+      { namespace: names.internetNamespaceName(index), name: names.COMPUTER_LINK },
     ],
   };
 }
@@ -54,8 +54,8 @@ function computerPair(index: number): LinkPlan {
 function internetPair(index: number, name: string, peer: string, vpc: VpcModel): LinkPlan {
   return {
     ends: [
-      { namespace: names.internetName(index), name },
-      { namespace: names.routerName(index, vpc.id), name: peer },
+      { namespace: names.internetNamespaceName(index), name },
+      { namespace: names.routerNamespaceName(index, vpc.id), name: peer },
     ],
   };
 }
@@ -63,8 +63,12 @@ function internetPair(index: number, name: string, peer: string, vpc: VpcModel):
 function machinePair(index: number, nic: InterfaceModel): LinkPlan {
   return {
     ends: [
-      { namespace: names.routerName(index, nic.vpcId), name: names.interfaceLink(nic.id) },
-      { namespace: names.machineName(index, nic.id), name: names.MACHINE_LINK, macAddress: nic.macAddress },
+      { namespace: names.routerNamespaceName(index, nic.vpcId), name: names.interfaceLink(nic.id) },
+      {
+        namespace: names.machineNamespaceName(index, nic.id),
+        name: names.MACHINE_LINK,
+        macAddress: nic.macAddress,
+      },
     ],
   };
 }

@@ -1,7 +1,7 @@
 /** Converts a VPC's route tables into kernel routes, resolving each target to its current next hop. */
 import { cidrContains } from './addresses.ts';
 import type { NatGatewayModel, NetworkModel, RouteModel, RouteTableModel, VpcModel } from './model.ts';
-import { INTERNET_LINK, interfaceLink, linkAddresses, natLink, tableNumber } from './names.ts';
+import { INTERNET_LINK, interfaceLink, internetLinkAddresses, natLink, routingTableNumber } from './names.ts';
 import type { IpStep } from './plan.ts';
 
 /** The VPC's available NAT gateways whose subnet has a route to the internet gateway. */
@@ -25,7 +25,7 @@ export function renderRouteTable(
   table: RouteTableModel,
   gateways: readonly NatGatewayModel[],
 ): IpStep[] {
-  const number = `table ${tableNumber(table.id)}`;
+  const number = `table ${routingTableNumber(table.id)}`;
   // The local route always wins inside the VPC, so a route within its blocks would never be taken.
   const routes = table.routes.filter(
     ({ destination }) => !vpc.cidrs.some((cidr) => cidrContains(cidr, destination)),
@@ -50,11 +50,11 @@ function nextHop(
   switch (target.kind) {
     case 'internet-gateway':
       return vpc.internetGateway
-        ? `via ${linkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`
+        ? `via ${internetLinkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`
         : undefined;
     case 'nat-gateway':
       if (!gateways.some((gateway) => gateway.id === target.id)) return undefined;
-      return `via ${linkAddresses(target.id).internet} dev ${natLink(target.id)} onlink`;
+      return `via ${internetLinkAddresses(target.id).internet} dev ${natLink(target.id)} onlink`;
     case 'interface': {
       const nic = model.interfaces.find((each) => each.id === target.id && each.vpcId === vpc.id);
       return nic && `via ${nic.privateIp} dev ${interfaceLink(nic.id)} onlink`;

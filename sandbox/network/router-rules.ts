@@ -2,15 +2,15 @@
 import { subnetAddress } from './addresses.ts';
 import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
 import type { InterfaceModel, NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
-import { INTERNET_LINK, interfaceLink, linkAddresses, natLink } from './names.ts';
+import { INTERNET_LINK, interfaceLink, internetLinkAddresses, natLink } from './names.ts';
 import { renderNetworkAcls } from './network-acls.ts';
-import { declareChain, declareSet, replaceTable } from './plan.ts';
+import { declareNftChain, declareNftSet, renderNftTable } from './plan.ts';
 import { ADMIT_CHAIN, interfaceVerdicts, renderSecurityGroups } from './security-groups.ts';
 
 export const METADATA_ADDRESS = '169.254.169.254';
 export const VPC_RESOLVER_ADDRESS = '169.254.169.253';
 /** The nftables set of disconnected interfaces. All their traffic is dropped. */
-export const CUT_SET = 'cut';
+export const DISCONNECTED_LINKS_SET = 'cut';
 
 /** Renders a VPC router's nftables ruleset. `cut` holds the ids of the interfaces whose link is down. */
 export function renderRouterRules(
@@ -21,11 +21,13 @@ export function renderRouterRules(
 ): string {
   const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   const groups = model.securityGroups.filter((group) => group.vpcId === vpc.id);
-  return replaceTable(
+  return renderNftTable(
     [
       ...renderSets(vpc, interfaces, cut),
       renderSecurityGroups(groups, interfaces),
-      declareChain('cut-off', 'filter hook prerouting priority raw', [`iifname @${CUT_SET} drop`]),
+      declareNftChain('cut-off', 'filter hook prerouting priority raw', [
+        `iifname @${DISCONNECTED_LINKS_SET} drop`,
+      ]),
       ...renderTranslation(vpc, gateways),
       ...renderNetworkAcls(model.subnets.filter(({ vpcId }) => vpcId === vpc.id)),
       ...renderLocal(interfaces),
@@ -43,27 +45,32 @@ function renderSets(
   const elastic = vpc.internetGateway ? interfaces.filter((nic) => nic.publicIp !== undefined) : [];
   const checked = interfaces.filter((nic) => nic.sourceDestCheck);
   return [
-    declareSet('set', CUT_SET, 'ifname', interfaces.filter((nic) => cut.has(nic.id)).map(link)),
-    declareSet(
+    declareNftSet(
+      'set',
+      DISCONNECTED_LINKS_SET,
+      'ifname',
+      interfaces.filter((nic) => cut.has(nic.id)).map(link),
+    ),
+    declareNftSet(
       'set',
       'owners',
       'ifname . ipv4_addr',
       interfaces.map((nic) => `${link(nic)} . ${nic.privateIp}`),
     ),
-    declareSet('set', 'checked', 'ifname', checked.map(link)),
-    declareSet(
+    declareNftSet('set', 'checked', 'ifname', checked.map(link)),
+    declareNftSet(
       'set',
       'public',
       'ipv4_addr',
       elastic.map((nic) => nic.privateIp),
     ),
-    declareSet(
+    declareNftSet(
       'map',
       'elastic-in',
       'ipv4_addr : ipv4_addr',
       elastic.map((nic) => `${nic.publicIp} : ${nic.privateIp}`),
     ),
-    declareSet(
+    declareNftSet(
       'map',
       'elastic-out',
       'ipv4_addr : ipv4_addr',
@@ -75,12 +82,12 @@ function renderSets(
 function renderTranslation(vpc: VpcModel, gateways: readonly NatGatewayModel[]): string[] {
   const resolvers = [VPC_RESOLVER_ADDRESS, ...vpc.cidrs.map((cidr) => subnetAddress(cidr, 2))].join(', ');
   return [
-    declareChain('translate-in', 'nat hook prerouting priority dstnat', [
+    declareNftChain('translate-in', 'nat hook prerouting priority dstnat', [
       `iifname "e-*" ip saddr { ${vpc.cidrs.join(', ')} } ip daddr { ${resolvers} } meta l4proto { tcp, udp } th dport 53 dnat to ${RESOLVER_SERVICE_ADDRESS}`,
       `iifname "${INTERNET_LINK}" dnat to ip daddr map @elastic-in`,
     ]),
-    declareChain('translate-out', 'nat hook postrouting priority srcnat', [
-      `oifname "${INTERNET_LINK}" ip daddr ${RESOLVER_SERVICE_ADDRESS} snat to ${linkAddresses(vpc.id).router}`,
+    declareNftChain('translate-out', 'nat hook postrouting priority srcnat', [
+      `oifname "${INTERNET_LINK}" ip daddr ${RESOLVER_SERVICE_ADDRESS} snat to ${internetLinkAddresses(vpc.id).router}`,
       `oifname "${INTERNET_LINK}" snat to ip saddr map @elastic-out`,
       ...gateways.map((gateway) => `oifname "${natLink(gateway.id)}" snat to ${gateway.publicIp}`),
     ]),
@@ -91,13 +98,13 @@ function renderTranslation(vpc: VpcModel, gateways: readonly NatGatewayModel[]):
 function renderLocal(interfaces: readonly InterfaceModel[]): string[] {
   const hopLimits = Map.groupBy(interfaces, (nic) => nic.metadataHopLimit);
   return [
-    declareChain('arriving', 'filter hook input priority filter', [
+    declareNftChain('arriving', 'filter hook input priority filter', [
       'iifname "lo" accept',
       `iifname . ip saddr @owners ip daddr ${METADATA_ADDRESS} tcp dport 80 accept`,
       'drop',
     ]),
-    declareChain('leaving', 'filter hook output priority filter', [
-      `oifname @${CUT_SET} drop`,
+    declareNftChain('leaving', 'filter hook output priority filter', [
+      `oifname @${DISCONNECTED_LINKS_SET} drop`,
       ...[...hopLimits].map(
         ([limit, nics]) =>
           `ip saddr ${METADATA_ADDRESS} ip daddr { ${nics.map((nic) => nic.privateIp).join(', ')} } ip ttl set ${limit}`,
@@ -107,8 +114,8 @@ function renderLocal(interfaces: readonly InterfaceModel[]): string[] {
 }
 
 function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[]): string {
-  return declareChain('forward', 'filter hook forward priority filter', [
-    `oifname @${CUT_SET} drop`,
+  return declareNftChain('forward', 'filter hook forward priority filter', [
+    `oifname @${DISCONNECTED_LINKS_SET} drop`,
     'iifname @checked iifname . ip saddr != @owners drop',
     'oifname @checked oifname . ip daddr != @owners drop',
     // An internet gateway drops traffic from interfaces without a public address. Resolver traffic is exempt.

@@ -4,12 +4,12 @@ import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
 import type { NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
 import {
   INTERNET_LINK,
-  LOCAL_TABLE,
+  LOCAL_ROUTING_TABLE,
   interfaceLink,
-  linkAddresses,
+  internetLinkAddresses,
   natLink,
-  routerName,
-  tableNumber,
+  routerNamespaceName,
+  routingTableNumber,
 } from './names.ts';
 import type { NamespacePlan, IpStep } from './plan.ts';
 import { activeNatGateways, renderRouteTable, routeStep } from './route-tables.ts';
@@ -37,7 +37,7 @@ export function renderRouter(
 ): NamespacePlan {
   const gateways = activeNatGateways(model, vpc);
   return {
-    name: routerName(index, vpc.id),
+    name: routerNamespaceName(index, vpc.id),
     settings: SETTINGS,
     ruleset: renderRouterRules(vpc, model, gateways, cut),
     steps: [
@@ -58,7 +58,7 @@ function renderAddresses(model: NetworkModel, vpc: VpcModel): IpStep[] {
     .map((subnet) => subnetAddress(subnet.cidr, 1));
   const resolvers = vpc.cidrs.map((cidr) => subnetAddress(cidr, 2));
   const own = new Set([METADATA_ADDRESS, VPC_RESOLVER_ADDRESS, ...resolvers, ...gateways]);
-  const link = linkAddresses(vpc.id);
+  const link = internetLinkAddresses(vpc.id);
   return [
     { add: 'link set lo up' },
     { add: `addr replace ${link.router}/32 dev ${INTERNET_LINK}` },
@@ -72,12 +72,12 @@ function renderAddresses(model: NetworkModel, vpc: VpcModel): IpStep[] {
 
 /** The implicit local route: a host route per interface, and a blackhole for the rest of the VPC's CIDR blocks. */
 function renderLocalTable(model: NetworkModel, vpc: VpcModel): IpStep[] {
-  const table = `table ${LOCAL_TABLE}`;
+  const table = `table ${LOCAL_ROUTING_TABLE}`;
   const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   return [
     ...vpc.cidrs.map((cidr) => routeStep(`blackhole ${cidr}`, table, cidr)),
     routeStep(
-      `${RESOLVER_SERVICE_ADDRESS}/32 via ${linkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`,
+      `${RESOLVER_SERVICE_ADDRESS}/32 via ${internetLinkAddresses(vpc.id).internet} dev ${INTERNET_LINK} onlink`,
       table,
       `${RESOLVER_SERVICE_ADDRESS}/32`,
     ),
@@ -96,10 +96,10 @@ function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): IpStep[] 
   const link = natLink(gateway.id);
   const subnet = model.subnets.find((each) => each.id === gateway.subnetId);
   return [
-    { add: `addr replace ${linkAddresses(gateway.id).router}/32 dev ${link}` },
+    { add: `addr replace ${internetLinkAddresses(gateway.id).router}/32 dev ${link}` },
     { add: `link set ${link} up` },
     // Route replies with the table of the gateway's subnet, which is needed to reach pod CIDRs.
-    ...(subnet === undefined ? [] : [rule(`iif ${link} lookup ${tableNumber(subnet.routeTableId)}`)]),
+    ...(subnet === undefined ? [] : [rule(`iif ${link} lookup ${routingTableNumber(subnet.routeTableId)}`)]),
   ];
 }
 
@@ -107,7 +107,7 @@ function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): IpStep[] 
 function renderRules(model: NetworkModel, vpc: VpcModel): IpStep[] {
   const subnets = new Map(model.subnets.map((subnet) => [subnet.id, subnet]));
   return [
-    { add: `rule add priority 100 lookup ${LOCAL_TABLE}` },
+    { add: `rule add priority 100 lookup ${LOCAL_ROUTING_TABLE}` },
     { add: 'rule add priority 30000 blackhole' },
     { add: 'rule del priority 32766' },
     { add: 'rule del priority 32767' },
@@ -117,7 +117,7 @@ function renderRules(model: NetworkModel, vpc: VpcModel): IpStep[] {
         const subnet = subnets.get(nic.subnetId);
         return subnet === undefined
           ? []
-          : [rule(`iif ${interfaceLink(nic.id)} lookup ${tableNumber(subnet.routeTableId)}`)];
+          : [rule(`iif ${interfaceLink(nic.id)} lookup ${routingTableNumber(subnet.routeTableId)}`)];
       }),
   ];
 }

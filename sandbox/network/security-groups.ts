@@ -5,7 +5,7 @@
  */
 import type { InterfaceModel, SecurityGroupModel, SecurityRuleModel } from './model.ts';
 import { interfaceLink } from './names.ts';
-import { declareChain, declareSet } from './plan.ts';
+import { declareNftChain, declareNftSet } from './plan.ts';
 
 /** The chain that a packet enters after the sender's egress rules allow it. */
 export const ADMIT_CHAIN = 'admit';
@@ -56,13 +56,13 @@ function renderMembers(groupId: string, interfaces: readonly InterfaceModel[]): 
   const addresses = interfaces
     .filter((nic) => nic.securityGroupIds.includes(groupId))
     .map((nic) => nic.privateIp);
-  return declareSet('set', membersSet(groupId), 'ipv4_addr', addresses);
+  return declareNftSet('set', membersSet(groupId), 'ipv4_addr', addresses);
 }
 
 function renderGroup(direction: Direction, group: SecurityGroupModel, known: ReadonlySet<string>): string {
   const verdict = direction === 'in' ? 'accept' : `goto ${ADMIT_CHAIN}`;
   const rules = direction === 'in' ? group.ingress : group.egress;
-  return declareChain(
+  return declareNftChain(
     groupChain(direction, group.id),
     undefined,
     rules.flatMap((rule) => renderRule(direction, rule, known).map((match) => [...match, verdict].join(' '))),
@@ -74,12 +74,15 @@ function renderInterface(direction: Direction, nic: InterfaceModel, known: Reado
     .filter((id) => known.has(id))
     .map((id) => `jump ${groupChain(direction, id)}`);
   const passes = direction === 'in' ? 'accept' : `goto ${ADMIT_CHAIN}`;
-  return declareChain(interfaceChain(direction, nic.id), undefined, [...jumps, nic.isOpen ? passes : 'drop']);
+  return declareNftChain(interfaceChain(direction, nic.id), undefined, [
+    ...jumps,
+    nic.isOpen ? passes : 'drop',
+  ]);
 }
 
 function renderAdmit(interfaces: readonly InterfaceModel[]): string {
   // A packet not addressed to an interface is leaving the VPC. The forward chain already checked its source.
-  return declareChain(ADMIT_CHAIN, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
+  return declareNftChain(ADMIT_CHAIN, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
 }
 
 /** The nft match for a rule: one entry, or none if the rule refers to a deleted group. */

@@ -9,15 +9,20 @@ import { accessMutations } from '../../activities/pki/access-mutations.ts';
 import { listObjectVersions, readObject } from '../../activities/cloud/store/objects.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { signIdentityProof } from '../../clients/access/credentials.ts';
-import { PROOF_HEADER, type AccessRequest, type AccessPass, type People } from '../../domain/access.ts';
+import {
+  IDENTITY_PROOF_HEADER,
+  type AccessRequest,
+  type AccessPass,
+  type AccessUsers,
+} from '../../domain/access.ts';
 import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, inActivity, someOwner } from './run-effect.ts';
+import { handlerRunner, inActivity, uniqueOwner } from './run-effect.ts';
 
 const ACCOUNT = '123456789012';
 const ADMIN_ARN = `arn:aws:iam::${ACCOUNT}:user/sandbox-admin`;
 const BOB_ARN = `arn:aws:sts::${ACCOUNT}:assumed-role/platform/bob`;
-const PEOPLE: People = {
+const PEOPLE: AccessUsers = {
   'alice@example.com': { aws: ADMIN_ARN, may: 'cluster-admin' },
   bob: { aws: BOB_ARN, may: 'view' },
 };
@@ -38,10 +43,10 @@ suite('user access to a zone', () => {
     cloud = await startCloud();
     bucket = await cloud.bucket('zone-store');
     alice = new STSClient({ region: REGION, endpoint: cloud.front.url, credentials: ADMIN });
-    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
+    const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
     for (const profile of ['kubernetes', 'ssh-hosts', 'ssh-people']) {
       const plan = { bucket, prefix: 'zones/zone03/pki', profile, zone: 'zone03.prod.example.com' };
-      await authorities.create({ owner: someOwner(`pki/${profile}`), plan });
+      await authorities.create({ owner: uniqueOwner(`pki/${profile}`), plan });
     }
   });
   after(async () => {
@@ -49,7 +54,7 @@ suite('user access to a zone', () => {
     await cloud.stop();
   });
 
-  const grant = (request: AccessRequest, people: People | undefined = PEOPLE): Promise<AccessPass> =>
+  const grant = (request: AccessRequest, people: AccessUsers | undefined = PEOPLE): Promise<AccessPass> =>
     inActivity(() => accessMutations(cloud.clients, { bucket, people })['access.grant'](request));
 
   /** Returns an STS client for an assumed-role session, like that of a user who has signed in to AWS. */
@@ -110,11 +115,11 @@ suite('user access to a zone', () => {
     const forged = { ...subject, publicKey: own };
     const tampered = {
       ...proof,
-      [PROOF_HEADER]: (await signIdentityProof(mallory, forged))[PROOF_HEADER] ?? '',
+      [IDENTITY_PROOF_HEADER]: (await signIdentityProof(mallory, forged))[IDENTITY_PROOF_HEADER] ?? '',
     };
     const unsignedHeader = {
       ...proof,
-      authorization: (proof['authorization'] ?? '').replace(`;${PROOF_HEADER}`, ''),
+      authorization: (proof['authorization'] ?? '').replace(`;${IDENTITY_PROOF_HEADER}`, ''),
     };
     const cases: readonly [string, AccessRequest, RegExp][] = [
       [

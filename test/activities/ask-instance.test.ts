@@ -6,13 +6,13 @@ import { test } from 'node:test';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { probeInstance } from '../../activities/service/probe-instance.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { serverPair } from '../agents/acme-fixture.ts';
+import { createServerKeyPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 
 test('probes a TLS instance over TLS without verifying its certificate', async (t) => {
   const root = makeRoot(machineConfig('worker'));
   const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
-  const pair = await serverPair(root.files, authority, ['web.zone.local']);
+  const pair = await createServerKeyPair(root.files, authority, ['web.zone.local']);
   const server = createServer(pair, ({ url }, response) =>
     response.writeHead(url === '/healthy' ? 200 : 503).end(),
   );

@@ -24,7 +24,7 @@ import { failedChecksText, skippedChecksText } from '../../domain/etcd/proof.ts'
 import { changeRetention, withoutPin, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
-import { effectRunner, inActivity, someOwner, type Attempt } from './run-effect.ts';
+import { handlerRunner, inActivity, uniqueOwner, type Attempt } from './run-effect.ts';
 
 const bucket = 'backup-tests';
 const signal = new AbortController().signal;
@@ -110,11 +110,11 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
 
   test('copies the snapshot for a new director once and never overwrites an existing copy', async () => {
     const handler = snapshotCopyHandler(cloud.clients, { bucket });
-    const copies = effectRunner('snapshot-copy', handler);
+    const copies = handlerRunner('snapshot-copy', handler);
     const { key, versionId, sha256, bytes } = good;
     const machine = { roleId: 'AROA1', instanceId: 'i-1', storePrefix: '' };
     const plan = { bucket, from: { key, versionId }, sha256, bytes, ...machine, bumpRevision: 7 };
-    const input = { owner: someOwner('snapshot'), plan };
+    const input = { owner: uniqueOwner('snapshot'), plan };
     const ref = await copies.create(input);
     assert.deepEqual(await copies.create(input, { attempt: 2 }), ref);
     const late = handler.create(plan, { tags: {}, signal } as never);

@@ -8,19 +8,19 @@ import { after, before, suite, test } from 'node:test';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { vpcHandler } from '../../activities/network/vpc-handlers.ts';
 import { createActivities, createTemporalActivities } from '../../activities/index.ts';
-import { findRecord } from '../../clients/operations/records.ts';
+import { findOperationRecord } from '../../clients/operations/records.ts';
 import { bakeWorkflowId } from '../../domain/image/bake.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
 import { operations, type StartInput } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../workflows/environment/clean-up.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-front.ts';
-import { eventually, explain, quieten } from '../workflows/frame.ts';
+import { eventually, explain, silenceSdkLogs } from '../workflows/frame.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner } from './run-effect.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -33,14 +33,14 @@ suite('cleaning up after terminated operations', () => {
   let bake: WorkflowHandle;
 
   before(async () => {
-    quieten();
+    silenceSdkLogs();
     cloud = await startCloud();
     bucket = await cloud.bucket('clean-up');
     const extraArgs = Object.values(SEARCH_ATTRIBUTES).flatMap((name) => [
       '--search-attribute',
       `${name}=Keyword`,
     ]);
-    const executable = { type: 'existing-path', path: await obtain('temporal') } as const;
+    const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
     env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs } });
     const settings = { ...SETTINGS, bucket, requestTimeoutMs: 1_000 };
     const activities = {
@@ -49,8 +49,8 @@ suite('cleaning up after terminated operations', () => {
     };
     const connection = env.nativeConnection;
     workers = await Promise.all([
-      Worker.create({ connection, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
-      Worker.create({ connection, taskQueue: QUEUES.aws, activities }),
+      Worker.create({ connection, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
+      Worker.create({ connection, taskQueue: TASK_QUEUES.aws, activities }),
     ]);
     running = Promise.all(workers.map((worker) => worker.run()));
     bake = await bakeUntilItWaits();
@@ -92,7 +92,7 @@ suite('cleaning up after terminated operations', () => {
   }
 
   const start = (type: string, workflowId: string, input: object) =>
-    env.client.workflow.start(type, { taskQueue: QUEUES.workflows, workflowId, args: [input] });
+    env.client.workflow.start(type, { taskQueue: TASK_QUEUES.workflows, workflowId, args: [input] });
   const cleanUp = async (input: Partial<StartInput<'CleanUp'>>): Promise<CleanUpResult> => {
     const request = { actor: 'schedule:clean-up', environment: 'test', ...input };
     return (await start('CleanUp', 'clean-up', request)).result() as Promise<CleanUpResult>;
@@ -126,7 +126,7 @@ suite('cleaning up after terminated operations', () => {
   });
 
   test('writes the operation record that the bake could not write', async () => {
-    const record = await findRecord(cloud.clients, bucket, bake.workflowId);
+    const record = await findOperationRecord(cloud.clients, bucket, bake.workflowId);
     assert.equal(record?.outcome, 'terminated');
     assert.match(record.error ?? '', /: no longer needed$/);
     assert.equal(record.input.actor, 'alice');
@@ -144,10 +144,10 @@ suite('cleaning up after terminated operations', () => {
   });
 
   test('lists leftovers of operations that Temporal no longer has, and deletes those of rolled-back ones', async () => {
-    const runner = effectRunner('vpc', vpcHandler(cloud.clients));
+    const runner = handlerRunner('vpc', vpcHandler(cloud.clients));
     const outcomes = { 'bake-a.00000000': 'rolled back', 'bake-b.00000000': 'kept', 'bake-c.00000000': '' };
     for (const [operation, outcome] of Object.entries(outcomes)) {
-      const { zone: _none, ...owner } = { ...someOwner('network'), environment: 'test', operation };
+      const { zone: _none, ...owner } = { ...uniqueOwner('network'), environment: 'test', operation };
       await runner.create({ owner, plan: { cidr: '10.0.0.0/24' } });
       const name = { bucket, key: `${operationFolder(operation)}1.json` };
       const record = JSON.stringify({ type: 'BakeAmi', outcome });

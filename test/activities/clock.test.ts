@@ -4,10 +4,10 @@ import { test } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { activityAgeMs } from '../../activities/runtime/clock.ts';
 import { createResourceOnce, deleteStepResources } from '../../activities/runtime/handler-activities.ts';
-import { someOwner } from './run-effect.ts';
+import { uniqueOwner } from './run-effect.ts';
 
 const settings = { consistencyWindowMs: 60_000, pollMs: 1 };
-const input = { owner: someOwner(), plan: { cidr: '10.0.0.0/16' } };
+const input = { owner: uniqueOwner(), plan: { cidr: '10.0.0.0/16' } };
 
 /** A handler whose VPC, created by an earlier attempt, becomes visible at the third describe call. */
 function lateVpc() {

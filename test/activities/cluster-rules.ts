@@ -54,7 +54,7 @@ const RULES = [
   },
 ];
 
-export async function makeClusterRules({ server, caFile, certFile, keyFile }: KubernetesAccess) {
+export async function createEvictionRules({ server, caFile, certFile, keyFile }: KubernetesAccess) {
   const config = new KubeConfig();
   config.loadFromClusterAndUser(
     { name: 'zone', server, caFile, skipTLSVerify: false },

@@ -4,19 +4,19 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import type { ZoneAccess } from '../../activities/zone-access.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { signingRequest } from '../../agents/host/key-pairs.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { createSigningRequest } from '../../agents/host/key-pairs.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 export interface ControlPlane {
   readonly access: Omit<ZoneAccess, 'backups'>;
   /** The same API server, as the user "unprivileged", who is in no group and has no permissions or priority. */
-  readonly asSomebody: KubernetesAccess;
+  readonly asUnprivileged: KubernetesAccess;
   stop(): Promise<void>;
 }
 
@@ -24,12 +24,16 @@ export interface ControlPlane {
 export async function startControlPlane(): Promise<ControlPlane> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-control-plane-'));
   const files = await writeCertificates(folder);
-  const [client, peer, api] = [await freePort(), await freePort(), await freePort()];
+  const [client, peer, api] = [
+    await findFreeLocalPort(),
+    await findFreeLocalPort(),
+    await findFreeLocalPort(),
+  ];
   const etcdUrl = `https://127.0.0.1:${client}`;
   const children: ChildProcess[] = [];
   const start = async (tool: 'etcd' | 'kube-apiserver', options: Record<string, string>) => {
     const args = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
-    children.push(spawn(await obtain(tool), args, { stdio: 'ignore' }));
+    children.push(spawn(await obtainToolByName(tool), args, { stdio: 'ignore' }));
   };
   await start('etcd', {
     name: 'director-0',
@@ -70,7 +74,7 @@ export async function startControlPlane(): Promise<ControlPlane> {
       // Kubernetes and discovery use different keys, so they can share one member.
       discovery: { endpoints: [etcdUrl], ...credentials },
     },
-    asSomebody: {
+    asUnprivileged: {
       server: `https://127.0.0.1:${api}`,
       caFile: files.ca,
       certFile: files.unprivilegedCert,
@@ -131,7 +135,7 @@ function issue(
     ipAddresses: ['127.0.0.1'],
     lifetimeDays: 1,
   };
-  const csrPem = signingRequest(privateKey, subject.commonName);
+  const csrPem = createSigningRequest(privateKey, subject.commonName);
   const notBefore = new Date(Date.now() - 60_000);
   return {
     certificatePem: signCsr({ csrPem, profile, authority, notBefore, serial: newSerial() }),

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { snapshotCopyHandler } from '../../activities/etcd/backup-handlers.ts';
-import { BUMP_METADATA } from '../../domain/machine-config.ts';
+import { REVISION_BUMP_METADATA_KEY } from '../../domain/machine-config.ts';
 import { QUICK } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, someOwner } from './run-effect.ts';
+import { handlerRunner, uniqueOwner } from './run-effect.ts';
 
 const MIB = 1024 ** 2;
 let cloud: Cloud;
@@ -41,15 +41,15 @@ test('copies a large snapshot in parts, once, and leaves no incomplete upload', 
   });
 
   const handler = snapshotCopyHandler({ s3 }, { bucket }, 5 * MIB);
-  const copies = effectRunner('snapshot-copy', handler);
-  const input = { owner: someOwner('snapshot'), plan };
+  const copies = handlerRunner('snapshot-copy', handler);
+  const input = { owner: uniqueOwner('snapshot'), plan };
   const ref = await copies.create(input);
   assert.deepEqual(await copies.create(input, { attempt: 2 }), ref);
   const late = handler.create(plan, { tags: {}, signal } as never);
   await assert.rejects(late, { name: 'PreconditionFailed' });
   const copy = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: ref.id }));
   assert.ok(Body.equals((await copy.Body?.transformToByteArray()) ?? new Uint8Array()));
-  assert.equal(copy.Metadata?.[BUMP_METADATA], '7');
+  assert.equal(copy.Metadata?.[REVISION_BUMP_METADATA_KEY], '7');
   assert.deepEqual((await s3.send(new ListMultipartUploadsCommand({ Bucket: bucket }))).Uploads ?? [], []);
   await copies.delete(input);
   assert.deepEqual(await copies.describe(input), []);

@@ -9,10 +9,10 @@ import { after, before, suite, test } from 'node:test';
 import { dnsQueries } from '../../activities/dns/dns-queries.ts';
 import { lookUpDelegation } from '../../clients/zones/naming.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
-import { valuesOfType } from '../../domain/network/dns.ts';
-import { delegationLines } from '../../domain/zone/dns/delegation.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { inActivity, untilSettled } from './run-effect.ts';
+import { dnsRecordValues } from '../../domain/network/dns.ts';
+import { delegationPlanLines } from '../../domain/zone/dns/delegation.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { inActivity, retryActivity } from './run-effect.ts';
 
 const SERVERS = ['ns-1.zonewright.test', 'ns-2.zonewright.test'];
 
@@ -43,8 +43,10 @@ suite('DNS checks', () => {
     writeFileSync(join(folder, 'zone'), zoneFile(delegation));
     const corefile = `prod.example.com:${port} {\n  bind 127.0.0.1\n  file ${join(folder, 'zone')}\n}\n`;
     writeFileSync(join(folder, 'Corefile'), corefile);
-    server = spawn(await obtain('coredns'), ['-conf', join(folder, 'Corefile')], { stdio: 'ignore' });
-    await untilSettled(() => lookup().resolve('ns1.prod.example.com', 'A', signal));
+    server = spawn(await obtainToolByName('coredns'), ['-conf', join(folder, 'Corefile')], {
+      stdio: 'ignore',
+    });
+    await retryActivity(() => lookup().resolve('ns1.prod.example.com', 'A', signal));
   };
   before(async () => {
     port = await freeDatagramPort();
@@ -89,15 +91,18 @@ suite('DNS checks', () => {
     const wrong = await lookUpDelegation(settings, domain, set);
     assert.deepEqual(wrong.parent, { name: 'prod.example.com', nameServers: ['ns1.prod.example.com'] });
     const [here = '', missing = ''] = SERVERS;
-    const lines = delegationLines(wrong, false).join('\n');
+    const lines = delegationPlanLines(wrong, false).join('\n');
     for (const line of [`  ${here}\n`, '- ns.elsewhere.test\n', `+ ${missing}\n`])
       assert.ok(lines.includes(line), lines);
     assert.match(lines, /the DNS administrator of prod\.example\.com/);
     assert.ok(lines.includes(`${domain}. 3600 IN NS ${missing}.`));
-    assert.match(delegationLines(wrong, true).join('\n'), /added by +this plan, in the hosted zone of prod/);
+    assert.match(
+      delegationPlanLines(wrong, true).join('\n'),
+      /added by +this plan, in the hosted zone of prod/,
+    );
     await serve(SERVERS);
     assert.match(
-      delegationLines(await lookUpDelegation(settings, domain, set), false).join('\n'),
+      delegationPlanLines(await lookUpDelegation(settings, domain, set), false).join('\n'),
       /not needed: the records already exist$/,
     );
     // The parent is the nearest ancestor domain that has name servers.
@@ -132,7 +137,7 @@ suite('DNS checks', () => {
     const addresses = ['192.0.2.1', '192.0.2.2'];
     assert.deepEqual(await lookup().resolve(border, 'A', signal), addresses);
     const { answers } = await lookup().askAuthority(['ns1.prod.example.com'], border, 'A', signal);
-    assert.deepEqual(valuesOfType(answers, 'A', border), addresses);
+    assert.deepEqual(dnsRecordValues(answers, 'A', border), addresses);
     assert.equal((await lookup().resolve('long.prod.example.com', 'TXT', signal)).length, 40);
     assert.deepEqual(await lookup().resolve('missing.prod.example.com', 'A', signal), []);
   });

@@ -1,7 +1,7 @@
 /** Drain scenarios: the pods on a node, and the expected state of each after one drain attempt. */
 import type { V1PodDisruptionBudgetSpec, V1PodDisruptionBudgetStatus } from '@kubernetes/client-node';
 
-export interface PodWish {
+export interface PodOptions {
   readonly labels?: Readonly<Record<string, string>>;
   /** Kind of the pod's controller. Default: `ReplicaSet`. An empty string means no controller. */
   readonly controller?: string;
@@ -16,23 +16,23 @@ export interface PodWish {
   readonly ending?: true;
 }
 
-export interface BudgetWish {
+export interface BudgetOptions {
   readonly spec?: Partial<V1PodDisruptionBudgetSpec>;
   /** The status that the disruption controller would write. Default: one healthy pod, one required. */
   readonly status?: Partial<V1PodDisruptionBudgetStatus>;
 }
 
 /** `ending`: in its grace period. `untouched`: ignored by the drain. Any other text: why the eviction is blocked. */
-export type Fate = 'gone' | 'ending' | 'untouched' | (string & {});
+export type PodOutcome = 'gone' | 'ending' | 'untouched' | (string & {});
 
 export interface DrainCase {
   readonly when: string;
-  readonly pods: Readonly<Record<string, PodWish>>;
-  readonly budgets?: Readonly<Record<string, BudgetWish>>;
+  readonly pods: Readonly<Record<string, PodOptions>>;
+  readonly budgets?: Readonly<Record<string, BudgetOptions>>;
   readonly skipBudgets?: true;
   readonly cordonedAt?: string;
   readonly namespace?: 'is being deleted';
-  readonly then: Readonly<Record<string, Fate>>;
+  readonly then: Readonly<Record<string, PodOutcome>>;
   /** Only the API server knows this outcome, so the plan cannot predict it. */
   readonly unforeseen?: true;
 }

@@ -1,9 +1,9 @@
 import type { V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
 import type { KubernetesApis } from '../../activities/cloud/kubernetes/pods.ts';
-import type { BudgetWish, DrainCase, PodWish } from './drain-cases.ts';
+import type { BudgetOptions, DrainCase, PodOptions } from './drain-cases.ts';
 
 /** Creates the node, namespace, pods and disruption budgets of one drain case. */
-export async function layOut(cluster: KubernetesApis, at: number, options: DrainCase) {
+export async function createDrainCase(cluster: KubernetesApis, at: number, options: DrainCase) {
   const instanceId = `i-${String(at).padStart(17, '0')}`;
   const node = `${instanceId}.worker.zone.local`;
   const namespace = `case-${at}`;
@@ -29,7 +29,7 @@ interface PodLocation {
 export async function addPod(
   { core }: KubernetesApis,
   { namespace, node, name }: PodLocation,
-  options: PodWish,
+  options: PodOptions,
 ) {
   const { controller = 'ReplicaSet', phase = 'Running', ready = phase === 'Running' } = options;
   const owner = { apiVersion: 'apps/v1', kind: controller, name: 'owner', uid: 'u', controller: true };
@@ -62,7 +62,7 @@ export async function addPod(
 async function addBudget(
   { policy }: KubernetesApis,
   { namespace, name }: Omit<PodLocation, 'node'>,
-  { spec, status }: BudgetWish,
+  { spec, status }: BudgetOptions,
 ): Promise<void> {
   const body: V1PodDisruptionBudget = {
     metadata: { name },

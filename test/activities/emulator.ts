@@ -2,11 +2,11 @@ import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client
 import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import type { AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
-import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-front.ts';
 
 export interface Cloud {
   readonly clients: Clients;
-  readonly front: TestFront;
+  readonly front: TestAwsProxy;
   /** The availability zone for test subnets. */
   readonly zoneA: string;
   readonly zoneB: string;
@@ -19,7 +19,7 @@ export interface Cloud {
 
 /** Starts the AWS API proxy with its emulator and S3 server, and connects the same clients that workers use. */
 export async function startCloud(profile?: AwsProfile): Promise<Cloud> {
-  const front = await startFront(profile);
+  const front = await startAwsProxy(profile);
   const { accessKeyId, secretAccessKey } = ADMIN;
   const clients = createAwsClients({
     region: REGION,

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';
 
-export interface Place {
+export interface MemberSlot {
   readonly name: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
@@ -18,28 +18,28 @@ export interface Place {
 export interface EtcdCluster {
   /** Has the endpoints of all slots, including those without a running member. */
   readonly access: EtcdAccess;
-  readonly places: readonly Place[];
+  readonly places: readonly MemberSlot[];
   /** Starts the member of a slot. `beside` lists the existing members. */
-  start(place: Place, beside?: readonly Place[]): Promise<void>;
+  start(place: MemberSlot, beside?: readonly MemberSlot[]): Promise<void>;
   /** Kills a member with SIGKILL, like a power failure. */
-  kill(place: Place): Promise<void>;
+  kill(place: MemberSlot): Promise<void>;
   stop(): Promise<void>;
 }
 
 export async function openEtcdCluster(size: number): Promise<EtcdCluster> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-etcd-'));
   const files = await writeCertificates(folder);
-  const places: Place[] = [];
+  const places: MemberSlot[] = [];
   for (let slot = 0; slot < size; slot++) {
     places.push({
       name: `director-${slot}`,
-      clientUrl: `https://127.0.0.1:${await freePort()}`,
-      peerUrl: `http://127.0.0.1:${await freePort()}`,
+      clientUrl: `https://127.0.0.1:${await findFreeLocalPort()}`,
+      peerUrl: `http://127.0.0.1:${await findFreeLocalPort()}`,
     });
   }
-  const etcd = await obtain('etcd');
+  const etcd = await obtainToolByName('etcd');
   const running = new Map<string, ChildProcess>();
-  const kill = async ({ name }: Place) => {
+  const kill = async ({ name }: MemberSlot) => {
     const child = running.get(name);
     running.delete(name);
     if (!child || child.exitCode !== null || child.signalCode !== null) return;

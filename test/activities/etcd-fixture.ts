@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { connectEtcd, type EtcdAccess } from '../../activities/cloud/etcd/client.ts';
-import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
-import { obtain } from '../../toolchain/index.ts';
+import type { ScratchEtcdSettings } from '../../activities/etcd/scratch.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';
 
 export interface TestEtcd {
@@ -17,7 +17,7 @@ export interface TestEtcd {
   readonly client: Etcd3;
   /** A temporary folder that `stop` deletes. */
   readonly folder: string;
-  readonly scratch: ScratchSettings;
+  readonly scratch: ScratchEtcdSettings;
   stop(): Promise<void>;
 }
 
@@ -25,9 +25,12 @@ export interface TestEtcd {
 export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> {
   const folder = mkdtempSync(join(tmpdir(), 'zw-etcd-'));
   const files = await writeCertificates(folder);
-  const [url, peer] = [`https://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const [url, peer] = [
+    `https://127.0.0.1:${await findFreeLocalPort()}`,
+    `http://127.0.0.1:${await findFreeLocalPort()}`,
+  ];
   const child = spawn(
-    await obtain('etcd'),
+    await obtainToolByName('etcd'),
     [
       '--name=director-0',
       `--data-dir=${join(folder, 'data')}`,
@@ -59,8 +62,8 @@ export async function startEtcd(...flags: readonly string[]): Promise<TestEtcd> 
     folder,
     scratch: {
       folder: join(folder, 's'),
-      etcd: await obtain('etcd'),
-      etcdutl: await obtain('etcdutl'),
+      etcd: await obtainToolByName('etcd'),
+      etcdutl: await obtainToolByName('etcdutl'),
     },
     stop: async () => {
       client.close();

@@ -10,14 +10,14 @@ import { asMutations } from '../../activities/runtime/wrappers.ts';
 import { etcdMemberQueries } from '../../activities/etcd/member-queries.ts';
 import type { EtcdMembership } from '../../domain/resources/etcd-member.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { openEtcdCluster, type EtcdCluster, type Place } from './etcd-cluster.ts';
+import { openEtcdCluster, type EtcdCluster, type MemberSlot } from './etcd-cluster.ts';
 import {
   deleteUntilGone,
-  effectRunner,
+  handlerRunner,
   inActivity,
   SETTINGS,
-  someOwner,
-  untilSettled,
+  uniqueOwner,
+  retryActivity,
 } from './run-effect.ts';
 
 suite('etcd membership', { timeout: 180_000 }, () => {
@@ -25,18 +25,18 @@ suite('etcd membership', { timeout: 180_000 }, () => {
   before(async () => {
     etcd = await openEtcdCluster(4);
     await etcd.start(place(0));
-    await untilSettled(() => listMembersWithHealth(etcd.access));
+    await retryActivity(() => listMembersWithHealth(etcd.access));
   });
   after(() => etcd.stop());
 
-  const place = (slot: number): Place => etcd.places[slot]!;
+  const place = (slot: number): MemberSlot => etcd.places[slot]!;
   const lookUpAccess = () => etcdAccessLookup({ kubernetes: etcd.access });
   const checks = () => etcdMemberQueries(lookUpAccess());
   const remove = (slot: number) =>
     inActivity(() => etcdMemberMutations(lookUpAccess())['etcd.remove'](named(place(slot))));
-  const member = () => effectRunner('etcd-member', etcdMemberHandler(lookUpAccess()));
-  const voter = () => effectRunner('etcd-voter', etcdVoterHandler(lookUpAccess(), SETTINGS));
-  const named = ({ name, peerUrl }: Place): EtcdMembership => ({ cluster: 'kubernetes', name, peerUrl });
+  const member = () => handlerRunner('etcd-member', etcdMemberHandler(lookUpAccess()));
+  const voter = () => handlerRunner('etcd-voter', etcdVoterHandler(lookUpAccess(), SETTINGS));
+  const named = ({ name, peerUrl }: MemberSlot): EtcdMembership => ({ cluster: 'kubernetes', name, peerUrl });
   const beside = (...slots: number[]) =>
     Object.fromEntries(slots.map(place).map(({ name, peerUrl }) => [name, peerUrl]));
   const inputOf = (owner: Owner, slot: number, ...others: number[]) => ({
@@ -56,13 +56,13 @@ suite('etcd membership', { timeout: 180_000 }, () => {
       .join(' ');
   };
   const until = (expected: string) =>
-    untilSettled(async () => {
+    retryActivity(async () => {
       const now = await memberSummary();
       if (now !== expected)
         throw Object.assign(new Error(`${now}, expected ${expected}`), { type: 'NotYet' });
     });
 
-  const moveLeaderTo = async (next: Place): Promise<void> => {
+  const moveLeaderTo = async (next: MemberSlot): Promise<void> => {
     const statuses = await getMemberStatuses(etcd.access);
     const targetId = statuses.find(({ endpoint }) => endpoint === next.clientUrl)?.id;
     const leader = statuses.find(({ id, leader: known }) => id === known);
@@ -71,18 +71,18 @@ suite('etcd membership', { timeout: 180_000 }, () => {
     await client.maintenance.moveLeader({ targetID: targetId }).finally(() => client.close());
   };
 
-  const joined = { 1: someOwner('join-1'), 2: someOwner('join-2') };
+  const joined = { 1: uniqueOwner('join-1'), 2: uniqueOwner('join-2') };
 
   test('adds a learner once, and the undo removes it completely', async () => {
-    const input = inputOf(someOwner('aborted'), 1, 0);
-    const ref = await untilSettled(() => member().create(input));
+    const input = inputOf(uniqueOwner('aborted'), 1, 0);
+    const ref = await retryActivity(() => member().create(input));
     assert.deepEqual(await member().create(input), ref);
     assert.equal(await memberSummary(), '? V0');
-    await assert.rejects(member().create({ ...input, owner: someOwner('other') }), {
+    await assert.rejects(member().create({ ...input, owner: uniqueOwner('other') }), {
       type: 'ForeignResource',
       message: /it was not created by this operation/,
     });
-    await member().delete({ ...input, owner: someOwner('other') });
+    await member().delete({ ...input, owner: uniqueOwner('other') });
     assert.equal(await memberSummary(), '? V0');
     await assert.rejects(
       inActivity(() => checks()['etcd.admits'](named(place(2)))),
@@ -98,7 +98,7 @@ suite('etcd membership', { timeout: 180_000 }, () => {
   });
 
   test('refuses to add a member if the other members differ from the plan', async () => {
-    await assert.rejects(member().create(inputOf(someOwner(), 1, 0, 2)), {
+    await assert.rejects(member().create(inputOf(uniqueOwner(), 1, 0, 2)), {
       type: 'GateFailed',
       message:
         /the plan expects the other members to be director-0 .*, director-2 .*; found director-0 \(http[^,]*$/,
@@ -113,11 +113,11 @@ suite('etcd membership', { timeout: 180_000 }, () => {
       type: 'GateFailed',
       message: /no member has peer URL http/,
     });
-    const { id } = await untilSettled(() => member().create(input));
+    const { id } = await retryActivity(() => member().create(input));
     await assert.rejects(voter().create(vote), { type: 'NotYet', message: /has not started/ });
     assert.deepEqual(await voter().describe(vote), []);
     await etcd.start(place(1), [place(0)]);
-    assert.deepEqual(await untilSettled(() => voter().create(vote)), { id });
+    assert.deepEqual(await retryActivity(() => voter().create(vote)), { id });
     assert.deepEqual(await voter().create(vote), { id });
     await until('V0 V1');
     // Repeat the first step, as after a workflow reset: the operation still owns the member.
@@ -126,7 +126,7 @@ suite('etcd membership', { timeout: 180_000 }, () => {
 
   test('adds a third member, and treats one with an unexpected name as foreign', async () => {
     const input = inputOf(joined[2], 2, 0, 1);
-    await untilSettled(() => member().create(input));
+    await retryActivity(() => member().create(input));
     await etcd.start({ ...place(2), name: 'stranger' }, [place(0), place(1)]);
     await until('V0 V1 r');
     await assert.rejects(member().create(input), {
@@ -144,15 +144,15 @@ suite('etcd membership', { timeout: 180_000 }, () => {
     );
     assert.equal(await memberSummary(), 'V0 V1 r');
     const removed = () => remove(2);
-    await untilSettled(removed);
+    await retryActivity(removed);
     await removed();
     await etcd.kill({ ...place(2), name: 'stranger' });
     await until('V0 V1');
     const again = inputOf(joined[2], 2, 0, 1);
-    await untilSettled(() => member().create(again));
+    await retryActivity(() => member().create(again));
     await etcd.start(place(2), [place(0), place(1)]);
     const vote = { owner: { ...joined[2], step: 'vote-2' }, plan: named(place(2)) };
-    await untilSettled(() => voter().create(vote));
+    await retryActivity(() => voter().create(vote));
     await until('V0 V1 V2');
   });
 
@@ -187,7 +187,7 @@ suite('etcd membership', { timeout: 180_000 }, () => {
     assert.equal(await memberSummary(), '(V0) V1 V2');
     assert.equal((await releases(0))?.after.healthy, 2);
     // The founding member, which no operation added, is removed like any other.
-    await untilSettled(() => remove(0));
+    await retryActivity(() => remove(0));
     await until('V1 V2');
     assert.equal(await releases(0), undefined);
   });

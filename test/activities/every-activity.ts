@@ -7,7 +7,7 @@ import type { Clients } from '../../activities/cloud/aws/clients.ts';
 import { fenceReader, cachedLeaseChecks } from '../../activities/cloud/fences.ts';
 import {
   createActivities,
-  createQueries,
+  createAwsQueries,
   createPkiActivities,
   createTemporalActivities,
 } from '../../activities/index.ts';
@@ -33,7 +33,7 @@ export function everyActivity(clients: Clients, settings: ActivitySettings) {
     ...createTemporalActivities(clients, {} as Client, settings),
     ...createZoneActivities(access, { ...settings, permits }),
   };
-  const queries = { ...createQueries(clients, {}, settings), ...createZoneQueries(access) };
+  const queries = { ...createAwsQueries(clients, {}, settings), ...createZoneQueries(access) };
   const isQuery = ([name]: [string, unknown]) => name in queries || /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {

@@ -11,12 +11,12 @@ import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   deleteUntilGone,
-  effectRunner,
-  persist,
+  handlerRunner,
+  createWithRetries,
   SETTINGS,
-  someOwner,
-  untilSettled,
-  type Runner,
+  uniqueOwner,
+  retryActivity,
+  type HandlerRunner,
 } from './run-effect.ts';
 
 const REQUEST_TIMEOUT_MS = 700;
@@ -56,8 +56,8 @@ suite('resource handlers when the create call fails', { concurrency: 4 }, () => 
   const known: Record<string, string> = {};
 
   const create = async (kind: Kind, plan: unknown) => {
-    const runner = effectRunner(kind, handlers[kind] as never, settings) as unknown as Runner;
-    return (await persist(runner, { owner: someOwner(kind), plan } as HandlerInput)).id;
+    const runner = handlerRunner(kind, handlers[kind] as never, settings) as unknown as HandlerRunner;
+    return (await createWithRetries(runner, { owner: uniqueOwner(kind), plan } as HandlerInput)).id;
   };
 
   before(async () => {
@@ -232,20 +232,20 @@ suite('resource handlers when the create call fails', { concurrency: 4 }, () => 
     test(`creates exactly one ${kind} and deletes it when ${action}`, async (context) => {
       for (const [at, [name, faults]] of Object.entries(FAULTS).entries()) {
         await context.test(name, async () => {
-          const runner = effectRunner(kind, handlers[kind] as never, settings) as unknown as Runner;
-          const input = { owner: someOwner(kind), plan: plan(at + 1) } as HandlerInput;
+          const runner = handlerRunner(kind, handlers[kind] as never, settings) as unknown as HandlerRunner;
+          const input = { owner: uniqueOwner(kind), plan: plan(at + 1) } as HandlerInput;
           for (const effect of faults)
             await cloud.front.fault({ match: { service, action, params, times: 1 }, effect });
-          const ref = await persist(runner, input);
+          const ref = await createWithRetries(runner, input);
           await sleep(LATE_MS + 100);
-          const found = await untilSettled(() => runner.describe(input));
+          const found = await retryActivity(() => runner.describe(input));
           assert.deepEqual(
             found.map((one) => one.ref.id),
             [ref.id],
           );
           await deleteUntilGone(runner.delete, input);
           await deleteUntilGone(runner.delete, input);
-          assert.deepEqual(await untilSettled(() => runner.describe(input)), []);
+          assert.deepEqual(await retryActivity(() => runner.describe(input)), []);
         });
       }
     });
@@ -284,12 +284,12 @@ suite('resource handlers when the create call fails', { concurrency: 4 }, () => 
   ];
   for (const [kind, action, code, plan] of ATTACHMENTS) {
     test(`waits until an earlier ${action} is visible, even beyond the consistency window`, async () => {
-      const runner = effectRunner(kind, handlers[kind] as never, settings) as unknown as Runner;
-      const input = { owner: someOwner(kind), plan: plan() } as HandlerInput;
+      const runner = handlerRunner(kind, handlers[kind] as never, settings) as unknown as HandlerRunner;
+      const input = { owner: uniqueOwner(kind), plan: plan() } as HandlerInput;
       const effect = { kind: 'error', code, when: 'before' } as const;
       await cloud.front.fault({ match: { service: 'ec2', action, times: 2 }, effect });
       const age = 2 * settings.consistencyWindowMs;
-      await untilSettled((attempt) => runner.create(input, { attempt, age }));
+      await retryActivity((attempt) => runner.create(input, { attempt, age }));
       await deleteUntilGone(runner.delete, input);
     });
   }

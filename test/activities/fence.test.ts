@@ -6,7 +6,7 @@ import { readObject, listObjectVersions } from '../../activities/cloud/store/obj
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner } from './run-effect.ts';
 
 const signal = new AbortController().signal;
 const fenceOf = (zone: string, number: number): Fence => ({
@@ -34,10 +34,10 @@ suite('fences', () => {
   const documents = () => {
     const handler = storeDocumentHandler(cloud.clients, { bucket });
     const readFence = fenceReader(cloud.clients.s3, bucket);
-    return effectRunner('store-document', handler, { ...SETTINGS, permits: cachedLeaseChecks(readFence) });
+    return handlerRunner('store-document', handler, { ...SETTINGS, permits: cachedLeaseChecks(readFence) });
   };
   const inputOf = (zone: string, number: number) => ({
-    owner: someOwner('document'),
+    owner: uniqueOwner('document'),
     plan: { bucket, key: `zones/${zone}/document.json`, content: { zone } },
     lease: fenceOf(zone, number),
   });
@@ -89,7 +89,7 @@ suite('fences', () => {
       return isFenced(error);
     });
     const handler = storeDocumentHandler(cloud.clients, { bucket });
-    const blind = effectRunner('store-document', handler, {
+    const blind = handlerRunner('store-document', handler, {
       ...SETTINGS,
       permits: cachedLeaseChecks(undefined),
     });

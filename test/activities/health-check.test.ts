@@ -7,7 +7,7 @@ import { environmentNamesHandler, healthCheckHandler } from '../../activities/dn
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
 import { pickWeightedRecord } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;
@@ -26,8 +26,8 @@ suite('weighted DNS records', () => {
 
   test('creates a health check once, finds it by owner, and deletes it idempotently', async () => {
     const handler = healthCheckHandler(cloud.clients);
-    const checks = effectRunner('health-check', handler);
-    const input = { owner: someOwner('check'), plan: { domain: `border.zone03.${DOMAIN}`, port: 80 } };
+    const checks = handlerRunner('health-check', handler);
+    const input = { owner: uniqueOwner('check'), plan: { domain: `border.zone03.${DOMAIN}`, port: 80 } };
     const ref = await checks.create(input);
     assert.deepEqual(await checks.create(input, { attempt: 2 }), ref);
     assert.ok(handler.leftovers !== 'with its parent');
@@ -42,7 +42,7 @@ suite('weighted DNS records', () => {
   });
 
   test('replaces a simple record with two weighted records, and back', async () => {
-    const names = effectRunner('environment-names', environmentNamesHandler(cloud.clients));
+    const names = handlerRunner('environment-names', environmentNamesHandler(cloud.clients));
     const to = (zone: string, weight?: number) => ({
       name: `*.${DOMAIN}`,
       type: 'CNAME' as const,
@@ -53,9 +53,9 @@ suite('weighted DNS records', () => {
         : { weighted: { identifier: zone, weight, healthCheckId: `check-${zone}` } }),
     });
     const move = async (records: ReturnType<typeof to>[], old: ReturnType<typeof to>[]) => {
-      const input = { owner: someOwner('names'), plan: { hostedZoneId, records, before: old } };
+      const input = { owner: uniqueOwner('names'), plan: { hostedZoneId, records, before: old } };
       const ref = await names.create(input);
-      await untilSettled(() => names.ready({ ...input, known: ref }));
+      await retryActivity(() => names.ready({ ...input, known: ref }));
       const sets = await listHostedZoneRecords(cloud.clients.route53, hostedZoneId, signal);
       return sets.flatMap(({ Type, Weight, HealthCheckId }) =>
         Type === 'CNAME' ? [[Weight, HealthCheckId]] : [],

@@ -7,19 +7,25 @@ import { after, before, suite, test } from 'node:test';
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { speedUpProfile, PROFILES, type AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
-import { clientSettings, refusal, until, instanceCredentials } from '../sandbox/aws-front.ts';
+import { speedUpProfile, SIMULATED_AWS_PROFILES, type AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
+import { clientSettings, errorCodeOf, until, instanceCredentials } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, persist, someOwner, untilSettled, type Runner } from './run-effect.ts';
+import {
+  handlerRunner,
+  createWithRetries,
+  uniqueOwner,
+  retryActivity,
+  type HandlerRunner,
+} from './run-effect.ts';
 
 /** Scales AWS's delays and our timeouts alike, so a timeout that is too short in production is too short here. */
 const SPEED = 30;
-const hostile = speedUpProfile(PROFILES.hostile, SPEED);
+const hostile = speedUpProfile(SIMULATED_AWS_PROFILES.hostile, SPEED);
 const settings = { consistencyWindowMs: hostile.windowMs, pollMs: 50 };
 // A long policy delay lets a test read both before and after the policy has propagated.
 const PROFILE: AwsProfile = { ...hostile, delays: { ...hostile.delays, policyMs: 5_000 } };
 
-type AnyRunner = Runner & { readonly ready: (input: HandlerInput) => Promise<void> };
+type AnyRunner = HandlerRunner & { readonly ready: (input: HandlerInput) => Promise<void> };
 
 suite('resource handlers in a hostile account', () => {
   let cloud: Cloud;
@@ -27,16 +33,16 @@ suite('resource handlers in a hostile account', () => {
   const undos: (() => Promise<void>)[] = [];
 
   const runnerOf = (kind: Kind) =>
-    effectRunner(kind, handlers[kind] as never, settings) as unknown as AnyRunner;
+    handlerRunner(kind, handlers[kind] as never, settings) as unknown as AnyRunner;
   /** Runs a step as an operation does: registers its undo, creates the resource, and waits until it is ready. */
   const create = async (kind: Kind, plan: object): Promise<{ readonly id: string }> => {
     const runner = runnerOf(kind);
-    const input = { owner: someOwner(kind), plan } as HandlerInput;
+    const input = { owner: uniqueOwner(kind), plan } as HandlerInput;
     // The undo uses the id once it is known, because list calls may not return the resource yet.
     const one: { known?: { readonly id: string } } = {};
-    undos.push(() => untilSettled(() => runner.delete({ ...input, ...one } as HandlerInput)));
-    const known = (one.known = await persist(runner, input));
-    await untilSettled(() => runner.ready({ ...input, known } as HandlerInput));
+    undos.push(() => retryActivity(() => runner.delete({ ...input, ...one } as HandlerInput)));
+    const known = (one.known = await createWithRetries(runner, input));
+    await retryActivity(() => runner.ready({ ...input, known } as HandlerInput));
     return known;
   };
 
@@ -102,7 +108,7 @@ suite('resource handlers in a hostile account', () => {
       more: object = {},
     ) => {
       const one = { ImageId: cloud.front.sourceImageId, MinCount: 1, MaxCount: 1, SubnetId, ...more };
-      return refusal(cloud.clients.ec2.send(new RunInstancesCommand({ InstanceType, ...one })));
+      return errorCodeOf(cloud.clients.ec2.send(new RunInstancesCommand({ InstanceType, ...one })));
     };
     assert.equal(await launch('m6i.large'), 'Unsupported');
     assert.equal(await launch('t4g.small'), 'InvalidParameterValue');
@@ -120,7 +126,7 @@ suite('resource handlers in a hostile account', () => {
     await create('role', { roleName: 'reader', statements });
     const credentials = instanceCredentials(cloud.front, 'reader');
     const reader = new S3Client({ ...clientSettings(cloud.front, credentials), forcePathStyle: true });
-    const read = () => refusal(reader.send(new GetObjectCommand(object)));
+    const read = () => errorCodeOf(reader.send(new GetObjectCommand(object)));
     assert.equal(await read(), 'AccessDenied');
     await until(async () => (await read()) === 'no error');
     reader.destroy();
@@ -128,7 +134,7 @@ suite('resource handlers in a hostile account', () => {
   });
 
   test("throttles requests beyond Route 53's rate limit", async () => {
-    const request = () => refusal(cloud.clients.route53.send(new ListHostedZonesCommand({})));
+    const request = () => errorCodeOf(cloud.clients.route53.send(new ListHostedZonesCommand({})));
     const outcomes = await Promise.all(Array.from({ length: 300 }, request));
     assert.ok(outcomes.includes('Throttling') && outcomes.includes('no error'));
   });

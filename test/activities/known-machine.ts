@@ -8,18 +8,18 @@ import type { MachineRole } from '../../domain/pki/facts.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { Credential } from '../../domain/services/spec/credentials.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
-import { roleStep } from '../../domain/zone/steps/access-steps.ts';
+import { iamRoleStep } from '../../domain/zone/steps/access-steps.ts';
 import { placeMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
-import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, uniqueOwner, retryActivity } from './run-effect.ts';
 
 /** Creates machines of one role in a new zone. Returns the input of each one's certificate step, by slot. */
-export async function knownMachines(
+export async function createRecordedMachines(
   cloud: Cloud,
   bucket: string,
   zone: number,
@@ -30,29 +30,29 @@ export async function knownMachines(
   const { ec2 } = cloud.clients;
   const manifest = activeZone({ ...changes, zone });
   const name = `${manifest.domain}-${role}`;
-  const runner = effectRunner('role', roleHandler(cloud.clients));
+  const runner = handlerRunner('role', roleHandler(cloud.clients));
   const { id: roleId } = await runner.create({
-    owner: someOwner('role'),
+    owner: uniqueOwner('role'),
     plan: { roleName: name, statements: [] },
   });
-  const profiles = effectRunner('instance-profile', instanceProfileHandler(cloud.clients));
-  await profiles.create({ owner: someOwner('profile'), plan: { profileName: name, roleName: name } });
+  const profiles = handlerRunner('instance-profile', instanceProfileHandler(cloud.clients));
+  await profiles.create({ owner: uniqueOwner('profile'), plan: { profileName: name, roleName: name } });
   const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.0.0/16' }));
   const subnet = { VpcId: Vpc?.VpcId ?? '', CidrBlock: '172.16.0.0/17' };
   const { Subnet } = await ec2.send(new CreateSubnetCommand(subnet));
   const group = { VpcId: subnet.VpcId, GroupName: name, Description: 'test' };
   const { GroupId = '' } = await ec2.send(new CreateSecurityGroupCommand(group));
-  const { operation } = someOwner();
+  const { operation } = uniqueOwner();
   const machines = [];
   let known: ZoneManifest = { ...manifest, operation };
   const note = (step: string, kind: Kind, ref: { readonly id: string }) =>
-    (known = withEntry(known, { step, kind, owner: someOwner(step), plan: {}, ref }, manifest.updatedAt));
-  note(roleStep(role), 'role', { id: roleId });
+    (known = withEntry(known, { step, kind, owner: uniqueOwner(step), plan: {}, ref }, manifest.updatedAt));
+  note(iamRoleStep(role), 'role', { id: roleId });
   for (let slot = 0; slot < count; slot++) {
     const { privateIp } = placeMachine(manifest.spec, role, slot);
-    const instances = effectRunner('instance', instanceHandler(cloud.clients));
+    const instances = handlerRunner('instance', instanceHandler(cloud.clients));
     const input = {
-      owner: someOwner('instance'),
+      owner: uniqueOwner('instance'),
       plan: {
         imageId: cloud.front.sourceImageId,
         instanceType: 't3.medium',
@@ -68,7 +68,7 @@ export async function knownMachines(
       },
     };
     // A new instance profile takes a while to reach EC2.
-    const instance = await untilSettled((attempt) => instances.create(input, { attempt }));
+    const instance = await retryActivity((attempt) => instances.create(input, { attempt }));
     note(instanceStep(`${role}-${slot}`), 'instance', instance);
     const facts = {
       domain: manifest.domain,
@@ -80,7 +80,7 @@ export async function knownMachines(
     };
     machines.push({
       owner: {
-        ...someOwner(certificatesStep(`${role}-${slot}`)),
+        ...uniqueOwner(certificatesStep(`${role}-${slot}`)),
         zone: manifest.zone,
         operation,
       },
@@ -102,7 +102,7 @@ export async function knownMachines(
 }
 
 /** Records signed certificates in the manifest, as the operation's next write would. */
-export async function noteCertificates(
+export async function recordCertificates(
   { clients }: Cloud,
   { owner, plan }: { readonly owner: Owner; readonly plan: object },
   ref: { readonly id: string },
@@ -157,7 +157,7 @@ export async function recordServices(
       ...former,
     },
   ]);
-  const record = { ...emptyRecord(zone, at, at), services: Object.fromEntries(recorded) };
+  const record = { ...emptyServicesRecord(zone, at, at), services: Object.fromEntries(recorded) };
   await putObject(s3, { bucket, key: servicesRecordKey(zone) }, JSON.stringify(record), undefined, {
     signal,
   });

@@ -7,10 +7,10 @@ import { LoadBalancerPorts, activeTargetsOf } from '../../activities/cloud/aws/l
 import { createAwsHandlers } from '../../activities/index.ts';
 import { findLeftovers } from '../../activities/zone/sweep-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { borderRanges } from '../../domain/zone/layout/addresses.ts';
+import { reservedBorderCidrs } from '../../domain/zone/layout/addresses.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { deleteUntilGone, effectRunner, inActivity, someOwner, untilSettled } from './run-effect.ts';
+import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const { signal } = new AbortController();
 
@@ -20,13 +20,13 @@ suite('the load balancer handler', () => {
   let plan: PlanOf<'load-balancer'>;
   const create = async (kind: keyof typeof handlers, planned: object, tags = {}) =>
     (
-      await effectRunner(kind, handlers[kind] as never).create({
-        owner: someOwner(kind),
+      await handlerRunner(kind, handlers[kind] as never).create({
+        owner: uniqueOwner(kind),
         plan: planned as never,
         tags,
       })
     ).id;
-  const runner = () => effectRunner('load-balancer', handlers['load-balancer']);
+  const runner = () => handlerRunner('load-balancer', handlers['load-balancer']);
   const portsOf = (arn: string) => new LoadBalancerPorts(cloud.clients.elb, arn, signal).list();
   const inventory = () => cloud.front.get('inventory') as Promise<InventoryItem[]>;
   const elbResourceNames = async () =>
@@ -44,7 +44,9 @@ suite('the load balancer handler', () => {
       ports: [80, 443],
       targets: ['172.16.0.10', '172.16.0.11'],
       showsClients: true,
-      subnetIds: [await create('subnet', { vpcId, cidr, availabilityZone, reserved: borderRanges(cidr) })],
+      subnetIds: [
+        await create('subnet', { vpcId, cidr, availabilityZone, reserved: reservedBorderCidrs(cidr) }),
+      ],
       securityGroupId: await create('security-group', { vpcId, groupName: 'test', description: 'test' }),
     };
   });
@@ -60,8 +62,8 @@ suite('the load balancer handler', () => {
     test(`creates and deletes exactly one if the response to ${action} is lost`, async () => {
       const effect = { kind: 'error', code: 'InternalFailure', status: 500, when: 'after' } as const;
       await cloud.front.fault({ match: { service: 'elasticloadbalancing', action, times: 1 }, effect });
-      const input = { owner: someOwner(), plan };
-      const ref = await untilSettled((attempt) => runner().create(input, { attempt }));
+      const input = { owner: uniqueOwner(), plan };
+      const ref = await retryActivity((attempt) => runner().create(input, { attempt }));
       assert.deepEqual(
         (await runner().describe(input)).map((one) => [one.ref, one.mismatch, one.lacks]),
         [[ref, [], undefined]],
@@ -73,16 +75,19 @@ suite('the load balancer handler', () => {
     });
 
   test("avoids the borders' addresses, updates in place, and reports a missing listener", async () => {
-    const input = { owner: someOwner(), plan };
+    const input = { owner: uniqueOwner(), plan };
     const known = await runner().create(input);
     const networkInterface = cloud.front.network.model?.interfaces.find(
       ({ instanceId }) => instanceId === known.id,
     );
     assert.match(networkInterface?.privateIp ?? '', /\.2\d$/);
-    await assert.rejects(runner().create({ ...input, owner: someOwner() }), /not created by this operation/);
+    await assert.rejects(
+      runner().create({ ...input, owner: uniqueOwner() }),
+      /not created by this operation/,
+    );
     const next = { ...plan, ports: [80, 6379], targets: ['172.16.0.11'] };
     for (let times = 0; times < 2; times++) await runner().effect.amend?.(known, next, [plan], { signal });
-    await untilSettled(() => runner().ready({ ...input, known }));
+    await retryActivity(() => runner().ready({ ...input, known }));
     const ports = await portsOf(known.id);
     assert.deepEqual(ports.map((one) => `${activeTargetsOf(one).join()}:${one.port}`).toSorted(), [
       '172.16.0.11:6379',
@@ -96,7 +101,7 @@ suite('the load balancer handler', () => {
   });
 
   test('finds the target groups of an externally deleted load balancer as leftovers', async () => {
-    const owner = someOwner();
+    const owner = uniqueOwner();
     const { id } = await runner().create({ owner, plan });
     const left = () =>
       findLeftovers(handlers, { scope: { operation: owner.operation }, kinds: ['load-balancer'] }, signal);

@@ -29,19 +29,19 @@ import { imageHandler, imageVerificationHandler } from '../../activities/image/i
 import { dataVolumeHandler, instanceHandler } from '../../activities/machine/instance-handlers.ts';
 import { IAM_PATH, instanceProfileHandler, roleHandler } from '../../activities/iam/role-handlers.ts';
 import { internetGatewayHandler } from '../../activities/network/vpc-handlers.ts';
-import { stepToken } from '../../activities/runtime/handler-context.ts';
+import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { imageQueries } from '../../activities/image/image-queries.ts';
 import { instanceQueries } from '../../activities/machine/machine-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { until } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { deleteUntilGone, effectRunner, inActivity, someOwner, untilSettled } from './run-effect.ts';
+import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({
   owner,
-  token: stepToken(owner),
+  token: stepIdempotencyToken(owner),
   tags: ownerTags(owner, attempt),
   signal,
 });
@@ -55,15 +55,15 @@ suite('resource handlers for machines', () => {
     const { ec2 } = cloud.clients;
     const VpcId = (await ec2.send(new CreateVpcCommand({ CidrBlock: '10.8.0.0/16' }))).Vpc?.VpcId ?? '';
     const { Subnet } = await ec2.send(new CreateSubnetCommand({ VpcId, CidrBlock: '10.8.0.0/24' }));
-    const gateways = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
-    await gateways.create({ owner: someOwner('igw'), plan: { vpcId: VpcId } });
+    const gateways = handlerRunner('internet-gateway', internetGatewayHandler(cloud.clients));
+    await gateways.create({ owner: uniqueOwner('igw'), plan: { vpcId: VpcId } });
     const group = new CreateSecurityGroupCommand({ VpcId, GroupName: 'machines', Description: 'test' });
     const { GroupId } = await ec2.send(group);
-    const role = effectRunner('role', roleHandler(cloud.clients));
-    await role.create({ owner: someOwner('role'), plan: { roleName: 'machine', statements: [] } });
-    const profile = effectRunner('instance-profile', instanceProfileHandler(cloud.clients));
+    const role = handlerRunner('role', roleHandler(cloud.clients));
+    await role.create({ owner: uniqueOwner('role'), plan: { roleName: 'machine', statements: [] } });
+    const profile = handlerRunner('instance-profile', instanceProfileHandler(cloud.clients));
     const profilePlan = { profileName: 'machine', roleName: 'machine' };
-    await profile.create({ owner: someOwner('profile'), plan: profilePlan });
+    await profile.create({ owner: uniqueOwner('profile'), plan: profilePlan });
     plan = {
       imageId: cloud.front.sourceImageId,
       instanceType: 't3.micro',
@@ -81,7 +81,7 @@ suite('resource handlers for machines', () => {
 
   test('adopts a role that a crash left without its policy, and adds the policy', async () => {
     const handler = roleHandler(cloud.clients);
-    const role = effectRunner('role', handler);
+    const role = handlerRunner('role', handler);
     const statements = [
       {
         Effect: 'Allow' as const,
@@ -89,7 +89,7 @@ suite('resource handlers for machines', () => {
         Resource: ['arn:aws:s3:::store/machines/${aws:userid}/*'],
       },
     ];
-    const input = { owner: someOwner('role'), plan: { roleName: 'zone03-worker', statements } };
+    const input = { owner: uniqueOwner('role'), plan: { roleName: 'zone03-worker', statements } };
     const bare = await handler.create(input.plan, contextOf(input.owner, 1));
     assert.deepEqual(await role.create(input, { attempt: 2 }), bare);
     assert.deepEqual(await role.create(input), bare);
@@ -111,8 +111,8 @@ suite('resource handlers for machines', () => {
   });
 
   test('neither adopts nor deletes a role with the same name and tags but another path', async () => {
-    const role = effectRunner('role', roleHandler(cloud.clients));
-    const input = { owner: someOwner('role'), plan: { roleName: 'planted', statements: [] } };
+    const role = handlerRunner('role', roleHandler(cloud.clients));
+    const input = { owner: uniqueOwner('role'), plan: { roleName: 'planted', statements: [] } };
     const command = new CreateRoleCommand({
       RoleName: 'planted',
       AssumeRolePolicyDocument: JSON.stringify({
@@ -129,9 +129,9 @@ suite('resource handlers for machines', () => {
 
   test('adds the role to an instance profile that a crash left empty', async () => {
     const handler = instanceProfileHandler(cloud.clients);
-    const profile = effectRunner('instance-profile', handler);
+    const profile = handlerRunner('instance-profile', handler);
     const input = {
-      owner: someOwner('profile'),
+      owner: uniqueOwner('profile'),
       plan: { profileName: 'zone03-worker', roleName: 'machine' },
     };
     const empty = await handler.create(input.plan, contextOf(input.owner, 1));
@@ -145,8 +145,8 @@ suite('resource handlers for machines', () => {
   });
 
   test('retries a launch within the attempt while its instance profile is still propagating', async (t) => {
-    const instance = effectRunner('instance', instanceHandler(cloud.clients));
-    const input = { owner: someOwner('early'), plan };
+    const instance = handlerRunner('instance', instanceHandler(cloud.clients));
+    const input = { owner: uniqueOwner('early'), plan };
     const message = 'Invalid IAM Instance Profile name';
     t.after(() => cloud.front.clearFaults());
     await cloud.front.fault({
@@ -159,9 +159,9 @@ suite('resource handlers for machines', () => {
   });
 
   test('launches an instance with the planned tenancy', async () => {
-    const instance = effectRunner('instance', instanceHandler(cloud.clients));
-    const input = { owner: someOwner('dedicated'), plan: { ...plan, tenancy: 'dedicated' as const } };
-    const ref = await untilSettled(() => instance.create(input));
+    const instance = handlerRunner('instance', instanceHandler(cloud.clients));
+    const input = { owner: uniqueOwner('dedicated'), plan: { ...plan, tenancy: 'dedicated' as const } };
+    const ref = await retryActivity(() => instance.create(input));
     const { Reservations } = await cloud.clients.ec2.send(
       new DescribeInstancesCommand({ InstanceIds: [ref.id] }),
     );
@@ -170,13 +170,13 @@ suite('resource handlers for machines', () => {
   });
 
   test('creates an instance once, as planned, and waits for its termination on delete', async () => {
-    const instance = effectRunner('instance', instanceHandler(cloud.clients));
-    const input = { owner: someOwner('instance'), plan: { ...plan, privateIp: '10.8.0.10' } };
+    const instance = handlerRunner('instance', instanceHandler(cloud.clients));
+    const input = { owner: uniqueOwner('instance'), plan: { ...plan, privateIp: '10.8.0.10' } };
     const ref = await instance.create(input);
     assert.equal(ref.privateIp, '10.8.0.10');
     assert.match(ref.networkInterfaceId, /^eni-/);
     assert.deepEqual(await instance.create(input, { attempt: 2 }), ref);
-    await untilSettled(() => instance.ready({ ...input, known: ref }));
+    await retryActivity(() => instance.ready({ ...input, known: ref }));
     const command = new DescribeInstanceAttributeCommand({
       InstanceId: ref.id,
       Attribute: 'sourceDestCheck',
@@ -194,10 +194,10 @@ suite('resource handlers for machines', () => {
 
   test('creates one instance for two requests with the same client token', async () => {
     const handler = instanceHandler(cloud.clients);
-    const owner = someOwner('instance');
+    const owner = uniqueOwner('instance');
     const refs = await Promise.all([1, 2].map(() => handler.create(plan, contextOf(owner, 1))));
     assert.equal(refs[0]?.id, refs[1]?.id);
-    await deleteUntilGone(effectRunner('instance', handler).delete, { owner, plan });
+    await deleteUntilGone(handlerRunner('instance', handler).delete, { owner, plan });
   });
 
   test('sends the same RunInstances request in every attempt', async () => {
@@ -211,11 +211,11 @@ suite('resource handlers for machines', () => {
       } as never,
       s3: cloud.clients.s3,
     });
-    const instance = effectRunner('instance', {
+    const instance = handlerRunner('instance', {
       ...handler,
       describe: () => Promise.resolve([]),
     });
-    const input = { owner: someOwner('instance'), plan };
+    const input = { owner: uniqueOwner('instance'), plan };
     await assert.rejects(instance.create(input, { attempt: 1 }), { type: 'CloudUnavailable' });
     await assert.rejects(instance.create(input, { attempt: 2 }), { type: 'CloudUnavailable' });
     assert.equal(sent.length, 2);
@@ -224,17 +224,17 @@ suite('resource handlers for machines', () => {
   });
 
   test('associates an Elastic IP once and never takes it from another network interface', async () => {
-    const addresses = effectRunner('elastic-ip', elasticIpHandler(cloud.clients));
-    const associations = effectRunner('elastic-ip-association', elasticIpAssociationHandler(cloud.clients));
-    const instance = effectRunner('instance', instanceHandler(cloud.clients));
-    const machine = { owner: someOwner('instance'), plan };
+    const addresses = handlerRunner('elastic-ip', elasticIpHandler(cloud.clients));
+    const associations = handlerRunner('elastic-ip-association', elasticIpAssociationHandler(cloud.clients));
+    const instance = handlerRunner('instance', instanceHandler(cloud.clients));
+    const machine = { owner: uniqueOwner('instance'), plan };
     const { id: instanceId, networkInterfaceId } = await instance.create(machine);
     // EC2 refuses to associate an address with an instance that is still pending.
     const checks = instanceQueries(cloud.clients, { pollMs: 10 });
-    await untilSettled(() => inActivity(() => checks['instance.state']({ instanceId, until: 'running' })));
-    const address = { owner: someOwner('eip'), plan: {} };
+    await retryActivity(() => inActivity(() => checks['instance.state']({ instanceId, until: 'running' })));
+    const address = { owner: uniqueOwner('eip'), plan: {} };
     const { id: allocationId } = await addresses.create(address);
-    const input = { owner: someOwner('association'), plan: { allocationId, networkInterfaceId } };
+    const input = { owner: uniqueOwner('association'), plan: { allocationId, networkInterfaceId } };
     const ref = await associations.create(input);
     assert.deepEqual(await associations.create(input), ref);
     const other = { ...input, plan: { allocationId, networkInterfaceId: 'eni-0' } };
@@ -249,17 +249,17 @@ suite('resource handlers for machines', () => {
 
   test("keeps a machine's network interface and data volume for its replacement", async () => {
     const { clients, front } = cloud;
-    const instances = effectRunner('instance', instanceHandler(clients));
-    const interfaces = effectRunner('network-interface', networkInterfaceHandler(clients));
-    const volumes = effectRunner('data-volume', dataVolumeHandler(clients));
+    const instances = handlerRunner('instance', instanceHandler(clients));
+    const interfaces = handlerRunner('network-interface', networkInterfaceHandler(clients));
+    const volumes = handlerRunner('data-volume', dataVolumeHandler(clients));
     const { subnetId, securityGroupIds } = plan;
     const { Subnets } = await clients.ec2.send(new DescribeSubnetsCommand({ SubnetIds: [subnetId] }));
     const interfaceInput = {
-      owner: someOwner('interface'),
+      owner: uniqueOwner('interface'),
       plan: { subnetId, securityGroupIds, privateIp: '10.8.0.40' },
     };
     const disk = {
-      owner: someOwner('volume'),
+      owner: uniqueOwner('volume'),
       plan: {
         availabilityZone: Subnets?.[0]?.AvailabilityZone ?? '',
         encrypted: true,
@@ -269,13 +269,13 @@ suite('resource handlers for machines', () => {
     const [networkInterface, volume] = [await interfaces.create(interfaceInput), await volumes.create(disk)];
     assert.deepEqual(await interfaces.create(interfaceInput), networkInterface);
     assert.deepEqual(await volumes.create(disk), volume);
-    await untilSettled(() => volumes.ready({ ...disk, known: volume }));
+    await retryActivity(() => volumes.ready({ ...disk, known: volume }));
     const slot = { ...plan, networkInterfaceId: networkInterface.id, volumeId: volume.id };
     const ids: string[] = [];
     for (const name of ['first', 'second']) {
-      const machine = { owner: someOwner(name), plan: { ...slot, privateIp: '10.8.0.40' } };
+      const machine = { owner: uniqueOwner(name), plan: { ...slot, privateIp: '10.8.0.40' } };
       // EC2 cannot attach a volume to a pending instance, so the activity is retried.
-      const { id, privateIp } = await untilSettled((attempt) => instances.create(machine, { attempt }));
+      const { id, privateIp } = await retryActivity((attempt) => instances.create(machine, { attempt }));
       assert.equal(privateIp, '10.8.0.40');
       ids.push(id);
       await until(async () => front.machines.attached.length === ids.length);
@@ -301,11 +301,11 @@ suite('resource handlers for machines', () => {
 
   test('creates an image from a stopped instance, verifies and finds it, and deletes it with its snapshots', async () => {
     const { ec2 } = cloud.clients;
-    const instances = effectRunner('instance', instanceHandler(cloud.clients));
-    const images = effectRunner('image', imageHandler(cloud.clients));
-    const verifications = effectRunner('image-verification', imageVerificationHandler(cloud.clients));
+    const instances = handlerRunner('instance', instanceHandler(cloud.clients));
+    const images = handlerRunner('image', imageHandler(cloud.clients));
+    const verifications = handlerRunner('image-verification', imageVerificationHandler(cloud.clients));
     const machine = {
-      owner: someOwner('instance'),
+      owner: uniqueOwner('instance'),
       plan: {
         ...plan,
         root: { encrypted: true, volume: { sizeGib: 20, type: 'gp3' as const, iops: 4_000 } },
@@ -323,9 +323,9 @@ suite('resource handlers for machines', () => {
       inActivity(() => checks['instance.state']({ instanceId, until }));
     await assert.rejects(state('stopped'), { type: 'NotYet' });
     await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId] }));
-    assert.equal((await untilSettled(() => state('stopped'))).state, 'stopped');
+    assert.equal((await retryActivity(() => state('stopped'))).state, 'stopped');
     const input = {
-      owner: someOwner('image'),
+      owner: uniqueOwner('image'),
       plan: {
         instanceId,
         imageName: 'zonewright-zone-0123',
@@ -335,7 +335,7 @@ suite('resource handlers for machines', () => {
     };
     const ref = await images.create(input);
     assert.deepEqual(await images.create(input), ref);
-    await untilSettled(() => images.ready({ ...input, known: ref }));
+    await retryActivity(() => images.ready({ ...input, known: ref }));
     const [found] = await images.describe(input);
     const snapshotIds = found?.ref.snapshotIds ?? [];
     assert.ok(snapshotIds.length > 0);
@@ -344,7 +344,7 @@ suite('resource handlers for machines', () => {
     const find = (digest: string) => inActivity(() => imageQueries(cloud.clients)['image.find']({ digest }));
     assert.equal(await find('abc'), undefined);
     const verification = {
-      owner: someOwner('verification'),
+      owner: uniqueOwner('verification'),
       plan: { imageId: ref.id, digest: 'abc', imdsV2Only: true },
     };
     await verifications.create(verification);
@@ -367,14 +367,14 @@ suite('resource handlers for machines', () => {
 
   test('deletes snapshots that a crash left after their image was deregistered', async () => {
     const { ec2 } = cloud.clients;
-    const instances = effectRunner('instance', instanceHandler(cloud.clients));
-    const images = effectRunner('image', imageHandler(cloud.clients));
-    const machine = { owner: someOwner('instance'), plan };
+    const instances = handlerRunner('instance', instanceHandler(cloud.clients));
+    const images = handlerRunner('image', imageHandler(cloud.clients));
+    const machine = { owner: uniqueOwner('instance'), plan };
     const builder = await instances.create(machine);
     // EC2 cannot create an image from a pending instance.
-    await untilSettled(() => instances.ready({ ...machine, known: builder }));
+    await retryActivity(() => instances.ready({ ...machine, known: builder }));
     const input = {
-      owner: someOwner('image'),
+      owner: uniqueOwner('image'),
       plan: {
         instanceId: builder.id,
         imageName: 'zonewright-zone-4567',
@@ -393,14 +393,14 @@ suite('resource handlers for machines', () => {
   });
 
   test('treats a builder that already powered itself off as ready, unless shutdown should terminate it', async () => {
-    const instance = effectRunner('instance', instanceHandler(cloud.clients));
+    const instance = handlerRunner('instance', instanceHandler(cloud.clients));
     const { machines } = cloud.front;
-    const builder = { owner: someOwner('builder'), plan };
+    const builder = { owner: uniqueOwner('builder'), plan };
     const ref = await instance.create(builder);
-    await untilSettled(() => instance.ready({ ...builder, known: ref }));
+    await retryActivity(() => instance.ready({ ...builder, known: ref }));
     machines.exit(ref.id, 'poweroff');
     const checks = instanceQueries(cloud.clients, { pollMs: 10 });
-    const stopped = await untilSettled(() =>
+    const stopped = await retryActivity(() =>
       inActivity(() => checks['instance.state']({ instanceId: ref.id, until: 'stopped' })),
     );
     assert.equal(stopped.code, 'Client.InstanceInitiatedShutdown');
@@ -412,8 +412,8 @@ suite('resource handlers for machines', () => {
 
   test('deletes a recorded instance even if it was modified externally', async () => {
     const { ec2 } = cloud.clients;
-    const instances = effectRunner('instance', instanceHandler(cloud.clients));
-    const machine = { owner: someOwner('instance'), plan };
+    const instances = handlerRunner('instance', instanceHandler(cloud.clients));
+    const machine = { owner: uniqueOwner('instance'), plan };
     const known = await instances.create(machine);
     const { Subnets } = await ec2.send(new DescribeSubnetsCommand({ SubnetIds: [plan.subnetId] }));
     const { GroupId = '' } = await ec2.send(
@@ -433,8 +433,8 @@ suite('resource handlers for machines', () => {
   test('saves the console output in the zone store', async () => {
     const { ec2, s3 } = cloud.clients;
     await cloud.bucket('console');
-    const instances = effectRunner('instance', instanceHandler(cloud.clients));
-    const machine = { owner: someOwner('instance'), plan };
+    const instances = handlerRunner('instance', instanceHandler(cloud.clients));
+    const machine = { owner: uniqueOwner('instance'), plan };
     const { id: instanceId } = await instances.create(machine);
     const store = { bucket: 'console', key: 'bakes/1/console.txt' };
     const checks = instanceQueries(cloud.clients, { pollMs: 10 });

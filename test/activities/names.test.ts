@@ -9,15 +9,15 @@ import {
 } from '@aws-sdk/client-route-53';
 import { dnsRecordsHandler } from '../../activities/dns/record-handlers.ts';
 import { delegationSetHandler, hostedZoneHandler } from '../../activities/dns/hosted-zone-handlers.ts';
-import { stepToken } from '../../activities/runtime/handler-context.ts';
+import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({
   owner,
-  token: stepToken(owner),
+  token: stepIdempotencyToken(owner),
   tags: ownerTags(owner, attempt),
   signal,
 });
@@ -29,17 +29,17 @@ suite('resource handlers for DNS', () => {
 
   before(async () => {
     cloud = await startCloud();
-    const sets = effectRunner('delegation-set', delegationSetHandler(cloud.clients));
+    const sets = handlerRunner('delegation-set', delegationSetHandler(cloud.clients));
     const plan = { callerReference: 'zonewright-123456789012' };
-    const set = await sets.create({ owner: someOwner('set'), plan });
+    const set = await sets.create({ owner: uniqueOwner('set'), plan });
     delegationSetId = set.id;
     nameServers = set.nameServers;
   });
   after(() => cloud.stop());
 
   test('shares one delegation set between all zones of an account and never deletes it', async () => {
-    const sets = effectRunner('delegation-set', delegationSetHandler(cloud.clients));
-    const input = { owner: someOwner('set'), plan: { callerReference: 'zonewright-123456789012' } };
+    const sets = handlerRunner('delegation-set', delegationSetHandler(cloud.clients));
+    const input = { owner: uniqueOwner('set'), plan: { callerReference: 'zonewright-123456789012' } };
     assert.deepEqual(await sets.create(input), { id: delegationSetId, nameServers });
     assert.equal(nameServers.length, 4);
     await sets.delete(input);
@@ -48,9 +48,9 @@ suite('resource handlers for DNS', () => {
 
   test('creates a hosted zone once, tags it after a crash, and deletes it with its records', async () => {
     const handler = hostedZoneHandler(cloud.clients);
-    const zones = effectRunner('hosted-zone', handler);
+    const zones = handlerRunner('hosted-zone', handler);
     const input = {
-      owner: someOwner('zone'),
+      owner: uniqueOwner('zone'),
       plan: { domain: 'zone03.prod.example.com', delegationSetId },
     };
     const bare = await handler.create(input.plan, contextOf(input.owner, 1));
@@ -95,9 +95,9 @@ suite('resource handlers for DNS', () => {
   });
 
   test('deletes a hosted zone with more records than fit in one request', async () => {
-    const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
+    const zones = handlerRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const domain = 'zone09.prod.example.com';
-    const input = { owner: someOwner('zone'), plan: { domain, delegationSetId } };
+    const input = { owner: uniqueOwner('zone'), plan: { domain, delegationSetId } };
     const { id } = await zones.create(input);
     const add = (count: number, recordOf: (at: number) => Partial<ResourceRecordSet>, value: string) =>
       cloud.clients.route53.send(
@@ -128,14 +128,14 @@ suite('resource handlers for DNS', () => {
   });
 
   test('neither adopts nor deletes a foreign hosted zone with the same name', async () => {
-    const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
+    const zones = handlerRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const create = new CreateHostedZoneCommand({
       Name: 'zone04.prod.example.com',
       CallerReference: 'theirs',
     });
     await cloud.clients.route53.send(create);
     const input = {
-      owner: someOwner('zone'),
+      owner: uniqueOwner('zone'),
       plan: { domain: 'zone04.prod.example.com', delegationSetId },
     };
     await assert.rejects(zones.create(input), { type: 'ForeignResource' });
@@ -144,9 +144,9 @@ suite('resource handlers for DNS', () => {
   });
 
   test('writes records in one batch, waits for propagation, and deletes only matching records', async () => {
-    const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
-    const records = effectRunner('dns-records', dnsRecordsHandler(cloud.clients));
-    const zone = { owner: someOwner('zone'), plan: { domain: 'zone05.prod.example.com', delegationSetId } };
+    const zones = handlerRunner('hosted-zone', hostedZoneHandler(cloud.clients));
+    const records = handlerRunner('dns-records', dnsRecordsHandler(cloud.clients));
+    const zone = { owner: uniqueOwner('zone'), plan: { domain: 'zone05.prod.example.com', delegationSetId } };
     const { id: hostedZoneId } = await zones.create(zone);
     const record = (name: string, type: 'A' | 'TXT', ...values: string[]) => ({
       name,
@@ -155,7 +155,7 @@ suite('resource handlers for DNS', () => {
       values,
     });
     const input = {
-      owner: someOwner('records'),
+      owner: uniqueOwner('records'),
       plan: {
         hostedZoneId,
         records: [
@@ -167,10 +167,10 @@ suite('resource handlers for DNS', () => {
     };
     const ref = await records.create(input);
     await assert.rejects(records.ready({ ...input, known: ref }), { type: 'NotYet' });
-    await untilSettled(() => records.ready({ ...input, known: ref }));
+    await retryActivity(() => records.ready({ ...input, known: ref }));
     const again = await records.create(input, { attempt: 2 });
     assert.equal(again.id, ref.id);
-    await untilSettled(() => records.ready({ ...input, known: again }));
+    await retryActivity(() => records.ready({ ...input, known: again }));
     const [first] = input.plan.records;
     const other = { ...input, plan: { hostedZoneId, records: [{ ...first!, values: ['192.0.2.9'] }] } };
     await assert.rejects(
@@ -195,7 +195,7 @@ suite('resource handlers for DNS', () => {
 
   test("reports a delegation that remains in the parent hosted zone as the zone's leftover", async () => {
     const handler = dnsRecordsHandler(cloud.clients);
-    const records = effectRunner('dns-records', handler);
+    const records = handlerRunner('dns-records', handler);
     const create = new CreateHostedZoneCommand({ Name: 'prod.example.com', CallerReference: 'parent' });
     const { HostedZone } = await cloud.clients.route53.send(create);
     const hostedZoneId = HostedZone?.Id?.split('/').at(-1) ?? '';
@@ -205,7 +205,7 @@ suite('resource handlers for DNS', () => {
       ttlSeconds: 3600,
       values: [...nameServers],
     };
-    const input = { owner: someOwner('delegation'), plan: { hostedZoneId, records: [delegation] } };
+    const input = { owner: uniqueOwner('delegation'), plan: { hostedZoneId, records: [delegation] } };
     await records.create(input);
     assert.ok(handler.leftovers !== 'with its parent');
     const find = handler.leftovers;

@@ -14,7 +14,7 @@ import {
   DescribeVpcsCommand,
 } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { tagAtCreation } from '../../activities/cloud/aws/tags.ts';
+import { tagSpecificationsFor } from '../../activities/cloud/aws/tags.ts';
 import { elasticIpHandler } from '../../activities/network/address-handlers.ts';
 import { networkAclHandler } from '../../activities/network/network-acl-handler.ts';
 import {
@@ -32,25 +32,25 @@ import {
   subnetHandler,
   vpcHandler,
 } from '../../activities/network/vpc-handlers.ts';
-import { stepToken } from '../../activities/runtime/handler-context.ts';
+import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   deleteUntilGone,
-  effectRunner,
-  persist,
+  handlerRunner,
+  createWithRetries,
   SETTINGS,
-  someOwner,
-  untilSettled,
-  type Runner,
+  uniqueOwner,
+  retryActivity,
+  type HandlerRunner,
 } from './run-effect.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({
   owner,
-  token: stepToken(owner),
+  token: stepIdempotencyToken(owner),
   tags: ownerTags(owner, attempt),
   signal,
 });
@@ -72,8 +72,8 @@ suite('resource handlers for the network', () => {
   after(() => cloud.stop());
 
   test('creates a VPC once, with DNS hostnames, and deletes it idempotently', async () => {
-    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.0.0/23' } };
+    const vpc = handlerRunner('vpc', vpcHandler(cloud.clients));
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.0.0/23' } };
     const ref = await vpc.create(input);
     assert.deepEqual(await vpc.create(input, { attempt: 2 }), ref);
     assert.equal((await vpc.describe(input)).length, 1);
@@ -85,12 +85,12 @@ suite('resource handlers for the network', () => {
   });
 
   test('neither adopts nor deletes a VPC that has our tags but differs from the plan', async () => {
-    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.2.0/23' } };
+    const vpc = handlerRunner('vpc', vpcHandler(cloud.clients));
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.2.0/23' } };
     const { Vpc } = await cloud.clients.ec2.send(
       new CreateVpcCommand({
         CidrBlock: '10.66.0.0/16',
-        TagSpecifications: tagAtCreation(ownerTags(input.owner, 1), 'vpc'),
+        TagSpecifications: tagSpecificationsFor(ownerTags(input.owner, 1), 'vpc'),
       }),
     );
     await assert.rejects(vpc.create(input), (error: Error & { type?: string }) => {
@@ -110,9 +110,9 @@ suite('resource handlers for the network', () => {
 
   test('keeps the recorded one of two duplicate VPCs, or else the one from the earliest attempt', async () => {
     const handler = vpcHandler(cloud.clients);
-    const vpc = effectRunner('vpc', handler);
+    const vpc = handlerRunner('vpc', handler);
     for (const known of [false, true]) {
-      const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.4.0/23' } };
+      const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.4.0/23' } };
       const late = await handler.create(input.plan, contextOf(input.owner, 2));
       const early = await handler.create(input.plan, contextOf(input.owner, 1));
       const expected = known ? late : early;
@@ -134,7 +134,7 @@ suite('resource handlers for the network', () => {
   }))
     test(`waits for the consistency window before creating again ${what}`, async () => {
       const handler = vpcHandler(cloud.clients);
-      const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
+      const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
       const created: { id: string }[] = [];
       let describeCalls = 0;
       const late: typeof handler = {
@@ -145,34 +145,34 @@ suite('resource handlers for the network', () => {
         },
       };
       const settings = { ...SETTINGS, consistencyWindowMs: 60_000 };
-      assert.deepEqual(await effectRunner('vpc', late, settings).create(input, attempt), created[0]);
-      assert.equal((await effectRunner('vpc', handler).describe(input)).length, 1);
+      assert.deepEqual(await handlerRunner('vpc', late, settings).create(input, attempt), created[0]);
+      assert.equal((await handlerRunner('vpc', handler).describe(input)).length, 1);
     });
 
   test('does not wait for the consistency window after a rejected request', async () => {
-    const vpc = effectRunner('vpc', vpcHandler(cloud.clients), {
+    const vpc = handlerRunner('vpc', vpcHandler(cloud.clients), {
       ...SETTINGS,
       consistencyWindowMs: 3_600_000,
     });
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
     await vpc.create(input, { attempt: 2, heartbeatDetails: { clearAfter: 1 } });
   });
 
   test('does not wait for the consistency window after throttled attempts', async () => {
     const settings = { ...SETTINGS, consistencyWindowMs: 3_600_000 };
-    const vpc = effectRunner('vpc', vpcHandler(cloud.clients), settings) as unknown as Runner;
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
+    const vpc = handlerRunner('vpc', vpcHandler(cloud.clients), settings) as unknown as HandlerRunner;
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
     for (const action of ['DescribeVpcs', 'CreateVpc'])
       await cloud.front.fault({
         match: { service: 'ec2', action, times: 2 },
         effect: { kind: 'throttle' },
       });
-    await persist(vpc, input);
+    await createWithRetries(vpc, input);
   });
 
   test('deletes a recorded resource even if its tags were removed', async () => {
-    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
+    const vpc = handlerRunner('vpc', vpcHandler(cloud.clients));
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
     const known = await vpc.create(input);
     await cloud.clients.ec2.send(new DeleteTagsCommand({ Resources: [known.id] }));
     await vpc.delete({ ...input, known });
@@ -193,12 +193,12 @@ suite('resource handlers for the network', () => {
         return handler.create(plan, context);
       },
     };
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.12.0/23' }, lease: { none: 'test' } };
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.12.0/23' }, lease: { none: 'test' } };
     const { 'vpc.create': create } = handlerActivities('vpc', interrupted, SETTINGS);
     const created = await environment.run(() =>
       (create as (given: typeof input) => Promise<{ id: string }>)(input),
     );
-    const found = await effectRunner('vpc', handler).describe(input);
+    const found = await handlerRunner('vpc', handler).describe(input);
     assert.deepEqual(
       found.map(({ ref }) => ref),
       [created],
@@ -208,26 +208,26 @@ suite('resource handlers for the network', () => {
   test('waits for in-flight requests when undoing a step that never returned', async () => {
     const handler = vpcHandler(cloud.clients);
     const settings = { ...SETTINGS, requestTimeoutMs: 600 };
-    const vpc = effectRunner('vpc', handler, settings);
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.14.0/23' }, mayAppear: true };
+    const vpc = handlerRunner('vpc', handler, settings);
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.14.0/23' }, mayAppear: true };
     const began = Date.now();
     // The request uses its whole timeout, and the VPC then appears within the consistency window.
     const late = sleep(settings.requestTimeoutMs + settings.consistencyWindowMs / 3).then(() =>
       handler.create(input.plan, contextOf(input.owner, 1)),
     );
-    await untilSettled((attempt) => vpc.delete(input, { attempt, age: Date.now() - began }));
+    await retryActivity((attempt) => vpc.delete(input, { attempt, age: Date.now() - began }));
     await late;
     assert.deepEqual(await vpc.describe(input), []);
     assert.ok(Date.now() - began >= settings.requestTimeoutMs + settings.consistencyWindowMs);
   });
 
   test('names the resources that block the deletion of a VPC', async () => {
-    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
-    const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
+    const vpc = handlerRunner('vpc', vpcHandler(cloud.clients));
+    const input = { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
     const { id } = await vpc.create(input);
-    const subnet = effectRunner('subnet', subnetHandler(cloud.clients));
+    const subnet = handlerRunner('subnet', subnetHandler(cloud.clients));
     const inside = {
-      owner: someOwner('subnet'),
+      owner: uniqueOwner('subnet'),
       plan: { vpcId: id, cidr: '172.16.8.0/26', availabilityZone: cloud.zoneA },
     };
     const { id: SubnetId } = await subnet.create(inside);
@@ -249,9 +249,9 @@ suite('resource handlers for the network', () => {
   });
 
   test('creates a subnet once and deletes it idempotently', async () => {
-    const subnet = effectRunner('subnet', subnetHandler(cloud.clients));
+    const subnet = handlerRunner('subnet', subnetHandler(cloud.clients));
     const plan = { vpcId, cidr: '10.9.1.0/26', availabilityZone: cloud.zoneB };
-    const input = { owner: someOwner('subnet'), plan };
+    const input = { owner: uniqueOwner('subnet'), plan };
     const ref = await subnet.create(input);
     assert.deepEqual(await subnet.create(input), ref);
     await assert.rejects(subnet.create({ ...input, plan: { ...plan, availabilityZone: cloud.zoneA } }), {
@@ -264,8 +264,8 @@ suite('resource handlers for the network', () => {
 
   test('adopts and attaches an internet gateway that a crash left detached', async () => {
     const handler = internetGatewayHandler(cloud.clients);
-    const gateway = effectRunner('internet-gateway', handler);
-    const input = { owner: someOwner('igw'), plan: { vpcId } };
+    const gateway = handlerRunner('internet-gateway', handler);
+    const input = { owner: uniqueOwner('igw'), plan: { vpcId } };
     const detached = await handler.create(input.plan, contextOf(input.owner, 1));
     assert.deepEqual(await gateway.create(input, { attempt: 2 }), detached);
     assert.deepEqual(await gateway.create(input), detached);
@@ -280,12 +280,12 @@ suite('resource handlers for the network', () => {
   });
 
   test('associates a route table after a crash, and creates and deletes its routes', async () => {
-    const tables = effectRunner('route-table', routeTableHandler(cloud.clients));
-    const routes = effectRunner('route', routeHandler(cloud.clients));
-    const gateways = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
-    const gateway = { owner: someOwner('igw'), plan: { vpcId } };
+    const tables = handlerRunner('route-table', routeTableHandler(cloud.clients));
+    const routes = handlerRunner('route', routeHandler(cloud.clients));
+    const gateways = handlerRunner('internet-gateway', internetGatewayHandler(cloud.clients));
+    const gateway = { owner: uniqueOwner('igw'), plan: { vpcId } };
     const { id: internetGatewayId } = await gateways.create(gateway);
-    const input = { owner: someOwner('rtb'), plan: { vpcId, subnetIds: [subnetId] } };
+    const input = { owner: uniqueOwner('rtb'), plan: { vpcId, subnetIds: [subnetId] } };
     const bare = await tables.effect.create(input.plan, contextOf(input.owner, 1));
     assert.deepEqual(await tables.create(input, { attempt: 2 }), bare);
     assert.deepEqual(await tables.create(input), bare);
@@ -296,7 +296,7 @@ suite('resource handlers for the network', () => {
       [subnetId],
     );
     const route = {
-      owner: someOwner('route'),
+      owner: uniqueOwner('route'),
       plan: { routeTableId: bare.id, destination: '0.0.0.0/0', target: { internetGatewayId } },
     };
     const ref = await routes.create(route);
@@ -317,14 +317,14 @@ suite('resource handlers for the network', () => {
 
   test('reports the missing parts of a half-created network ACL, completes it, and deletes it', async () => {
     const handler = networkAclHandler(cloud.clients);
-    const acls = effectRunner('network-acl', handler);
+    const acls = handlerRunner('network-acl', handler);
     const deny = { action: 'deny', cidr: '192.0.2.0/24' } as const;
     const ingress = [
       { ...deny, protocol: 'tcp' as const, ports: [22, 22] },
       { ...deny, protocol: 'udp' as const },
     ];
     const plan = { vpcId, subnetIds: [subnetId], ingress, egress: [{ ...deny, protocol: 'all' as const }] };
-    const input = { owner: someOwner('acl'), plan };
+    const input = { owner: uniqueOwner('acl'), plan };
     const ref = await handler.create(plan, contextOf(input.owner, 1));
     assert.equal((await acls.describe(input))[0]?.lacks?.length, 4);
     assert.deepEqual(await acls.create(input), ref);
@@ -339,9 +339,9 @@ suite('resource handlers for the network', () => {
   });
 
   test('adds an S3 route with a VPC endpoint, and removes the route with it', async () => {
-    const tables = effectRunner('route-table', routeTableHandler(cloud.clients));
-    const endpoints = effectRunner('s3-endpoint', s3EndpointHandler(cloud.clients));
-    const table = { owner: someOwner('rtb'), plan: { vpcId, subnetIds: [] } };
+    const tables = handlerRunner('route-table', routeTableHandler(cloud.clients));
+    const endpoints = handlerRunner('s3-endpoint', s3EndpointHandler(cloud.clients));
+    const table = { owner: uniqueOwner('rtb'), plan: { vpcId, subnetIds: [] } };
     const { id: routeTableId } = await tables.create(table);
     const routesToIt = async () => {
       const command = new DescribeRouteTablesCommand({ RouteTableIds: [routeTableId] });
@@ -351,7 +351,7 @@ suite('resource handlers for the network', () => {
       );
     };
     const plan = { vpcId, region: REGION, routeTableIds: [routeTableId] };
-    const input = { owner: someOwner('s3'), plan };
+    const input = { owner: uniqueOwner('s3'), plan };
     const ref = await endpoints.create(input);
     assert.deepEqual(await endpoints.create(input, { attempt: 2 }), ref);
     assert.deepEqual(await routesToIt(), [ref.id]);
@@ -364,22 +364,22 @@ suite('resource handlers for the network', () => {
   });
 
   test('recreates a failed NAT gateway with the same Elastic IP and waits until it is ready', async () => {
-    const addresses = effectRunner('elastic-ip', elasticIpHandler(cloud.clients));
-    const gateways = effectRunner('nat-gateway', natGatewayHandler(cloud.clients));
-    const internet = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
-    const internetInput = { owner: someOwner('igw'), plan: { vpcId } };
-    const address = { owner: someOwner('eip'), plan: {} };
+    const addresses = handlerRunner('elastic-ip', elasticIpHandler(cloud.clients));
+    const gateways = handlerRunner('nat-gateway', natGatewayHandler(cloud.clients));
+    const internet = handlerRunner('internet-gateway', internetGatewayHandler(cloud.clients));
+    const internetInput = { owner: uniqueOwner('igw'), plan: { vpcId } };
+    const address = { owner: uniqueOwner('eip'), plan: {} };
     const { id: allocationId, publicIp } = await addresses.create(address);
     assert.match(publicIp, /^\d+\.\d+\.\d+\.\d+$/);
     assert.equal((await addresses.create(address)).id, allocationId);
-    const early = { owner: someOwner('nat'), plan: { subnetId, allocationId } };
+    const early = { owner: uniqueOwner('nat'), plan: { subnetId, allocationId } };
     const failed = await gateways.create(early);
     const broken = {
       type: 'Broken',
       message: /failed: Gateway\.NotAttached: Network .* has no Internet gateway/,
     };
     await assert.rejects(
-      untilSettled(() => gateways.ready({ ...early, known: failed })),
+      retryActivity(() => gateways.ready({ ...early, known: failed })),
       broken,
     );
     // This is what an operation does when a user answers "retry".
@@ -389,7 +389,7 @@ suite('resource handlers for the network', () => {
     const ref = await gateways.create(input);
     assert.notEqual(ref.id, failed.id);
     assert.deepEqual(await gateways.create(input), ref);
-    await untilSettled(() => gateways.ready({ ...input, known: ref }));
+    await retryActivity(() => gateways.ready({ ...input, known: ref }));
     await deleteUntilGone(gateways.delete, input);
     await deleteUntilGone(gateways.delete, input);
     await deleteUntilGone(addresses.delete, address);
@@ -398,14 +398,14 @@ suite('resource handlers for the network', () => {
   });
 
   test("replaces a security group's default rule with the planned rules, idempotently", async () => {
-    const groups = effectRunner('security-group', securityGroupHandler(cloud.clients));
-    const rules = effectRunner('security-group-rules', securityGroupRulesHandler(cloud.clients));
+    const groups = handlerRunner('security-group', securityGroupHandler(cloud.clients));
+    const rules = handlerRunner('security-group-rules', securityGroupRulesHandler(cloud.clients));
     const plan = { vpcId, groupName: 'zone03-director', description: 'directors' };
-    const input = { owner: someOwner('group'), plan };
+    const input = { owner: uniqueOwner('group'), plan };
     const ref = await groups.create(input);
     assert.deepEqual(await ruleCount(cloud, ref.id), [0, 0]);
     const rulesInput = {
-      owner: someOwner('rules'),
+      owner: uniqueOwner('rules'),
       plan: {
         groupId: ref.id,
         ingress: [
@@ -441,7 +441,7 @@ suite('resource handlers for the network', () => {
       effect: { kind: 'error', code: 'InvalidPermission.Duplicate' },
     });
     await assert.rejects(rules.create(grown, { age: 3_600_000 }), { type: 'NotYet' });
-    assert.deepEqual(await untilSettled((attempt) => rules.create(grown, { attempt })), { id: ref.id });
+    assert.deepEqual(await retryActivity((attempt) => rules.create(grown, { attempt })), { id: ref.id });
     await rules.delete(grown);
     assert.deepEqual(await rules.create(rulesInput), { id: ref.id });
     const fewer = { ...rulesInput, plan: { ...rulesInput.plan, egress: [] } };
@@ -455,12 +455,12 @@ suite('resource handlers for the network', () => {
   });
 
   test('refuses a foreign security group with the same name', async () => {
-    const groups = effectRunner('security-group', securityGroupHandler(cloud.clients));
+    const groups = handlerRunner('security-group', securityGroupHandler(cloud.clients));
     const plan = { vpcId, groupName: 'zone03-taken', description: 'theirs' };
-    const theirs = { owner: someOwner('group'), plan };
+    const theirs = { owner: uniqueOwner('group'), plan };
     await groups.create(theirs);
     await assert.rejects(
-      groups.create({ owner: someOwner('group'), plan }),
+      groups.create({ owner: uniqueOwner('group'), plan }),
       /was not created by this operation/,
     );
     await groups.delete(theirs);

@@ -7,7 +7,7 @@ import {
   type DrainInput,
   type DrainResult,
 } from '../../activities/node/drain-mutations.ts';
-import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { kubernetesErrorReason, retryAfterMs } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { podsByNode, UNROUTED_ANNOTATION } from '../../activities/cloud/kubernetes/pods.ts';
@@ -16,17 +16,21 @@ import {
   nodeHandler,
   nodeLabelsHandler,
   nodeOutOfServiceHandler,
-  nodeWithdrawalHandler,
+  nodeDeregistrationHandler,
 } from '../../activities/node/node-handlers.ts';
 import { nodeQueries } from '../../activities/node/node-queries.ts';
-import { NUMBER_LABEL, SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
-import { OUT_OF_SERVICE } from '../../domain/resources/node-out-of-service.ts';
-import { blockedKey } from '../../domain/zone/kubernetes/drain.ts';
-import { makeClusterRules } from './cluster-rules.ts';
+import {
+  INSTANCE_NUMBER_LABEL,
+  SERVICE_LABEL,
+  DEREGISTERED_ANNOTATION,
+} from '../../domain/discovery/values.ts';
+import { OUT_OF_SERVICE_TAINT } from '../../domain/resources/node-out-of-service.ts';
+import { blockedPodsKey } from '../../domain/zone/kubernetes/drain.ts';
+import { createEvictionRules } from './cluster-rules.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { DRAIN_CASES } from './drain-cases.ts';
-import { addPod, layOut } from './drained-node.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
+import { addPod, createDrainCase } from './drained-node.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;
@@ -39,11 +43,11 @@ suite('draining a node', () => {
   let uid = '';
   before(async () => {
     plane = await startControlPlane();
-    uid = await untilSettled(async () => (await createNode()).metadata?.uid ?? '').catch(async () => {
+    uid = await retryActivity(async () => (await createNode()).metadata?.uid ?? '').catch(async () => {
       throw new Error('The API server did not accept the node');
     });
-    await makeClusterRules(access());
-    await untilSettled(() => protectedFromEviction());
+    await createEvictionRules(access());
+    await retryActivity(() => protectedFromEviction());
   });
   after(() => plane.stop());
 
@@ -61,8 +65,8 @@ suite('draining a node', () => {
   const readNode = () => api().core.readNode({ name: NODE });
 
   test('waits for and deletes only the Node object of the planned instance', async () => {
-    const node = effectRunner('node', nodeHandler(access(), SETTINGS));
-    const input = { owner: someOwner('node'), plan };
+    const node = handlerRunner('node', nodeHandler(access(), SETTINGS));
+    const input = { owner: uniqueOwner('node'), plan };
     assert.deepEqual(await node.create(input), { id: uid });
     const other = { ...input, plan: { ...plan, instanceId: 'i-0fffffffffffffff0' } };
     await assert.rejects(node.create(other), { type: 'ForeignResource' });
@@ -74,9 +78,9 @@ suite('draining a node', () => {
   });
 
   test('undoes only its own cordon, and leaves an already cordoned node cordoned', async () => {
-    const cordon = effectRunner('node-cordon', nodeCordonHandler(access(), SETTINGS));
-    const mine = { owner: someOwner('cordon'), plan };
-    const theirs = { owner: someOwner('cordon'), plan };
+    const cordon = handlerRunner('node-cordon', nodeCordonHandler(access(), SETTINGS));
+    const mine = { owner: uniqueOwner('cordon'), plan };
+    const theirs = { owner: uniqueOwner('cordon'), plan };
     const isCordoned = async () => (await readNode()).spec?.unschedulable === true;
     await cordon.create(mine);
     await cordon.create(mine);
@@ -94,7 +98,7 @@ suite('draining a node', () => {
   });
 
   test('sets and removes labels idempotently, and the undo restores the previous values', async () => {
-    const labelsRunner = effectRunner('node-labels', nodeLabelsHandler(access(), SETTINGS));
+    const labelsRunner = handlerRunner('node-labels', nodeLabelsHandler(access(), SETTINGS));
     const keys = ['example.com/a', 'example.com/b'];
     const now = () => inActivity(() => checks()['node.labels']({ ...plan, keys }));
     const byHand = (value: string) =>
@@ -102,7 +106,7 @@ suite('draining a node', () => {
     await byHand('there');
     const [labels, before_] = [{ 'example.com/a': 'new', 'example.com/b': null }, await now()];
     assert.deepEqual(before_, { 'example.com/a': null, 'example.com/b': 'there' });
-    const input = { owner: someOwner('labels'), plan: { ...plan, labels, before: before_ } };
+    const input = { owner: uniqueOwner('labels'), plan: { ...plan, labels, before: before_ } };
     const ref = await labelsRunner.create(input);
     assert.deepEqual(await labelsRunner.create(input), ref);
     assert.deepEqual(await now(), labels);
@@ -126,13 +130,13 @@ suite('draining a node', () => {
   });
 
   test('adds and removes the out-of-service taint without changing other taints', async () => {
-    const off = effectRunner('node-out-of-service', nodeOutOfServiceHandler(access(), SETTINGS));
-    const input = { owner: someOwner('off'), plan };
+    const off = handlerRunner('node-out-of-service', nodeOutOfServiceHandler(access(), SETTINGS));
+    const input = { owner: uniqueOwner('off'), plan };
     const taints = async () => (await readNode()).spec?.taints?.map(({ key }) => key) ?? [];
     const others = await taints();
     await off.create(input);
     await off.create(input);
-    assert.deepEqual((await taints()).toSorted(), [...others, OUT_OF_SERVICE].toSorted());
+    assert.deepEqual((await taints()).toSorted(), [...others, OUT_OF_SERVICE_TAINT].toSorted());
     await off.delete(input);
     await off.delete(input);
     assert.deepEqual(await taints(), others);
@@ -154,7 +158,7 @@ suite('draining a node', () => {
   suite('has the expected outcome when', () => {
     for (const [at, one] of DRAIN_CASES.entries())
       test(one.when, async () => {
-        const { namespace: own, ...target } = await layOut(api(), at, one);
+        const { namespace: own, ...target } = await createDrainCase(api(), at, one);
         const seen = await inActivity(() => checks()['node.look'](target));
         const { skipBudgets = false, cordonedAt = new Date().toISOString() } = one;
         const drained = await drain({ ...target, skipBudgets, cordonedAt });
@@ -177,12 +181,12 @@ suite('draining a node', () => {
 
   test('retries evictions that the API server throttles, and does not blame a disruption budget', async () => {
     const pods = Object.fromEntries(Array.from({ length: 6 }, (_, at) => [`web-${at}`, {}]));
-    const target = await layOut(api(), 900, { when: '', pods, then: {} });
-    const { core } = connectKubernetes(plane.asSomebody, signal);
+    const target = await createDrainCase(api(), 900, { when: '', pods, then: {} });
+    const { core } = connectKubernetes(plane.asUnprivileged, signal);
     const body = { metadata: { name: 'web-0' } };
     const eviction = { name: 'web-0', namespace: 'case-900', body, dryRun: 'All' };
     const dryRunEviction = () => core.createNamespacedPodEviction(eviction).catch((error: unknown) => error);
-    const refusal = await untilSettled(async () => {
+    const refusal = await retryActivity(async () => {
       const answers = await Promise.all(Object.keys(pods).map(dryRunEviction));
       const refused = answers.find((answer) => answer instanceof Error);
       if (refused !== undefined) return refused;
@@ -190,8 +194,8 @@ suite('draining a node', () => {
     });
     assert.match(kubernetesErrorReason(refusal), /^429: Too many requests/);
     assert.ok(retryAfterMs(refusal) >= 1_000);
-    await untilSettled(async () => {
-      const { state, blocked } = await drain(target, { as: plane.asSomebody });
+    await retryActivity(async () => {
+      const { state, blocked } = await drain(target, { as: plane.asUnprivileged });
       for (const { because } of blocked) assert.match(because, /^429: /);
       if (state !== 'empty') throw Object.assign(new Error(state), { type: 'NotYet' });
     });
@@ -213,21 +217,26 @@ suite('draining a node', () => {
   });
 
   test('returns when the set of blocked pods changes, and otherwise keeps waiting', async () => {
-    const target = await layOut(api(), 901, { when: '', pods: { web: {} }, budgets: { b: {} }, then: {} });
+    const target = await createDrainCase(api(), 901, {
+      when: '',
+      pods: { web: {} },
+      budgets: { b: {} },
+      then: {},
+    });
     const unknown = { ready: false, blocked: '' };
     await assert.rejects(
       drain({ ...target, known: unknown }),
       /waiting for 1 pod to .*The disruption budget b/,
     );
     const result = await drain({ ...target, known: unknown }, { age: 30_000 });
-    const known = { ready: false, blocked: blockedKey(result.blocked) };
+    const known = { ready: false, blocked: blockedPodsKey(result.blocked) };
     await assert.rejects(drain({ ...target, known }, { age: 30_000 }), { type: 'NotYet' });
     const gone = { state: 'gone', ready: false, blocked: [] };
     assert.deepEqual(await drain({ ...target, uid: 'of-another' }), gone);
   });
 
   test('treats a node as empty once the kubelet has unmounted the volumes of evicted pods', async () => {
-    const target = await layOut(api(), 910, { when: '', pods: {}, then: {} });
+    const target = await createDrainCase(api(), 910, { when: '', pods: {}, then: {} });
     const reports = (ready: string, volumesInUse: string[]) =>
       api().core.patchNodeStatus({
         name: target.node,
@@ -249,7 +258,7 @@ suite('draining a node', () => {
 
   suite('a service instance', () => {
     const SERVICE = { [SERVICE_LABEL]: 'web' };
-    const numbered = (number: number) => ({ ...SERVICE, [NUMBER_LABEL]: String(number) });
+    const numbered = (number: number) => ({ ...SERVICE, [INSTANCE_NUMBER_LABEL]: String(number) });
     const budgets = {
       web: {
         spec: { selector: { matchLabels: SERVICE }, unhealthyPodEvictionPolicy: 'AlwaysAllow' },
@@ -264,7 +273,7 @@ suite('draining a node', () => {
     };
     /** Writes what the projector and a router would. `drained` is the router's drained revision (default: the latest). */
     async function route(hosts: readonly number[], drainSeconds: number, drained?: number): Promise<number> {
-      return withDiscovery(plane.access.discovery, async (client) => {
+      return withDiscoveryEtcd(plane.access.discovery, async (client) => {
         const definition = { scheme: 'http', port: 80, drainSeconds };
         await client.put('/definitions/web').value(JSON.stringify(definition));
         await client.delete().prefix('/services/web/hosts/');
@@ -280,7 +289,7 @@ suite('draining a node', () => {
     }
     test("is listed with the node's other pods, regardless of page size", async () => {
       const others = { job: { phase: 'Succeeded' }, dns: { controller: 'DaemonSet' } };
-      const { node } = await layOut(api(), 904, { ...three, pods: { ...three.pods, ...others } });
+      const { node } = await createDrainCase(api(), 904, { ...three, pods: { ...three.pods, ...others } });
       const seen = await inActivity(() => checks()['nodes.look']({}));
       const mine = seen.find((one) => one.node === node);
       assert.equal(mine?.pods, 4);
@@ -298,7 +307,7 @@ suite('draining a node', () => {
     const podsOf = async (own: string) => (await api().core.listNamespacedPod({ namespace: own })).items;
 
     test('is evicted once routers have dropped it and its connections have closed', async () => {
-      const { namespace: own, ...target } = await layOut(api(), 902, three);
+      const { namespace: own, ...target } = await createDrainCase(api(), 902, three);
       await route([1, 2, 3], 300);
       // The budget's status lags behind the deregistration, but no second instance may be deregistered.
       for (const reason of [/just been deregistered/, /still registered/]) {
@@ -323,10 +332,10 @@ suite('draining a node', () => {
     });
 
     test('is registered again if the removal is undone, and deregistered by the next removal', async () => {
-      const { namespace: own, ...target } = await layOut(api(), 903, three);
+      const { namespace: own, ...target } = await createDrainCase(api(), 903, three);
       await route([1, 2, 3], 0);
-      const withdrawal = effectRunner('node-withdrawal', nodeWithdrawalHandler(access()));
-      const owner = someOwner('withdrawal');
+      const withdrawal = handlerRunner('node-withdrawal', nodeDeregistrationHandler(access()));
+      const owner = uniqueOwner('withdrawal');
       const input = { owner, plan: { node: target.node, instanceId: target.instanceId } };
       await withdrawal.create(input);
       const annotationKeys = async () =>
@@ -334,7 +343,7 @@ suite('draining a node', () => {
       await drain({ ...target, operation: owner.operation });
       await route([2, 3], 0, 1);
       await drain({ ...target, operation: owner.operation });
-      assert.deepEqual(await annotationKeys(), [UNROUTED_ANNOTATION, WITHDRAWN_ANNOTATION]);
+      assert.deepEqual(await annotationKeys(), [UNROUTED_ANNOTATION, DEREGISTERED_ANNOTATION]);
       await withdrawal.delete(input);
       await withdrawal.delete(input);
       assert.deepEqual(await annotationKeys(), []);

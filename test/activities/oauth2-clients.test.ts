@@ -7,16 +7,20 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { putObject, readObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { secretsForMachine } from '../../activities/pki/placed-services.ts';
-import { deleteUnusedClients, registerClient, registerClients } from '../../activities/pki/oauth2-clients.ts';
+import {
+  deleteUnusedOAuth2Clients,
+  registerOAuth2Client,
+  registerOAuth2Clients,
+} from '../../activities/pki/oauth2-clients.ts';
 import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
-import { oauth2Client, REGISTRATIONS } from '../../domain/services/spec/oauth2.ts';
+import { oauth2Client, OAUTH2_REGISTRATIONS_PREFIX } from '../../domain/services/spec/oauth2.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { knownMachines, recordServices } from './known-machine.ts';
+import { createRecordedMachines, recordServices } from './known-machine.ts';
 import { TestProvider } from './openid-provider.ts';
 
 const { signal } = new AbortController();
@@ -32,7 +36,7 @@ suite('OAuth 2.0 clients of services', () => {
   let cloud: Cloud;
   let bucket: string;
   let provider: TestProvider;
-  let worker: Awaited<ReturnType<typeof knownMachines>>[number];
+  let worker: Awaited<ReturnType<typeof createRecordedMachines>>[number];
   /** Names of the clients that are registered at the provider, by client id. */
   const known = new Map<string, string>();
 
@@ -44,7 +48,7 @@ suite('OAuth 2.0 clients of services', () => {
       known.set(clientId, clientName),
     );
     provider.provider.on('registration_delete.success', (_, { clientId }) => known.delete(clientId));
-    worker = (await knownMachines(cloud, bucket, 6, 'worker', 1))[0] ?? assert.fail();
+    worker = (await createRecordedMachines(cloud, bucket, 6, 'worker', 1))[0] ?? assert.fail();
   });
   after(async () => {
     await provider.stop();
@@ -114,12 +118,17 @@ suite('OAuth 2.0 clients of services', () => {
       ['client-id', 'client-secret'].map((what) => ({ name: `shop.${what}`, version: OLD, mode: '0400' })),
     );
     assert.equal(Object.keys(await requestSecrets(t)).length, 4);
-    assert.deepEqual(await deleteUnusedClients(cloud.clients, bucket, signal), []);
+    assert.deepEqual(await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal), []);
     assert.equal(known.size, 2);
     await record([NEW]);
-    await deleteUnusedClients(cloud.clients, bucket, signal);
+    await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal);
     assert.deepEqual([known.size, await tokenStatus(id, secret)], [1, 401]);
-    for (const { key } of await listObjectVersions(cloud.clients.s3, bucket, REGISTRATIONS, signal)) {
+    for (const { key } of await listObjectVersions(
+      cloud.clients.s3,
+      bucket,
+      OAUTH2_REGISTRATIONS_PREFIX,
+      signal,
+    )) {
       const { text = '' } = (await readObject(cloud.clients.s3, { bucket, key }, signal)) ?? {};
       const values = Object.values(await requestSecrets(t));
       assert.ok(values.length === 2 && values.every((value) => !text.includes(value)));
@@ -127,19 +136,25 @@ suite('OAuth 2.0 clients of services', () => {
   });
 
   test('keeps a registration while the provider is down, and drops it if the provider has lost the client', async (t) => {
-    const left = () => listObjectVersions(cloud.clients.s3, bucket, REGISTRATIONS, signal);
+    const left = () => listObjectVersions(cloud.clients.s3, bucket, OAUTH2_REGISTRATIONS_PREFIX, signal);
     assert.equal((await left()).length, 1);
     await record([]);
     await provider.stop();
-    assert.match((await deleteUnusedClients(cloud.clients, bucket, signal)).join(), /it does not respond/);
+    assert.match(
+      (await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal)).join(),
+      /it does not respond/,
+    );
     assert.equal((await left()).length, 1);
     provider = await TestProvider.start({ features, port: Number(new URL(provider.issuer).port) });
     assert.match(
-      (await deleteUnusedClients(cloud.clients, bucket, signal)).join(),
+      (await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal)).join(),
       /did not respond to a recent request/,
     );
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 61_000 });
-    assert.deepEqual([await deleteUnusedClients(cloud.clients, bucket, signal), await left()], [[], []]);
+    assert.deepEqual(
+      [await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal), await left()],
+      [[], []],
+    );
   });
 
   test('registers once at a provider that cannot delete clients, and asks the user to remove the client', async (t) => {
@@ -156,22 +171,22 @@ suite('OAuth 2.0 clients of services', () => {
     const issuer = `http://127.0.0.1:${(simple.address() as AddressInfo).port}`;
     const declared = [oauth2Client.parse({ name: 'shop', version: NEW })];
     const of = { zone: ZONE, service: 'gone', provider: { issuer }, declared };
-    for (let n = 0; n < 2; n++) await registerClients(cloud.clients, bucket, of, signal);
+    for (let n = 0; n < 2; n++) await registerOAuth2Clients(cloud.clients, bucket, of, signal);
     assert.equal(registered, 1);
-    const problems = await deleteUnusedClients(cloud.clients, bucket, signal);
+    const problems = await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal);
     assert.match(problems.join(), /remove client "simple" at its provider by hand/);
-    assert.deepEqual(await deleteUnusedClients(cloud.clients, bucket, signal), []);
+    assert.deepEqual(await deleteUnusedOAuth2Clients(cloud.clients, bucket, signal), []);
   });
 
   test("reports the provider's error if registration fails", async (t) => {
     const strict = await TestProvider.start({ features });
     t.after(() => strict.stop());
-    const refused = registerClient(strict, { redirect_uris: ['shop'] }, undefined);
+    const refused = registerOAuth2Client(strict, { redirect_uris: ['shop'] }, undefined);
     await assert.rejects(refused, {
       type: 'CloudRefused',
       message: /Cannot register a client at ".*": 400 invalid_/,
     });
-    const silent = registerClient({ issuer: 'http://127.0.0.1:1' }, {}, undefined);
+    const silent = registerOAuth2Client({ issuer: 'http://127.0.0.1:1' }, {}, undefined);
     await assert.rejects(silent, { type: 'CloudUnavailable', message: /it does not respond/ });
   });
 });

@@ -18,15 +18,22 @@ import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers, createPkiHandlers } from '../../activities/index.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
-import { layersOf, resolveOutputs } from '../../domain/plan.ts';
-import { boundaryArn, workerRole } from '../../domain/aws/account-names.ts';
+import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
+import { permissionsBoundaryArn, workerRoleName } from '../../domain/aws/account-names.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
-import { CLOUD_ROLES, cloudStatements, clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
-import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
+import { CLOUD_ROLES, controllerPolicyStatements, clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
+import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, ADMIN, REGION, instanceCredentials, refusal, until } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, REGION, instanceCredentials, errorCodeOf, until } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { deleteUntilGone, effectRunner, persist, SETTINGS, someOwner, type Runner } from './run-effect.ts';
+import {
+  deleteUntilGone,
+  handlerRunner,
+  createWithRetries,
+  SETTINGS,
+  uniqueOwner,
+  type HandlerRunner,
+} from './run-effect.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';
@@ -39,7 +46,7 @@ before(async () => {
   await cloud.bucket(place.bucket);
   const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
   await createWorkerRoles(own, place);
-  const aws = { ...own, roles: workerRoles(place) };
+  const aws = { ...own, roles: workerRoleArns(place) };
   for (const role of ['aws', 'pki'] as const)
     workers[role] = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
 });
@@ -61,21 +68,21 @@ test("creates and deletes a zone with only the permissions of the workers' polic
   };
   const settings = { ...SETTINGS, bucket: place.bucket };
   const handlers = {
-    ...createAwsHandlers(aws, { ...settings, permissionsBoundary: boundaryArn(place) }),
+    ...createAwsHandlers(aws, { ...settings, permissionsBoundary: permissionsBoundaryArn(place) }),
     ...createPkiHandlers(pki, settings),
   };
   const empty = await cloud.front.get('inventory');
   const refs = new Map<string, { readonly id: string }>();
-  const created: { readonly runner: Runner; readonly input: HandlerInput }[] = [];
+  const created: { readonly runner: HandlerRunner; readonly input: HandlerInput }[] = [];
   // These instances do not boot, so they request no certificates.
   const steps = planOf({}, facts).steps.filter(
     ({ kind }) => kind in handlers && kind !== 'machine-certificates',
   );
-  for (const { step, kind, plan } of layersOf(steps).flat()) {
+  for (const { step, kind, plan } of dependencyLayers(steps).flat()) {
     const handler = handlers[kind as keyof typeof handlers];
-    const runner = effectRunner(kind, handler as never, settings) as unknown as Runner;
-    const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs) } as HandlerInput;
-    refs.set(step, await persist(runner, input));
+    const runner = handlerRunner(kind, handler as never, settings) as unknown as HandlerRunner;
+    const input = { owner: uniqueOwner(step), plan: resolveOutputs(plan, refs) } as HandlerInput;
+    refs.set(step, await createWithRetries(runner, input));
     created.push({ runner, input });
   }
   assert.ok(created.length > 40);
@@ -94,7 +101,7 @@ test("creates and deletes a zone with only the permissions of the workers' polic
 /** `test/decisions/create-zone.test.ts` covers the operation's question and the `retry` answer. */
 test('reports expired credentials, and the same step succeeds once they are renewed', async () => {
   const session = async (DurationSeconds: number) => {
-    const role = { RoleArn: workerRoles(place).aws, RoleSessionName: 'test', DurationSeconds };
+    const role = { RoleArn: workerRoleArns(place).aws, RoleSessionName: 'test', DurationSeconds };
     const { Credentials } = await cloud.front.sts.send(new AssumeRoleCommand(role));
     const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = Credentials ?? {};
     assert.ok(AccessKeyId && SecretAccessKey && SessionToken && Expiration);
@@ -108,8 +115,8 @@ test('reports expired credentials, and the same step succeeds once they are rene
     credentials: () => Promise.resolve(current),
   };
   const clients = createAwsClients({ ...connection, requestTimeoutMs: 60_000 });
-  const vpc = effectRunner('vpc', vpcHandler(clients));
-  const input = { owner: someOwner('vpc'), plan: { cidr: '10.5.0.0/16' } };
+  const vpc = handlerRunner('vpc', vpcHandler(clients));
+  const input = { owner: uniqueOwner('vpc'), plan: { cidr: '10.5.0.0/16' } };
   await sleep(2_100);
   await assert.rejects(vpc.create(input), {
     type: 'CloudRefused',
@@ -126,15 +133,15 @@ test('reports expired credentials, and the same step succeeds once they are rene
 });
 
 test('a worker whose instance profile has the role that the context names keeps that role', async (t) => {
-  const credentials = instanceCredentials(cloud.front, workerRole('aws'));
-  const aws = { ...cloud.aws, credentials, roles: workerRoles(place) };
+  const credentials = instanceCredentials(cloud.front, workerRoleName('aws'));
+  const aws = { ...cloud.aws, credentials, roles: workerRoleArns(place) };
   const callerAs = async (role: WorkerRole): Promise<string | undefined> => {
     const { sts } = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
     t.after(() => sts.destroy());
     return (await sts.send(new GetCallerIdentityCommand({}))).Arn;
   };
   assert.equal(await callerAs('aws'), `arn:aws:sts::${ACCOUNT}:assumed-role/zonewright-worker-aws/i-1`);
-  assert.equal(await refusal(callerAs('pki')), 'AccessDenied');
+  assert.equal(await errorCodeOf(callerAs('pki')), 'AccessDenied');
 });
 
 const missingId = (prefix: string): string => `${prefix}-0123456789abcdef0`;
@@ -187,9 +194,12 @@ test('terminating an untagged instance is denied while it runs, and "not found" 
   const { Instances } = await admin.send(new EC2.RunInstancesCommand(launch));
   const terminate = () =>
     new EC2.TerminateInstancesCommand({ InstanceIds: [Instances?.[0]?.InstanceId ?? ''] });
-  assert.equal(await refusal(ec2.send(terminate())), 'UnauthorizedOperation');
+  assert.equal(await errorCodeOf(ec2.send(terminate())), 'UnauthorizedOperation');
   await admin.send(terminate());
-  await until(async () => (await refusal(ec2.send(terminate()))) === 'InvalidInstanceID.NotFound', 20_000);
+  await until(
+    async () => (await errorCodeOf(ec2.send(terminate()))) === 'InvalidInstanceID.NotFound',
+    20_000,
+  );
 });
 
 suite('AWS calls other services as the caller', () => {
@@ -214,11 +224,14 @@ suite('AWS calls other services as the caller', () => {
     );
     await ec2.send(new EC2.AssociateRouteTableCommand({ RouteTableId, SubnetId }));
     KmsKeyId = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.Arn;
-    const plan = { roleName: 'controllers', statements: cloudStatements(CLOUD_ROLES, place, domain) };
-    await effectRunner(
+    const plan = {
+      roleName: 'controllers',
+      statements: controllerPolicyStatements(CLOUD_ROLES, place, domain),
+    };
+    await handlerRunner(
       'role',
-      roleHandler(cloud.clients, { permissionsBoundary: boundaryArn(place) }),
-    ).create({ owner: someOwner(), plan });
+      roleHandler(cloud.clients, { permissionsBoundary: permissionsBoundaryArn(place) }),
+    ).create({ owner: uniqueOwner(), plan });
     const credentials = instanceCredentials(cloud.front, plan.roleName);
     controller = createAwsClients({ ...cloud.aws, credentials, requestTimeoutMs: 60_000 });
   });
@@ -228,9 +241,9 @@ suite('AWS calls other services as the caller', () => {
 
   test('the cloud controller creates the first load balancer of an account', async () => {
     const balancer = { Name: 'k8s', Type: 'network' as const, Subnets: [SubnetId], Tags: ofCluster };
-    assert.equal(await refusal(controller.elb.send(new CreateLoadBalancerCommand(balancer))), 'no error');
+    assert.equal(await errorCodeOf(controller.elb.send(new CreateLoadBalancerCommand(balancer))), 'no error');
     const group = { Name: 'k8s', VpcId, Protocol: 'TCP' as const, Port: 80, Tags: ofCluster };
-    assert.equal(await refusal(controller.elb.send(new CreateTargetGroupCommand(group))), 'no error');
+    assert.equal(await errorCodeOf(controller.elb.send(new CreateTargetGroupCommand(group))), 'no error');
   });
 
   test('the aws worker creates a load balancer with a security group', async () => {
@@ -243,7 +256,7 @@ suite('AWS calls other services as the caller', () => {
       Subnets: [SubnetId],
       SecurityGroups: [GroupId],
     };
-    assert.equal(await refusal(elb.send(new CreateLoadBalancerCommand(balancer))), 'no error');
+    assert.equal(await errorCodeOf(elb.send(new CreateLoadBalancerCommand(balancer))), 'no error');
   });
 
   test('the aws worker and the EBS driver create volumes with a customer managed key', async () => {
@@ -255,7 +268,7 @@ suite('AWS calls other services as the caller', () => {
         KmsKeyId,
         TagSpecifications: [{ ResourceType: 'volume', Tags: ofCluster }],
       });
-      assert.equal(await refusal(ec2.send(command)), 'no error');
+      assert.equal(await errorCodeOf(ec2.send(command)), 'no error');
     }
   });
 });

@@ -9,7 +9,7 @@ import { groupLabels, placementLabel } from '../../domain/zone/spec/node-labels.
 import { placeService, placeOnRemainingWorkers } from '../../domain/services/plan/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { effectRunner, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const workers = someWorkers(5).map((worker, slot) => ({
   ...worker,
@@ -34,7 +34,7 @@ suite('placement', () => {
         metadata: { name: nodeOf(instanceId), labels },
         spec: { providerID: `aws:///a/${instanceId}` },
       };
-      await untilSettled(() =>
+      await retryActivity(() =>
         api()
           .core.createNode({ body })
           .catch((cause: unknown) => {
@@ -51,15 +51,15 @@ suite('placement', () => {
     return items.map(({ metadata }) => metadata?.name?.split('.')[0] ?? '').toSorted();
   };
   const placements = () =>
-    effectRunner('service-placement', servicePlacementHandler(plane.access.kubernetes));
+    handlerRunner('service-placement', servicePlacementHandler(plane.access.kubernetes));
   const idsOf = ({ nodes }: { nodes: Readonly<Record<string, string>> }) => Object.values(nodes).toSorted();
 
   test('labels the planned nodes, and the undo restores the previous placement even after a partial change', async () => {
     const [first, second] = [1, 3].map((count) => placeService('web', workers, { count })) as [never, never];
-    const one = { owner: someOwner(), plan: { service: 'web', placement: first } };
+    const one = { owner: uniqueOwner(), plan: { service: 'web', placement: first } };
     await placements().create(one);
     assert.deepEqual(await placed('web'), idsOf(first));
-    const two = { owner: someOwner(), plan: { service: 'web', placement: second, before: first } };
+    const two = { owner: uniqueOwner(), plan: { service: 'web', placement: second, before: first } };
     await placements().create(two);
     await placements().create(two);
     assert.deepEqual(await placed('web'), idsOf(second));
@@ -76,16 +76,16 @@ suite('placement', () => {
   test('substitutes another node of the group for a cordoned one until it is uncordoned', async () => {
     const placement = placeService('api', workers, { group: 'front', count: 2 });
     const everywhere = placeService('all', workers, { count: 5 });
-    await placements().create({ owner: someOwner(), plan: { service: 'api', placement } });
-    await placements().create({ owner: someOwner(), plan: { service: 'all', placement: everywhere } });
+    await placements().create({ owner: uniqueOwner(), plan: { service: 'api', placement } });
+    await placements().create({ owner: uniqueOwner(), plan: { service: 'all', placement: everywhere } });
     const [instanceId = ''] = idsOf(placement);
     const next = placeOnRemainingWorkers(
       'api',
       placement,
       workers.filter((worker) => worker.instanceId !== instanceId),
     );
-    const cordon = effectRunner('node-cordon', nodeCordonHandler(plane.access.kubernetes, SETTINGS));
-    const input = { owner: someOwner(), plan: { node: nodeOf(instanceId), instanceId } };
+    const cordon = handlerRunner('node-cordon', nodeCordonHandler(plane.access.kubernetes, SETTINGS));
+    const input = { owner: uniqueOwner(), plan: { node: nodeOf(instanceId), instanceId } };
     await cordon.create(input);
     await cordon.create(input);
     // The cordoned node keeps its label, since it is unschedulable anyway.

@@ -6,7 +6,7 @@ import { after, before, suite, test } from 'node:test';
 import { readEnvironment } from '../../activities/cloud/store/environment.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import {
-  changeRecords,
+  changeDnsRecords,
   toRecordSet,
   listHostedZoneRecords,
   sortedRecordValues,
@@ -20,7 +20,7 @@ import type { DnsRecord } from '../../domain/resources/dns-records.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;
@@ -45,9 +45,9 @@ suite('promotion', () => {
   });
   after(() => cloud.stop());
 
-  const names = () => effectRunner('environment-names', environmentNamesHandler(cloud.clients));
+  const names = () => handlerRunner('environment-names', environmentNamesHandler(cloud.clients));
   const change = (Action: 'UPSERT' | 'DELETE', record: DnsRecord) =>
-    changeRecords(
+    changeDnsRecords(
       cloud.clients.route53,
       hostedZoneId,
       [{ Action, ResourceRecordSet: toRecordSet(record) }],
@@ -59,7 +59,7 @@ suite('promotion', () => {
       .filter(({ Type }) => Type === 'A' || Type === 'CNAME')
       .flatMap(sortedRecordValues);
   const moveOf = (records: DnsRecord[], before_: DnsRecord[]) => ({
-    owner: someOwner('environment/names'),
+    owner: uniqueOwner('environment/names'),
     plan: { hostedZoneId, records, before: before_ },
   });
 
@@ -69,7 +69,7 @@ suite('promotion', () => {
     const ref = await names().create(input);
     assert.deepEqual((await targets()).toSorted(), [`192.0.2.1`, `border.zone03.${DOMAIN}`]);
     assert.notEqual((await names().create(input, { attempt: 2 })).changeId, undefined);
-    await untilSettled(() => names().ready({ ...input, known: ref }));
+    await retryActivity(() => names().ready({ ...input, known: ref }));
     await names().delete({ ...input, known: ref });
     assert.deepEqual(await targets(), [`border.zone02.${DOMAIN}`]);
     await names().delete(input);

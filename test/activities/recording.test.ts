@@ -18,10 +18,10 @@ import {
   PutRolePolicyCommand,
 } from '@aws-sdk/client-iam';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { withRecording } from '../../activities/cloud/aws/recording.ts';
+import { withRequestRecording } from '../../activities/cloud/aws/recording.ts';
 import { ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { readCalls, replay } from './replayed-calls.ts';
+import { readCalls, replayCalls } from './replayed-calls.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-record-'));
 const file = join(folder, 'calls.jsonl');
@@ -37,8 +37,8 @@ after(async () => {
 test('records AWS calls without secrets, and replays them with the same results', async () => {
   const { clients } = cloud;
   const Bucket = await cloud.bucket('recorded');
-  const ec2 = withRecording(clients.ec2, file);
-  const s3 = withRecording(clients.s3, file);
+  const ec2 = withRequestRecording(clients.ec2, file);
+  const s3 = withRequestRecording(clients.s3, file);
   await s3.send(new PutObjectCommand({ Bucket, Key: 'a/key', Body: 'a secret text' }));
   const { Vpc: { VpcId } = {} } = await ec2.send(new CreateVpcCommand({ CidrBlock: '10.9.0.0/16' }));
   const { Subnet: { SubnetId } = {} } = await ec2.send(
@@ -49,7 +49,7 @@ test('records AWS calls without secrets, and replays them with the same results'
   await ec2.send(new DescribeVpcsCommand({ VpcIds: [VpcId!] }));
   await ec2.send(new DeleteVpcCommand({ VpcId }));
 
-  const iam = withRecording(clients.iam, file);
+  const iam = withRequestRecording(clients.iam, file);
   const RoleName = 'recorded';
   const named = { RoleName, PolicyName: 'own' };
   const policy = (statement: object) =>
@@ -85,7 +85,9 @@ test('records AWS calls without secrets, and replays them with the same results'
   assert.doesNotMatch(text, /a secret text|123456789012/);
   assert.equal(statSync(file).mode & 0o777, 0o600);
 
-  assert.deepEqual(await replay(calls, clients), []);
+  assert.deepEqual(await replayCalls(calls, clients), []);
   const incomplete = calls.filter(({ operation }) => operation !== 'DeleteSubnet');
-  assert.deepEqual(await replay(incomplete, clients), ['DeleteVpc: DependencyViolation, recorded was done']);
+  assert.deepEqual(await replayCalls(incomplete, clients), [
+    'DeleteVpc: DependencyViolation, recorded was done',
+  ]);
 });

@@ -24,7 +24,7 @@ type Send = (command: unknown) => Promise<object>;
 const READ_TIMEOUT_MS = 10_000;
 
 /** @returns a line for each response that differs from the recorded one */
-export async function replay(
+export async function replayCalls(
   calls: readonly RecordedCall[],
   clients: Clients,
   readTimeoutMs = READ_TIMEOUT_MS,
@@ -100,7 +100,7 @@ export const readCalls = (file: string): RecordedCall[] =>
 
 if (import.meta.main) {
   const cloud = await startCloud();
-  const differences = await replay(readCalls(process.argv[2] ?? ''), cloud.clients);
+  const differences = await replayCalls(readCalls(process.argv[2] ?? ''), cloud.clients);
   process.stdout.write(differences.map((line) => `${line}\n`).join(''));
   await cloud.stop();
   process.exitCode = differences.length === 0 ? 0 : 1;

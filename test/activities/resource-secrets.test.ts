@@ -16,34 +16,34 @@ import { putObject, readObject, listObjectVersions } from '../../activities/clou
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { deliverResourceSecrets } from '../../activities/pki/resource-secrets.ts';
-import { generateKey, signingRequest } from '../../agents/host/key-pairs.ts';
-import { specForUpdate } from '../../clients/credentials-in-files.ts';
-import { sendResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
+import { generateKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
+import { prepareZoneSpecForUpdate } from '../../clients/credentials-in-files.ts';
+import { uploadResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
 import {
   plannedResources,
-  readResources,
+  renderInitialResources,
   uploadInitialResources,
   withoutSecretValues,
-  type RenderedEntry,
+  type RenderedResourceEntry,
 } from '../../clients/zones/initial-resources.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
-import { resourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { RESOURCE_SECRETS, resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
-import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
-import { obtain, TOOLS } from '../../toolchain/index.ts';
+import { RESOURCE_SECRETS_ID, resourceSecretsFolder } from '../../domain/zone/kubernetes/resource-secrets.ts';
+import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
 import { GateSecrets } from '../../workers/gate-secrets.ts';
-import { signRenewals } from '../../workers/renewals.ts';
+import { signRenewalRequests } from '../../workers/renewals.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { knownMachines, noteCertificates } from './known-machine.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner } from './run-effect.ts';
+import { createRecordedMachines, recordCertificates } from './known-machine.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-effect.ts';
 
 const PASSWORD = 'correct-horse-battery';
 const PIN = '918273645';
@@ -51,7 +51,7 @@ const zone = 'zone06';
 const bucket = 'resource-secrets';
 const { signal } = new AbortController();
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-resource-secrets-'));
-const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS['kube-apiserver'].version };
+const helm = { program: () => obtainToolByName('helm'), kubernetesVersion: TOOLS['kube-apiserver'].version };
 
 const FILES = {
   'chart/Chart.yaml': 'apiVersion: v2\nname: db\nversion: 1.0.0',
@@ -71,7 +71,7 @@ metadata: { name: db, annotations: { checksum/secret: "{{ sha256sum .Values.pass
 
 const sourcesWith = (password: string) =>
   parse(
-    resourcesSchema,
+    initialResourcesSchema,
     [
       { name: 'db', chart: 'chart', namespace: 'shop', values: { password } },
       { name: 'bad', path: 'bad.yaml' },
@@ -83,15 +83,15 @@ const sourcesWith = (password: string) =>
 let cloud: Cloud;
 let plane: ControlPlane;
 let pki: Clients;
-let border: Awaited<ReturnType<typeof knownMachines>>[number];
-let rendered: RenderedEntry[];
+let border: Awaited<ReturnType<typeof createRecordedMachines>>[number];
+let rendered: RenderedResourceEntry[];
 
 const read = async (key: string) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text;
 const put = async (key: string, text: string) =>
   void (await putObject(cloud.clients.s3, { bucket, key }, text, undefined, { signal }));
 const borderKeys = () => machineKeys(`${border.plan.roleId}:${border.plan.instanceId}`);
 const newReader = () =>
-  new GateSecrets(async () => ({ keys: borderKeys(), get: read, put }), RESOURCE_SECRETS);
+  new GateSecrets(async () => ({ keys: borderKeys(), get: read, put }), RESOURCE_SECRETS_ID);
 
 async function changeManifest(changes: Partial<ZoneManifest>): Promise<ZoneManifest> {
   const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(zone) }, signal);
@@ -112,22 +112,26 @@ before(async () => {
   const place = { region: REGION, accountId: ACCOUNT, bucket };
   const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
   await createWorkerRoles(own, place);
-  const aws = { ...own, roles: workerRoles(place) };
+  const aws = { ...own, roles: workerRoleArns(place) };
   pki = createAwsClients({ ...awsConnectionOf({ aws }, 'pki'), requestTimeoutMs: 60_000 });
 
-  const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
+  const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
   const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
   await Promise.all(
     AUTHORITY_IDS.map((profile) =>
-      authorities.create({ owner: someOwner(`pki/${profile}`), plan: { ...about, profile } }),
+      authorities.create({ owner: uniqueOwner(`pki/${profile}`), plan: { ...about, profile } }),
     ),
   );
-  border = (await knownMachines(cloud, bucket, 6, 'border', 1))[0] ?? assert.fail();
+  border = (await createRecordedMachines(cloud, bucket, 6, 'border', 1))[0] ?? assert.fail();
   const key = await generateKey();
-  for (const id of profileIds('border')) await put(borderKeys().request(id), signingRequest(key, id));
+  for (const id of profileIds('border')) await put(borderKeys().request(id), createSigningRequest(key, id));
   const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-  await noteCertificates(cloud, border, await effectRunner('machine-certificates', handler).create(border));
-  rendered = await readResources(sourcesWith(PASSWORD), folder, helm);
+  await recordCertificates(
+    cloud,
+    border,
+    await handlerRunner('machine-certificates', handler).create(border),
+  );
+  rendered = await renderInitialResources(sourcesWith(PASSWORD), folder, helm);
 });
 
 after(async () => {
@@ -137,7 +141,7 @@ after(async () => {
 });
 
 test('the plan does not depend on the values of Secrets, whether given or random', async () => {
-  const other = await readResources(sourcesWith('another'), folder, helm);
+  const other = await renderInitialResources(sourcesWith('another'), folder, helm);
   assert.deepEqual(plannedResources(other, {}), plannedResources(rendered, {}));
   assert.notEqual(other[0]?.secrets, rendered[0]?.secrets);
 });
@@ -145,14 +149,17 @@ test('the plan does not depend on the values of Secrets, whether given or random
 test('an unchanged zone file matches a stored spec whose chart values were withheld', async () => {
   const written = { ...zoneSpec(), resources: sourcesWith(PASSWORD) };
   const stored = withoutSecretValues(written, rendered);
-  assert.deepEqual(specForUpdate(written, stored, 'zone.yaml', assert.fail), stored);
-  await assert.rejects(readResources(stored.resources ?? [], folder, helm), /the chart's real values/);
+  assert.deepEqual(prepareZoneSpecForUpdate(written, stored, 'zone.yaml', assert.fail), stored);
+  await assert.rejects(
+    renderInitialResources(stored.resources ?? [], folder, helm),
+    /the chart's real values/,
+  );
 });
 
 test('a Secret reaches Kubernetes without its value appearing in the zone store or in Temporal payloads', async () => {
   const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
   const facts = zoneFacts({ resources: plannedResources(rendered, {}) });
-  await sendResourceSecrets(cloud.clients, bucket, zone, rendered);
+  await uploadResourceSecrets(cloud.clients, bucket, zone, rendered);
   await uploadInitialResources(cloud.clients, bucket, rendered);
   await changeManifest({ state: 'creating', facts });
 
@@ -162,7 +169,7 @@ test('a Secret reaches Kubernetes without its value appearing in the zone store 
   );
   /** The workflow's input, and the input and the result or failure of every attempt. */
   const payloads: unknown[] = [spec, facts];
-  const apply = async ({ digest }: RenderedEntry, stage: number): Promise<string> => {
+  const apply = async ({ digest }: RenderedResourceEntry, stage: number): Promise<string> => {
     const ref = { bucket, digest, stage };
     for (const until = Date.now() + 90_000; ; await sleep(1_100)) {
       const outcome = await inActivity(() => mutations['resources.apply'](ref)).catch(
@@ -171,11 +178,11 @@ test('a Secret reaches Kubernetes without its value appearing in the zone store 
       payloads.push(ref, outcome);
       if (!(outcome instanceof Error)) return 'applied';
       if (outcome.nonRetryable === true || Date.now() > until) return outcome.message;
-      assert.deepEqual((await signRenewals(pki, bucket, signal)).problems, []);
+      assert.deepEqual((await signRenewalRequests(pki, bucket, signal)).problems, []);
     }
   };
   await sleep(1_000); // S3 times are whole seconds, and the request must be later than the certificates
-  const [db, bad, quoted] = rendered as [RenderedEntry, RenderedEntry, RenderedEntry];
+  const [db, bad, quoted] = rendered as [RenderedResourceEntry, RenderedResourceEntry, RenderedResourceEntry];
   for (let stage = 0; stage < (db.stages ?? 0); stage++) assert.equal(await apply(db, stage), 'applied');
   assert.match(
     await apply(bad, 0),
@@ -197,7 +204,7 @@ test('a Secret reaches Kubernetes without its value appearing in the zone store 
     'a payload',
   );
   const keys = (await listObjectVersions(cloud.clients.s3, bucket, '', signal)).map(({ key }) => key);
-  assert.ok(keys.includes(borderKeys().secrets(RESOURCE_SECRETS)));
+  assert.ok(keys.includes(borderKeys().secrets(RESOURCE_SECRETS_ID)));
   for (const key of new Set(keys)) assertNoSecret((await read(key)) ?? '', key);
 });
 

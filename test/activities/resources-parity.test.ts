@@ -22,13 +22,16 @@ import { createAwsClients, type Clients } from '../../activities/cloud/aws/clien
 import { apiServerPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { objectsApi } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { storedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
-import { readResources } from '../../clients/zones/initial-resources.ts';
+import { renderInitialResources } from '../../clients/zones/initial-resources.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { renderedKey, resourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
+import {
+  renderedResourcesKey,
+  initialResourcesSchema,
+} from '../../domain/zone/kubernetes/initial-resources.ts';
 import { BUILT_IN_APIS } from '../../domain/zone/kubernetes/apis.ts';
-import { obtain, TOOLS } from '../../toolchain/index.ts';
+import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { inActivity, untilSettled } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-effect.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-parity-'));
 const kubeconfig = join(folder, 'kubeconfig');
@@ -49,7 +52,7 @@ const events: { readonly type: string; readonly object: WatchedObject }[] = [];
 async function run(tool: 'kubectl' | 'helm', ...args: string[]): Promise<string> {
   const env = { HOME: folder, KUBECONFIG: kubeconfig };
   const options = { cwd: folder, env, maxBuffer: 2 ** 26 };
-  return (await promisify(execFile)(await obtain(tool), args, options)).stdout;
+  return (await promisify(execFile)(await obtainToolByName(tool), args, options)).stdout;
 }
 
 function write(files: Readonly<Record<string, string | Buffer>>): void {
@@ -159,17 +162,24 @@ function definition(kind: string, properties: object = {}): string {
 /** Runs the activities in the workflow's order. @param repeats how many times each apply activity runs */
 async function applyAll(sources: readonly object[], repeats = 1): Promise<void> {
   const named = sources.map((source, at) => ({ name: at === 0 ? 'release' : `release${at}`, ...source }));
-  const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS['kube-apiserver'].version };
-  const rendered = await readResources(parse(resourcesSchema, named, 'the test') ?? [], folder, helm);
+  const helm = {
+    program: () => obtainToolByName('helm'),
+    kubernetesVersion: TOOLS['kube-apiserver'].version,
+  };
+  const rendered = await renderInitialResources(
+    parse(initialResourcesSchema, named, 'the test') ?? [],
+    folder,
+    helm,
+  );
   const mutations = storedResourceMutations(plane.access.kubernetes, clients.s3);
   const queries = storedResourceQueries(plane.access.kubernetes, clients.s3);
   for (const { digest, text, stages = 0 } of rendered) {
-    stored.set(`/store/${renderedKey(digest)}`, text);
+    stored.set(`/store/${renderedResourcesKey(digest)}`, text);
     for (let stage = 0; stage < stages; stage++) {
       const ref = { bucket: 'store', digest, stage };
       for (let count = 0; count < repeats; count++)
-        await untilSettled(() => inActivity(() => mutations['resources.apply'](ref)));
-      await untilSettled(() => inActivity(() => queries['resources.ready'](ref)));
+        await retryActivity(() => inActivity(() => mutations['resources.apply'](ref)));
+      await retryActivity(() => inActivity(() => queries['resources.ready'](ref)));
     }
   }
 }

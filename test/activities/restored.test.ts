@@ -7,7 +7,7 @@ import { etcdHealthMutations } from '../../activities/etcd/member-mutations.ts';
 import { restoreMutations } from '../../activities/etcd/restore-mutations.ts';
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
-import { inActivity, untilSettled } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-effect.ts';
 
 const NONCE_KEY = '/zonewright/nonce';
 const SERVERS = '/registry/masterleases/';
@@ -86,7 +86,7 @@ test('makes a restored etcd writable even if it was full when it was backed up',
       const health = () =>
         inActivity(() => etcdHealthMutations(restored.access)['etcd.health']({ members: 1 }));
       await assert.rejects(health(), /etcd has alarms: NOSPACE on member/);
-      await untilSettled(() =>
+      await retryActivity(() =>
         inActivity(() => restoreMutations(restored.access)['etcd.restored']({ servers: [] })),
       );
       assert.equal((await health()).members.length, 1);

@@ -1,7 +1,7 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Leased } from '../../activities/runtime/wrappers.ts';
+import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
 import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import type { FoundResource } from '../../activities/cloud/aws/found.ts';
 import type {
@@ -45,15 +45,15 @@ export function inActivity<R>(run: () => Promise<R>, attempt: Attempt = {}): Pro
 const allowAll = () => () => Promise.resolve();
 
 /** Wraps the four activities of a resource kind so that each call runs one attempt. */
-export function effectRunner<K extends Kind>(
+export function handlerRunner<K extends Kind>(
   kind: K,
   effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings = SETTINGS,
 ) {
-  type Input = HandlerInput<K> & Partial<Leased>;
+  type Input = HandlerInput<K> & Partial<LeasedInput>;
   const activities = handlerActivities(kind, effect, { permits: allowAll, ...settings }) as Record<
     string,
-    (input: HandlerInput<K> & Leased) => Promise<unknown>
+    (input: HandlerInput<K> & LeasedInput) => Promise<unknown>
   >;
   const call = (verb: string) => async (input: Input, attempt?: Attempt) =>
     inActivity(async () => activities[`${kind}.${verb}`]?.({ lease: { none: 'test' }, ...input }), attempt);
@@ -73,7 +73,7 @@ export function effectRunner<K extends Kind>(
 let steps = 0;
 
 /** Returns a step owner with a unique operation id. */
-export const someOwner = (step = 'step'): Owner => {
+export const uniqueOwner = (step = 'step'): Owner => {
   steps += 1;
   return {
     environment: 'prod.example.com',
@@ -86,7 +86,7 @@ export const someOwner = (step = 'step'): Owner => {
 };
 
 /** Retries a call until it succeeds or fails with a non-retryable error, as Temporal would. */
-export async function untilSettled<R>(call: (attempt: number) => Promise<R>): Promise<R> {
+export async function retryActivity<R>(call: (attempt: number) => Promise<R>): Promise<R> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await call(attempt);
@@ -101,21 +101,24 @@ export async function untilSettled<R>(call: (attempt: number) => Promise<R>): Pr
 export const deleteUntilGone = <I>(
   remove: (input: I, attempt?: Attempt) => Promise<void>,
   input: I,
-): Promise<void> => untilSettled((attempt) => remove(input, { attempt }));
+): Promise<void> => retryActivity((attempt) => remove(input, { attempt }));
 
 /** The activities of any resource kind. */
-export interface Runner {
+export interface HandlerRunner {
   readonly create: (input: HandlerInput, attempt: unknown) => Promise<{ readonly id: string }>;
   readonly delete: (input: HandlerInput) => Promise<void>;
   readonly describe: (input: HandlerInput) => Promise<readonly { readonly ref: { readonly id: string } }[]>;
 }
 
 /** Retries `create` as Temporal does, passing each attempt the last heartbeat's details and the activity's age. */
-export function persist(runner: Runner, input: HandlerInput): Promise<{ readonly id: string }> {
+export function createWithRetries(
+  runner: HandlerRunner,
+  input: HandlerInput,
+): Promise<{ readonly id: string }> {
   const began = Date.now();
   let heartbeatDetails: unknown;
   const onHeartbeat = (details: unknown) => (heartbeatDetails = details);
-  return untilSettled((attempt) =>
+  return retryActivity((attempt) =>
     runner.create(input, { attempt, heartbeatDetails, age: Date.now() - began, onHeartbeat }),
   );
 }

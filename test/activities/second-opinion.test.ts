@@ -7,27 +7,33 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsHandlers } from '../../activities/index.ts';
-import { layersOf, resolveOutputs, type Refs } from '../../domain/plan.ts';
+import { dependencyLayers, resolveOutputs, type StepOutputs } from '../../domain/plan.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
+import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-front.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { startCloud } from './emulator.ts';
-import { readCalls, replay } from './replayed-calls.ts';
-import { effectRunner, persist, someOwner, untilSettled, type Runner } from './run-effect.ts';
-import { SETTLED } from './settled-differences.ts';
+import { readCalls, replayCalls } from './replayed-calls.ts';
+import {
+  handlerRunner,
+  createWithRetries,
+  uniqueOwner,
+  retryActivity,
+  type HandlerRunner,
+} from './run-effect.ts';
+import { KNOWN_EMULATOR_DIFFERENCES } from './settled-differences.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-opinion-'));
 const file = join(folder, 'calls.jsonl');
 after(() => rmSync(folder, { recursive: true }));
 
 const MACHINES = /^(machines|pki|dns|discovery)\//;
-type AnyRunner = Runner & { readonly ready: (input: HandlerInput) => Promise<void> };
+type AnyRunner = HandlerRunner & { readonly ready: (input: HandlerInput) => Promise<void> };
 
 const skip = await skipWithout('ministack');
 
@@ -44,9 +50,9 @@ test(
       await cloud.stop();
     }
 
-    const port = await freePort();
+    const port = await findFreeLocalPort();
     const env = { GATEWAY_PORT: String(port), MINISTACK_REGION: REGION, LOG_LEVEL: 'ERROR' };
-    const other = await run(await obtain('ministack'), [], env, port);
+    const other = await startServer(await obtainToolByName('ministack'), [], env, port);
     const endpoint = `http://127.0.0.1:${port}`;
     const clients = createAwsClients({
       region: REGION,
@@ -55,9 +61,9 @@ test(
       requestTimeoutMs: 20_000,
     });
     try {
-      const differences = [...new Set(await replay(readCalls(file), clients, 500))];
+      const differences = [...new Set(await replayCalls(readCalls(file), clients, 500))];
       const isKnown = (found: string): boolean =>
-        SETTLED.some(({ difference }) =>
+        KNOWN_EMULATOR_DIFFERENCES.some(({ difference }) =>
           difference instanceof RegExp ? difference.test(found) : difference === found,
         );
       assert.deepEqual(
@@ -68,7 +74,7 @@ test(
       assert.ok(differences.some(isKnown));
     } finally {
       for (const client of Object.values(clients)) client.destroy();
-      await end(other);
+      await killServer(other);
     }
   },
 );
@@ -77,14 +83,17 @@ async function createAndDelete(handlers: Record<string, never>): Promise<void> {
   const refs = new Map<string, { readonly id: string }>();
   const undo: (() => Promise<void>)[] = [];
   const steps = planOf().steps.filter(({ step }) => !MACHINES.test(step));
-  for (const planned of layersOf(steps).flat()) {
+  for (const planned of dependencyLayers(steps).flat()) {
     const { step, kind, plan } = planned;
-    const runner = effectRunner(kind as Kind, handlers[kind] as never) as unknown as AnyRunner;
-    const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs as Refs) } as HandlerInput;
-    const known = await persist(runner, input);
-    await untilSettled(() => runner.ready({ ...input, known } as HandlerInput));
+    const runner = handlerRunner(kind as Kind, handlers[kind] as never) as unknown as AnyRunner;
+    const input = {
+      owner: uniqueOwner(step),
+      plan: resolveOutputs(plan, refs as StepOutputs),
+    } as HandlerInput;
+    const known = await createWithRetries(runner, input);
+    await retryActivity(() => runner.ready({ ...input, known } as HandlerInput));
     refs.set(step, known);
-    undo.push(() => untilSettled(() => runner.delete({ ...input, known } as HandlerInput)));
+    undo.push(() => retryActivity(() => runner.delete({ ...input, known } as HandlerInput)));
   }
   for (const one of undo.reverse()) await one();
 }

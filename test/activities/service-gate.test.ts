@@ -7,10 +7,10 @@ import { text } from 'node:stream/consumers';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { asQueries } from '../../activities/runtime/wrappers.ts';
 import { metricGateQueries } from '../../activities/service/metric-gate-queries.ts';
-import { freePort } from '../../clients/access/free-port.ts';
-import { withoutNaN, type Gate } from '../../domain/services/spec/strategy.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
-import { inActivity, untilSettled } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-effect.ts';
 
 suite('a metric gate', () => {
   let prometheus: TestPrometheus;
@@ -43,7 +43,7 @@ suite('a metric gate', () => {
         .then(async (answer) => response.end(await answer.text()));
     });
 
-  const evaluate = (gate: Partial<Gate>) => {
+  const evaluate = (gate: Partial<MetricGate>) => {
     const input = { prometheus: prometheus.url, query: 'errors', below: 2, ...gate };
     return inActivity(() => queries['service.gate'](input));
   };
@@ -51,7 +51,7 @@ suite('a metric gate', () => {
   test('waits while there is no data, then requires every value to be within the threshold', async () => {
     await assert.rejects(evaluate({}), { type: 'NotYet', message: 'no data for errors' });
     prometheus.errors = 1;
-    await untilSettled(() => evaluate({}));
+    await retryActivity(() => evaluate({}));
     const unequal = { type: 'GateFailed', message: 'errors is 0, expected above 0' };
     await assert.rejects(evaluate({ below: undefined, above: 0 }), unequal);
     prometheus.errors = 7;
@@ -94,11 +94,14 @@ suite('a metric gate', () => {
 
   test('drops NaN and keeps every other value in the queries for a 0.2.0 border', async () => {
     const empty = { type: 'NotYet', message: /-Inf$/ };
-    await assert.rejects(evaluate({ query: withoutNaN('vector(0) / 0 # ratio').ofVector }), empty);
-    await assert.rejects(evaluate({ query: withoutNaN('0 / 0').ofVector }), /Prometheus cannot evaluate/);
-    await assert.rejects(evaluate({ query: withoutNaN('0 / 0').ofScalar }), empty);
-    await assert.rejects(evaluate({ query: withoutNaN(series('NaN', '3')).ofVector }), / is 3, /);
-    await assert.rejects(evaluate({ query: withoutNaN('1 + 2').ofScalar }), / is 3, /);
+    await assert.rejects(evaluate({ query: queriesWithoutNaN('vector(0) / 0 # ratio').ofVector }), empty);
+    await assert.rejects(
+      evaluate({ query: queriesWithoutNaN('0 / 0').ofVector }),
+      /Prometheus cannot evaluate/,
+    );
+    await assert.rejects(evaluate({ query: queriesWithoutNaN('0 / 0').ofScalar }), empty);
+    await assert.rejects(evaluate({ query: queriesWithoutNaN(series('NaN', '3')).ofVector }), / is 3, /);
+    await assert.rejects(evaluate({ query: queriesWithoutNaN('1 + 2').ofScalar }), / is 3, /);
   });
 
   test('fails with the reason if the query returns no numbers', async () => {
@@ -150,7 +153,7 @@ suite('a metric gate', () => {
   });
 
   test('keeps waiting if the server does not respond', async () => {
-    const closedUrl = `http://127.0.0.1:${await freePort()}`;
+    const closedUrl = `http://127.0.0.1:${await findFreeLocalPort()}`;
     const silent = { type: 'NotYet', message: /^no response from http:\/\/127/ };
     await assert.rejects(evaluate({ prometheus: closedUrl }), silent);
   });

@@ -17,14 +17,14 @@ import { deliverMetricGateSecrets } from '../../activities/pki/gate-secrets.ts';
 import { secretsForMachine } from '../../activities/pki/placed-services.ts';
 import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
-import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
+import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { podSchema } from '../../agents/host/pods.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
-import { SIGN_IN } from '../../domain/machines/sign-in.ts';
+import { SIGN_IN_SECRET_ID } from '../../domain/machines/sign-in.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import {
@@ -33,16 +33,16 @@ import {
   storedSecretSchema,
 } from '../../domain/services/state/secret-versions.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
+import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { GateSecrets } from '../../workers/gate-secrets.ts';
-import { signRenewals } from '../../workers/renewals.ts';
+import { signRenewalRequests } from '../../workers/renewals.ts';
 import { machineConfig, makeRoot, profileIds } from '../agents/machine-fixture.ts';
-import { freshPerson } from '../cli/cli.ts';
-import { ranAs } from '../cli/in-process.ts';
+import { createTestUser } from '../cli/cli.ts';
+import { runWithEnv } from '../cli/in-process.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { knownMachines, noteCertificates, recordServices } from './known-machine.ts';
-import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
+import { createRecordedMachines, recordCertificates, recordServices } from './known-machine.ts';
+import { handlerRunner, SETTINGS, uniqueOwner } from './run-effect.ts';
 
 const VALUE = 'correct horse battery staple';
 const ZONE = 'zone06';
@@ -52,7 +52,7 @@ const { signal } = new AbortController();
 
 suite('service secrets', () => {
   let cloud: Cloud;
-  let worker: Awaited<ReturnType<typeof knownMachines>>[number];
+  let worker: Awaited<ReturnType<typeof createRecordedMachines>>[number];
   const roles: Partial<Record<'aws' | 'pki', Clients>> = {};
 
   before(async () => {
@@ -61,7 +61,7 @@ suite('service secrets', () => {
     const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
     await createWorkerRoles(own, place);
     for (const role of ['aws', 'pki'] as const) {
-      const aws = { ...own, roles: workerRoles(place) };
+      const aws = { ...own, roles: workerRoleArns(place) };
       roles[role] = createAwsClients({ ...awsConnectionOf({ aws }, role), requestTimeoutMs: 60_000 });
     }
   });
@@ -76,7 +76,7 @@ suite('service secrets', () => {
 
   /** Returns CLI helpers for a user with administrator credentials. */
   function adminUser(t: TestContext) {
-    const { folder, env } = freshPerson(t);
+    const { folder, env } = createTestUser(t);
     const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
     mkdirSync(contexts, { recursive: true });
     const context = {
@@ -96,7 +96,7 @@ suite('service secrets', () => {
         writeFileSync(join(folder, name), text);
         return join(folder, name);
       },
-      run: (...args: string[]) => ranAs(env, ...args),
+      run: (...args: string[]) => runWithEnv(env, ...args),
       /** Runs the CLI in a child process with `value` on stdin. */
       pipe: async (value: string, ...args: string[]) => {
         const main = join(import.meta.dirname, '../../clients/cli/main.ts');
@@ -112,24 +112,24 @@ suite('service secrets', () => {
   /** Creates a zone with one machine and signs its certificates. */
   async function createZone(number: number, role: 'worker' | 'border'): Promise<typeof worker> {
     const zone = `zone0${number}`;
-    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
+    const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
     const created = AUTHORITY_IDS.map((profile) =>
-      authorities.create({ owner: someOwner(`pki/${profile}`), plan: { ...about, profile } }),
+      authorities.create({ owner: uniqueOwner(`pki/${profile}`), plan: { ...about, profile } }),
     );
     await Promise.all(created);
-    const machine = (await knownMachines(cloud, bucket, number, role, 1))[0] ?? assert.fail();
+    const machine = (await createRecordedMachines(cloud, bucket, number, role, 1))[0] ?? assert.fail();
     const { roleId, instanceId } = machine.plan;
     const files = makeRoot(machineConfig(role));
     const key = await ensureKey(files.files, '/etc/any', 'root');
     files.remove();
     for (const id of profileIds(role))
-      await put(machineKeys(`${roleId}:${instanceId}`).request(id), signingRequest(key, id));
+      await put(machineKeys(`${roleId}:${instanceId}`).request(id), createSigningRequest(key, id));
     const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    await noteCertificates(
+    await recordCertificates(
       cloud,
       machine,
-      await effectRunner('machine-certificates', handler).create(machine),
+      await handlerRunner('machine-certificates', handler).create(machine),
     );
     return machine;
   }
@@ -147,7 +147,7 @@ suite('service secrets', () => {
     const admission = {
       step: 'machines/worker-0/admission',
       kind: 'node-admission',
-      owner: someOwner('admission'),
+      owner: uniqueOwner('admission'),
       plan: { instanceId: worker.plan.instanceId, labels },
       ref: { id: 'node' },
     };
@@ -256,7 +256,7 @@ suite('service secrets', () => {
     const secrets = new ServiceSecrets({ files: root.files, store, pods });
     await sleep(1_000); // S3 timestamps have a resolution of one second
     await secrets.round();
-    const renewed = await signRenewals(roles.pki ?? assert.fail(), bucket, signal);
+    const renewed = await signRenewalRequests(roles.pki ?? assert.fail(), bucket, signal);
     assert.match(
       renewed.problems.join(),
       /Cannot deliver the secrets of "web": "db-password" of version "0+" is not in the zone store/,
@@ -272,7 +272,7 @@ suite('service secrets', () => {
       await run('secret', 'set', 'zone07-sign-in', '--file', file('value', value));
     const signIn = { issuer: 'https://id.example.com', clientId: 'zone07', emailDomains: ['example.com'] };
     const changes = { https: { contact: 'ops@example.com' }, signIn };
-    const [border] = await knownMachines(cloud, bucket, 7, 'border', 1, changes);
+    const [border] = await createRecordedMachines(cloud, bucket, 7, 'border', 1, changes);
     const { plan } = border ?? assert.fail();
     await recordServices(cloud, bucket, 'zone07', {});
     const name = { bucket, key: manifestKey('zone07') };
@@ -280,10 +280,10 @@ suite('service secrets', () => {
     const root = makeRoot(machineConfig('border'));
     t.after(() => root.remove());
     const sealed = new SealedSecrets(root.files, storeOf(plan));
-    await sealed.ask(SIGN_IN);
+    await sealed.ask(SIGN_IN_SECRET_ID);
     await deliverSecrets(roles.pki ?? assert.fail(), plan, secretsForMachine(manifest, plan, []), signal);
     assert.deepEqual(
-      (await sealed.read(SIGN_IN)).map(({ value }) => value),
+      (await sealed.read(SIGN_IN_SECRET_ID)).map(({ value }) => value),
       [VALUE],
     );
     const { signIn: _, ...spec } = manifest.spec;
@@ -330,7 +330,7 @@ suite('service secrets', () => {
       await run('secret', 'set', 'metrics', '--file', file('value', value));
       await sleep(1_000); // S3 timestamps have a resolution of one second
       assert.equal(await secrets.read('metrics', now), undefined);
-      assert.deepEqual(await signRenewals(roles.pki ?? assert.fail(), bucket, signal), {
+      assert.deepEqual(await signRenewalRequests(roles.pki ?? assert.fail(), bucket, signal), {
         signed: 1,
         problems: [],
       });

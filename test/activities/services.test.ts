@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
-import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { openEtcd } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { syncWorkerPortAddresses } from '../../activities/cloud/kubernetes/worker-ports.ts';
@@ -9,25 +9,25 @@ import { disruptionBudgetHandler } from '../../activities/service/disruption-bud
 import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import {
   serviceGenerationHandler,
-  serviceShrinkHandler,
-  serviceWithdrawalHandler,
+  serviceScaleDownHandler,
+  serviceDeregistrationHandler,
 } from '../../activities/service/rollout-handlers.ts';
 import { asQueries } from '../../activities/runtime/wrappers.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
-import { listPods, readStatefulSet } from '../../activities/service/stateful-sets.ts';
+import { listInstancePods, readStatefulSet } from '../../activities/service/stateful-sets.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
-import { NUMBER_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
+import { INSTANCE_NUMBER_LABEL, DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   generationLabels,
-  NAMESPACE,
+  SERVICES_NAMESPACE,
   statefulSetName,
   statefulSet,
 } from '../../domain/services/kubernetes/objects.ts';
-import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const BORDER = 'i-0b0';
 const signal = new AbortController().signal;
@@ -36,17 +36,17 @@ const spec = parse(
   { web: { containers: [{ name: 'web', image: 'web:1', port: 80 }] } },
   'test',
 )['web']!;
-const shape = serviceShapeOf(spec);
+const shape = servicePodSettingsOf(spec);
 const version = serviceVersionOf(shape);
 
 suite('services on a real API server and etcd', () => {
   let plane: ControlPlane;
   before(async () => {
     plane = await startControlPlane();
-    await untilSettled(() => inActivity(async () => (await openEtcd(plane.access.discovery)).close()));
-    await untilSettled(async () => {
+    await retryActivity(() => inActivity(async () => (await openEtcd(plane.access.discovery)).close()));
+    await retryActivity(async () => {
       try {
-        await api().core.readNamespace({ name: NAMESPACE });
+        await api().core.readNamespace({ name: SERVICES_NAMESPACE });
       } catch (error) {
         throw Object.assign(new Error('not ready', { cause: error }), { type: 'NotYet' });
       }
@@ -70,10 +70,10 @@ suite('services on a real API server and etcd', () => {
     object: JSON.parse(JSON.stringify(statefulSet({ service, generation, version, first, shape }))) as never,
   });
   const generations = () =>
-    effectRunner('service-generation', serviceGenerationHandler(plane.access, SETTINGS));
+    handlerRunner('service-generation', serviceGenerationHandler(plane.access, SETTINGS));
   const withdrawals = () =>
-    effectRunner('service-withdrawal', serviceWithdrawalHandler(plane.access, SETTINGS));
-  const shrinks = () => effectRunner('service-shrink', serviceShrinkHandler(plane.access, SETTINGS));
+    handlerRunner('service-withdrawal', serviceDeregistrationHandler(plane.access, SETTINGS));
+  const shrinks = () => handlerRunner('service-shrink', serviceScaleDownHandler(plane.access, SETTINGS));
 
   /** Writes what the projector and a router would write. */
   async function route(
@@ -107,10 +107,13 @@ suite('services on a real API server and etcd', () => {
   async function createPods(service: string, generation: number, numbers: readonly number[], isUp = true) {
     for (const number of numbers) {
       const name = `${statefulSetName(service, generation)}-${number}`;
-      const labels = { ...generationLabels(service, { generation }), [NUMBER_LABEL]: String(number) };
+      const labels = {
+        ...generationLabels(service, { generation }),
+        [INSTANCE_NUMBER_LABEL]: String(number),
+      };
       const containers = [{ name: 'web', image: 'web:1' }];
       await api().core.createNamespacedPod({
-        namespace: NAMESPACE,
+        namespace: SERVICES_NAMESPACE,
         body: { metadata: { name, labels }, spec: { containers } },
       });
       const status = {
@@ -119,28 +122,33 @@ suite('services on a real API server and etcd', () => {
         podIPs: [{ ip: `10.0.0.${number}` }],
         conditions: [{ type: 'ContainersReady', status: isUp ? 'True' : 'False' }],
       };
-      await api().core.patchNamespacedPodStatus({ name, namespace: NAMESPACE, body: { status } });
+      await api().core.patchNamespacedPodStatus({ name, namespace: SERVICES_NAMESPACE, body: { status } });
     }
   }
   /** Sets `observedGeneration`, as the StatefulSet controller would. */
   async function observe(service: string, generation: number) {
-    const name = { name: statefulSetName(service, generation), namespace: NAMESPACE };
+    const name = { name: statefulSetName(service, generation), namespace: SERVICES_NAMESPACE };
     const { metadata } = await api().apps.readNamespacedStatefulSet(name);
     const status = { observedGeneration: metadata?.generation ?? 0 };
     await api().apps.patchNamespacedStatefulSetStatus({ ...name, body: { status } });
   }
   /** Creates a warning event for a pod, as a kubelet would. */
   async function createEvent(pod: string, reason: string, message: string) {
-    const { metadata } = await api().core.readNamespacedPod({ name: pod, namespace: NAMESPACE });
-    const involvedObject = { kind: 'Pod', name: pod, namespace: NAMESPACE, uid: metadata?.uid ?? '' };
+    const { metadata } = await api().core.readNamespacedPod({ name: pod, namespace: SERVICES_NAMESPACE });
+    const involvedObject = {
+      kind: 'Pod',
+      name: pod,
+      namespace: SERVICES_NAMESPACE,
+      uid: metadata?.uid ?? '',
+    };
     await api().core.createNamespacedEvent({
-      namespace: NAMESPACE,
+      namespace: SERVICES_NAMESPACE,
       body: { metadata: { generateName: `${pod}.` }, involvedObject, reason, message, type: 'Warning' },
     });
   }
   const deletePods = async (service: string, generation: number) => {
-    for (const { name } of await listPods(api(), service, generation))
-      await api().core.deleteNamespacedPod({ name, namespace: NAMESPACE, gracePeriodSeconds: 0 });
+    for (const { name } of await listInstancePods(api(), service, generation))
+      await api().core.deleteNamespacedPod({ name, namespace: SERVICES_NAMESPACE, gracePeriodSeconds: 0 });
   };
   /** Scales a generation up. The activity keeps waiting, because no controller creates the pods. */
   const grow = async (service: string, generation: number, first: number, count: number) => {
@@ -151,24 +159,24 @@ suite('services on a real API server and etcd', () => {
     );
   };
   const isWithdrawn = async (service: string, generation: number) =>
-    (await listPods(api(), service, generation)).map((pod) => pod.isWithdrawn);
+    (await listInstancePods(api(), service, generation)).map((pod) => pod.isWithdrawn);
 
   test("creates a generation once, never shrinks it when growing, and leaves another operation's alone", async () => {
-    const input = { owner: someOwner('services/a/g1'), plan: planOf('a', 1, 1) };
+    const input = { owner: uniqueOwner('services/a/g1'), plan: planOf('a', 1, 1) };
     const ref = await generations().create(input);
     assert.deepEqual(await generations().create(input, { attempt: 2 }), ref);
     await grow('a', 1, 1, 2);
     await grow('a', 1, 1, 1);
     const set = await readStatefulSet(api(), 'a', 1);
     assert.deepEqual([set?.replicas, set?.first, set?.isWithdrawn], [2, 1, false]);
-    const stranger = { ...input, owner: someOwner('services/a/g1') };
+    const stranger = { ...input, owner: uniqueOwner('services/a/g1') };
     await assert.rejects(generations().create(stranger), { type: 'ForeignResource' });
     await generations().delete(stranger);
     assert.ok(await readStatefulSet(api(), 'a', 1));
   });
 
   test('deletes a generation only after others are registered and its own instances are unrouted and drained', async () => {
-    const input = { owner: someOwner('services/b/g2'), plan: planOf('b', 2, 3, 2) };
+    const input = { owner: uniqueOwner('services/b/g2'), plan: planOf('b', 2, 3, 2) };
     await generations().create(input);
     await grow('b', 2, 3, 2);
     await createPods('b', 2, [3, 4]);
@@ -195,9 +203,9 @@ suite('services on a real API server and etcd', () => {
     // Pods that the controller creates from now on start out deregistered.
     const { spec: setSpec } = await api().apps.readNamespacedStatefulSet({
       name: 'b-g2',
-      namespace: NAMESPACE,
+      namespace: SERVICES_NAMESPACE,
     });
-    assert.ok(setSpec?.template.metadata?.annotations?.[WITHDRAWN_ANNOTATION]);
+    assert.ok(setSpec?.template.metadata?.annotations?.[DEREGISTERED_ANNOTATION]);
     await route('b', [1, 2], { revision: 1, drained: 1 });
     await assert.rejects(generations().delete(input), /waiting for routers/);
     await route('b', [1, 2], { drained: 1 });
@@ -219,7 +227,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('waits for lost registrations while an instance is up, and reports none registered if all are down', async () => {
-    await generations().create({ owner: someOwner('services/dead/g1'), plan: planOf('dead', 1, 1) });
+    await generations().create({ owner: uniqueOwner('services/dead/g1'), plan: planOf('dead', 1, 1) });
     await grow('dead', 1, 1, 2);
     await createPods('dead', 1, [1], false);
     await route('dead', [1, 2]);
@@ -244,10 +252,10 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('deregisters old instances only if enough others are routed, and the undo registers them again', async () => {
-    await generations().create({ owner: someOwner('services/c/g1'), plan: planOf('c', 1, 1) });
+    await generations().create({ owner: uniqueOwner('services/c/g1'), plan: planOf('c', 1, 1) });
     await createPods('c', 1, [1, 2]);
     const plan = { service: 'c', generation: 1, first: 1, count: 2, keep: 2, announced: 2 };
-    const input = { owner: someOwner('services/c/g1/withdrawal'), plan };
+    const input = { owner: uniqueOwner('services/c/g1/withdrawal'), plan };
     await route('c', [1, 2, 3]);
     await assert.rejects(withdrawals().create(input), /waiting until 2 other instances/);
     await route('c', [1, 2, 3, 4]);
@@ -276,17 +284,17 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('refuses to stop registered instances, and the undo waits until stopped ones run again', async () => {
-    await generations().create({ owner: someOwner('services/d/g1'), plan: planOf('d', 1, 1) });
+    await generations().create({ owner: uniqueOwner('services/d/g1'), plan: planOf('d', 1, 1) });
     await grow('d', 1, 1, 2);
     await createPods('d', 1, [1, 2]);
     await route('d', [1, 2, 3, 4]);
     const input = {
-      owner: someOwner('services/d/g1/stop'),
+      owner: uniqueOwner('services/d/g1/stop'),
       plan: { service: 'd', generation: 1, first: 1, count: 2, up: 2 },
     };
     await assert.rejects(shrinks().create(input), /Cannot stop d@1, d@2: still registered/);
     const withdrawal = { service: 'd', generation: 1, first: 1, count: 2, keep: 2, announced: 2 };
-    await withdrawals().create({ owner: someOwner('services/d/g1/withdrawal'), plan: withdrawal });
+    await withdrawals().create({ owner: uniqueOwner('services/d/g1/withdrawal'), plan: withdrawal });
     await assert.rejects(shrinks().create(input), /still registered/);
     await route('d', [3, 4]);
     await assert.rejects(shrinks().create(input), /waiting until d-g1-1, d-g1-2 start terminating/);
@@ -305,14 +313,14 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('restores the previous disruption budget on undo, and refuses to change a foreign one', async () => {
-    const budgets = effectRunner('disruption-budget', disruptionBudgetHandler(plane.access));
+    const budgets = handlerRunner('disruption-budget', disruptionBudgetHandler(plane.access));
     const read = async () =>
-      (await api().policy.readNamespacedPodDisruptionBudget({ name: 'e', namespace: NAMESPACE })).spec
-        ?.minAvailable;
-    const first = { owner: someOwner('services/e/budget'), plan: { service: 'e', minAvailable: 5 } };
+      (await api().policy.readNamespacedPodDisruptionBudget({ name: 'e', namespace: SERVICES_NAMESPACE }))
+        .spec?.minAvailable;
+    const first = { owner: uniqueOwner('services/e/budget'), plan: { service: 'e', minAvailable: 5 } };
     await budgets.create(first);
     await inActivity(() => mutations()['service.settle']({ service: 'e', stopped: [], minAvailable: 5 }));
-    const second = { owner: someOwner('services/e/budget'), plan: { service: 'e', minAvailable: 3 } };
+    const second = { owner: uniqueOwner('services/e/budget'), plan: { service: 'e', minAvailable: 3 } };
     await budgets.create(second);
     await budgets.create(second);
     assert.equal(await read(), 3);
@@ -323,13 +331,13 @@ suite('services on a real API server and etcd', () => {
       metadata: { name: 'f' },
       spec: { minAvailable: 1, selector: { matchLabels: { a: 'b' } } },
     };
-    await api().policy.createNamespacedPodDisruptionBudget({ namespace: NAMESPACE, body: other });
-    const foreign = { owner: someOwner('services/f/budget'), plan: { service: 'f', minAvailable: 3 } };
+    await api().policy.createNamespacedPodDisruptionBudget({ namespace: SERVICES_NAMESPACE, body: other });
+    const foreign = { owner: uniqueOwner('services/f/budget'), plan: { service: 'f', minAvailable: 3 } };
     await assert.rejects(budgets.create(foreign), { type: 'ForeignResource' });
   });
 
   test('does not treat an unreadable service definition as a missing one', async () => {
-    await withDiscovery(plane.access.discovery, async (client) => {
+    await withDiscoveryEtcd(plane.access.discovery, async (client) => {
       await client.put(definitionKey('torn')).value('{"scheme":');
     });
     const describe = inActivity(() => queries()['service.look']({ service: 'torn' }));
@@ -337,10 +345,10 @@ suite('services on a real API server and etcd', () => {
   });
 
   test("refuses another service's name or port, and waits until routers have loaded the definition", async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
+    const definitions = handlerRunner('service-definition', serviceDefinitionHandler(plane.access));
     const define = (service: string, publicNames: string[], hostPort?: number) =>
       definitions.create({
-        owner: someOwner(`services/${service}/definition`),
+        owner: uniqueOwner(`services/${service}/definition`),
         plan: {
           service,
           definition: {
@@ -380,10 +388,10 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('gives a name to only one of several services that claim it concurrently', async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
+    const definitions = handlerRunner('service-definition', serviceDefinitionHandler(plane.access));
     const names = Array.from({ length: 8 }, (_, n) => `claims-${n}`);
     const claims = names.map((service) => ({
-      owner: someOwner(`services/${service}/definition`),
+      owner: uniqueOwner(`services/${service}/definition`),
       plan: {
         service,
         definition: { scheme: 'http' as const, publicNames: ['one.example.com'], port: 80, drainSeconds: 60 },
@@ -397,15 +405,15 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('restores the previous service definition on undo', async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
+    const definitions = handlerRunner('service-definition', serviceDefinitionHandler(plane.access));
     const describe = async () =>
       (await inActivity(() => queries()['service.look']({ service: 'g' }))).definition;
     const before = { scheme: 'http' as const, publicNames: [], port: 80, drainSeconds: 60 };
     const plan = { service: 'g', definition: { ...before, publicNames: ['www.example.com'] }, before };
-    const first = { owner: someOwner('services/g/definition'), plan: { service: 'g', definition: before } };
+    const first = { owner: uniqueOwner('services/g/definition'), plan: { service: 'g', definition: before } };
     await definitions.create(first);
     assert.deepEqual(await describe(), before);
-    const change = { owner: someOwner('services/g/definition'), plan };
+    const change = { owner: uniqueOwner('services/g/definition'), plan };
     await definitions.create(change);
     assert.deepEqual((await describe())?.publicNames, ['www.example.com']);
     await definitions.delete(change);
@@ -415,14 +423,14 @@ suite('services on a real API server and etcd', () => {
   });
 
   test("opens a service's worker port on all worker nodes, including ones that join later", async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
+    const definitions = handlerRunner('service-definition', serviceDefinitionHandler(plane.access));
     const addWorker = (name: string, address: string) =>
       api().core.createNode({
         body: { metadata: { name }, status: { addresses: [{ type: 'InternalIP', address }] } },
       });
     const ports = async () => {
       const { items } = await api().core.listNamespacedService({
-        namespace: NAMESPACE,
+        namespace: SERVICES_NAMESPACE,
         labelSelector: 'zonewright.dev/service=stats',
       });
       return items.map(({ spec: wanted, status }) => [
@@ -439,7 +447,7 @@ suite('services on a real API server and etcd', () => {
     });
     await addWorker('early', '172.31.0.1');
     const first = {
-      owner: someOwner('services/stats/definition'),
+      owner: uniqueOwner('services/stats/definition'),
       plan: { service: 'stats', definition: at(8125) },
     };
     await definitions.create(first);
@@ -449,7 +457,7 @@ suite('services on a real API server and etcd', () => {
     await syncWorkerPortAddresses(api());
     assert.deepEqual(await ports(), [[8125, ['172.31.0.1', '172.31.0.2']]]);
     const plan = { service: 'stats', definition: at(8126), before: at(8125) };
-    const change = { owner: someOwner('services/stats/definition'), plan };
+    const change = { owner: uniqueOwner('services/stats/definition'), plan };
     await definitions.create(change);
     assert.equal((await ports())[0]?.[0], 8126);
     await definitions.delete(change);
@@ -460,7 +468,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('reports an image that cannot be pulled, a crashing container, and autoscalers', async () => {
-    await generations().create({ owner: someOwner('services/h/g1'), plan: planOf('h', 1, 1) });
+    await generations().create({ owner: uniqueOwner('services/h/g1'), plan: planOf('h', 1, 1) });
     await createPods('h', 1, [1, 2], false);
     const waits = async (state: object, restartCount: number, lastState = {}) => {
       const containerStatuses = [
@@ -468,7 +476,7 @@ suite('services on a real API server and etcd', () => {
       ];
       await api().core.patchNamespacedPodStatus({
         name: 'h-g1-1',
-        namespace: NAMESPACE,
+        namespace: SERVICES_NAMESPACE,
         body: { status: { containerStatuses } },
       });
     };
@@ -496,7 +504,10 @@ suite('services on a real API server and etcd', () => {
       metadata: { name: 'h' },
       spec: { maxReplicas: 9, scaleTargetRef: { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'h-g1' } },
     };
-    await api().autoscaling.createNamespacedHorizontalPodAutoscaler({ namespace: NAMESPACE, body: scaler });
+    await api().autoscaling.createNamespacedHorizontalPodAutoscaler({
+      namespace: SERVICES_NAMESPACE,
+      body: scaler,
+    });
     const found = await inActivity(() => queries()['service.look']({ service: 'h' }));
     assert.deepEqual([found.autoscalers, found.generations[0]?.count], [['h'], 2]);
   });

@@ -1,5 +1,5 @@
 /** A known difference between our emulator and an independent one, with the AWS page that shows which is correct. */
-export interface Settled {
+export interface KnownDifference {
   /** The line that the replay reports. */
   readonly difference: string | RegExp;
   readonly right: 'ours' | 'the other';
@@ -10,7 +10,7 @@ export interface Settled {
 }
 
 const deleting = '1 NatGateways, NatGateways.0.State deleting';
-const revoked = (rules: number): Settled => ({
+const revoked = (rules: number): KnownDifference => ({
   difference: `RevokeSecurityGroupIngress: done, recorded was ${rules} RevokedSecurityGroupRules`,
   right: 'ours',
   because: 'The response lists the revoked rules, as it does for egress',
@@ -21,7 +21,7 @@ const revoked = (rules: number): Settled => ({
  * Our emulator is correct in all of these. Where it was wrong, the AWS API proxy now corrects the response: authorizing
  * security group rules used to return only the last rule, and revoking them returned none.
  */
-export const SETTLED: readonly Settled[] = [
+export const KNOWN_EMULATOR_DIFFERENCES: readonly KnownDifference[] = [
   {
     difference: /^DescribeRouteTables: 1 RouteTables, .*, recorded was 0 RouteTables$/,
     right: 'ours',
@@ -60,7 +60,7 @@ export const SETTLED: readonly Settled[] = [
     because: 'A deleted endpoint is still listed for some time, in the state "deleted"',
     page: 'API_VpcEndpoint.html',
   },
-  ...[0, 1].map((count): Settled => ({
+  ...[0, 1].map((count): KnownDifference => ({
     difference: `DescribeAddresses: ${count + 1} Addresses, recorded was ${count} Addresses`,
     right: 'ours',
     because: 'Tag filters also apply to addresses',

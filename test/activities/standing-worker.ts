@@ -8,14 +8,14 @@ import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { changeWithin, everyActivity } from './every-activity.ts';
 import { SETTINGS } from './run-effect.ts';
 
-export interface Order {
+export interface ActivityCall {
   readonly activity: string;
   /** If omitted, the activity only tries to create a VPC. */
   readonly input?: object;
 }
-export interface Orders {
+export interface ActivityBatch {
   readonly lease: Fence;
-  readonly orders: readonly Order[];
+  readonly orders: readonly ActivityCall[];
 }
 
 const [endpoint = '', bucket = ''] = process.argv.slice(2);
@@ -25,7 +25,7 @@ const { mutations } = everyActivity(clients, { ...SETTINGS, bucket, requestTimeo
 const createVpc = () => clients.ec2.send(new CreateVpcCommand({ CidrBlock: '10.0.0.0/16' }));
 
 /** Runs one activity and returns "allowed" or the error. */
-async function perform(lease: Fence, { activity: name, input }: Order): Promise<string> {
+async function perform(lease: Fence, { activity: name, input }: ActivityCall): Promise<string> {
   const activity = mutations[name];
   if (activity === undefined) return `there is no "${name}"`;
   if (input === undefined) return changeWithin([name, activity], lease, createVpc);
@@ -38,7 +38,7 @@ async function perform(lease: Fence, { activity: name, input }: Order): Promise<
     );
 }
 
-process.on('message', ({ lease, orders }: Orders) => {
+process.on('message', ({ lease, orders }: ActivityBatch) => {
   const all = Promise.all(orders.map((order) => perform(lease, order)));
   void all.then((outcomes) => process.send?.(outcomes));
 });

@@ -11,26 +11,29 @@ import { FENCE_CHECK_TTL_MS } from '../../activities/cloud/fences.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { putObject, listObjectVersions } from '../../activities/cloud/store/objects.ts';
 import { fenceKey, type Fence } from '../../domain/lock/fence.ts';
-import { machineFolders } from '../../domain/zone/operations/destroy.ts';
+import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { someOwner } from './run-effect.ts';
-import type { Order, Orders } from './standing-worker.ts';
+import { uniqueOwner } from './run-effect.ts';
+import type { ActivityCall, ActivityBatch } from './standing-worker.ts';
 
 const { signal } = new AbortController();
 const fence: Fence = { zone: 'zone03', epoch: 1, number: 1, operation: 'roll.1' };
 const document = { bucket: 'standing', key: 'zones/zone03/claim.json' };
 
 /** Activities that send a mutating request immediately. */
-const CALLS: readonly Order[] = [
-  { activity: 'vpc.create', input: { owner: someOwner('vpc'), plan: { cidr: '172.16.0.0/23' } } },
-  { activity: 'role.create', input: { owner: someOwner('role'), plan: { roleName: 'r', statements: [] } } },
-  { activity: 'store-document.create', input: { owner: someOwner('a'), plan: { ...document, content: {} } } },
+const CALLS: readonly ActivityCall[] = [
+  { activity: 'vpc.create', input: { owner: uniqueOwner('vpc'), plan: { cidr: '172.16.0.0/23' } } },
+  { activity: 'role.create', input: { owner: uniqueOwner('role'), plan: { roleName: 'r', statements: [] } } },
+  {
+    activity: 'store-document.create',
+    input: { owner: uniqueOwner('a'), plan: { ...document, content: {} } },
+  },
   { activity: 'record.write', input: { operation: 'roll.1', content: { outcome: 'done' } } },
   {
     activity: 'store.purge',
-    input: { zone: 'zone03', prefixes: machineFolders('zone03', activeZone().made) },
+    input: { zone: 'zone03', prefixes: machineStorePrefixes('zone03', activeZone().made) },
   },
   { activity: 'instances.reboot', input: { instanceIds: ['i-0123456789abcdef0'] } },
 ];
@@ -75,9 +78,9 @@ suite('a paused Temporal worker', () => {
     const seen = await readLockRecord(cloud.clients.s3, 'standing', holder.zone, signal);
     await writeLockRecord(cloud.clients.s3, 'standing', { ...seen.holding, ...holder }, seen, signal);
   };
-  const perform = async (orders: readonly Order[]): Promise<readonly string[]> => {
+  const perform = async (orders: readonly ActivityCall[]): Promise<readonly string[]> => {
     const outcome = once(worker, 'message');
-    worker.send({ lease: fence, orders } satisfies Orders);
+    worker.send({ lease: fence, orders } satisfies ActivityBatch);
     return ((await outcome) as [string[]])[0];
   };
   const snapshotState = async () => {
@@ -87,7 +90,7 @@ suite('a paused Temporal worker', () => {
   };
 
   /** Pauses the worker while its valid fence reads are in flight, takes its lock away, and asserts that nothing changes. */
-  const assertFenced = async (orders: readonly Order[]) => {
+  const assertFenced = async (orders: readonly ActivityCall[]) => {
     await hold(fence);
     // Let cached fence reads expire.
     await sleep(FENCE_CHECK_TTL_MS + 100);

@@ -9,7 +9,7 @@ import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, clientSettings, REGION, refusal, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
+import { ACCOUNT, clientSettings, REGION, errorCodeOf, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 
 const BUCKET = 'sealed';
@@ -43,13 +43,13 @@ async function assumeRole(RoleName: string, Statement: readonly object[]) {
     sessionToken: given?.SessionToken ?? '',
   });
   const s3 = new S3Client({ ...settings, forcePathStyle: true });
-  const put = (Key: string) => refusal(s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body: 'x' })));
+  const put = (Key: string) => errorCodeOf(s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body: 'x' })));
   const read = async (input: { Key: string; VersionId?: string }): Promise<void> => {
     const { Body } = await s3.send(new GetObjectCommand({ Bucket: BUCKET, ...input }));
     await Body?.transformToByteArray();
   };
   const get = (Key: string, VersionId?: string) =>
-    refusal(read({ Key, ...(VersionId === undefined ? {} : { VersionId }) }));
+    errorCodeOf(read({ Key, ...(VersionId === undefined ? {} : { VersionId }) }));
   return { s3, put, get, kms: new KMSClient(settings), own: `machines/${Role?.RoleId}:i-1/a` };
 }
 
@@ -68,7 +68,7 @@ test('machines read and write their own objects, but cannot use the KMS key dire
     );
     assert.equal(await bare.put(bare.own), 'AccessDenied');
     const use = new GenerateDataKeyCommand({ KeyId: keyArn, KeySpec: 'AES_256' });
-    assert.equal(await refusal(machine.kms.send(use)), 'AccessDeniedException');
+    assert.equal(await errorCodeOf(machine.kms.send(use)), 'AccessDeniedException');
   }
 });
 
@@ -96,5 +96,5 @@ test("a border uploads a backup in parts, and the workers' policies give them ac
     ['no error', 'no error'],
   );
   const opened = new DecryptCommand({ KeyId: keyArn, CiphertextBlob: Buffer.from('x') });
-  assert.equal(await refusal(aws.kms.send(opened)), 'AccessDeniedException');
+  assert.equal(await errorCodeOf(aws.kms.send(opened)), 'AccessDeniedException');
 });

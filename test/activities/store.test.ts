@@ -4,36 +4,42 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { signingRequest as requestOf } from '../../agents/host/key-pairs.ts';
-import { openSealed } from '../../agents/host/open-sealed.ts';
+import { createSigningRequest as requestOf } from '../../agents/host/key-pairs.ts';
+import { decryptForMachine } from '../../agents/host/open-sealed.ts';
 import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { bakeMutations } from '../../activities/image/bake-mutations.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { seal } from '../../activities/cloud/store/sealing.ts';
-import { stepToken } from '../../activities/runtime/handler-context.ts';
+import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import { machineCertificatesSchema, machineKeys } from '../../domain/machine-config.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../domain/pki/authorities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
-import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
+import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { pagesOf } from '../../domain/store/operation-text.ts';
+import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { signRenewals } from '../../workers/renewals.ts';
-import { CREDENTIALS, FORMER, knownMachines, noteCertificates, recordServices } from './known-machine.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner } from './run-effect.ts';
+import { signRenewalRequests } from '../../workers/renewals.ts';
+import {
+  CREDENTIALS,
+  FORMER_CREDENTIALS,
+  createRecordedMachines,
+  recordCertificates,
+  recordServices,
+} from './known-machine.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-effect.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({
   owner,
-  token: stepToken(owner),
+  token: stepIdempotencyToken(owner),
   tags: ownerTags(owner, attempt),
   signal,
 });
@@ -78,9 +84,9 @@ suite('resource handlers for the zone store', () => {
   test('reads each object once in a sweep, however many versions the lock record has', async () => {
     for (let n = 0; n < 30; n++) await put('zones/zone11/fence.json', String(n));
     const handler = storeDocumentHandler(cloud.clients, { bucket });
-    const documents = effectRunner('store-document', handler);
+    const documents = handlerRunner('store-document', handler);
     const plan = { bucket, key: 'zones/zone11/claim.json', content: {} };
-    const owner = { ...someOwner('claim'), zone: 'zone11' };
+    const owner = { ...uniqueOwner('claim'), zone: 'zone11' };
     const { id } = await documents.create({ owner, plan });
     const before = await callsOf('HeadObject');
     assert.ok(handler.leftovers !== 'with its parent');
@@ -95,13 +101,13 @@ suite('resource handlers for the zone store', () => {
 
   test('writes a document once and deletes all its versions', async () => {
     const handler = storeDocumentHandler(cloud.clients, { bucket });
-    const documents = effectRunner('store-document', handler);
+    const documents = handlerRunner('store-document', handler);
     const plan = { bucket, key: 'zones/zone03/claim.json', content: { zone: 'zone03', index: [3] } };
-    const input = { owner: someOwner('claim'), plan };
+    const input = { owner: uniqueOwner('claim'), plan };
     const ref = await documents.create(input);
     assert.deepEqual(await documents.create(input, { attempt: 2 }), ref);
     await assert.rejects(
-      documents.create({ owner: someOwner('claim'), plan }),
+      documents.create({ owner: uniqueOwner('claim'), plan }),
       /not created by this operation/,
     );
     const other = { ...input, plan: { ...plan, content: {} } };
@@ -121,9 +127,9 @@ suite('resource handlers for the zone store', () => {
 
   test('creates a CA once, and completes it after a crash that followed its first write', async () => {
     const handler = authorityHandler(cloud.clients, { bucket });
-    const authorities = effectRunner('authority', handler);
+    const authorities = handlerRunner('authority', handler);
     const plan = { bucket, prefix: 'zones/zone04/pki', profile: 'etcd', zone: 'zone04.prod.example.com' };
-    const input = { owner: someOwner('pki/etcd'), plan };
+    const input = { owner: uniqueOwner('pki/etcd'), plan };
     const half = await handler.create(plan, contextOf(input.owner, 1));
     const key = 'zones/zone04/pki/etcd/certificate.pem';
     assert.equal(half.id, key);
@@ -151,9 +157,9 @@ suite('resource handlers for the zone store', () => {
   });
 
   test('neither adopts nor deletes a CA certificate whose key is missing', async () => {
-    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
+    const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const plan = { bucket, prefix: 'zones/zone05/pki', profile: 'etcd', zone: 'zone05.prod.example.com' };
-    const input = { owner: someOwner('pki/etcd'), plan };
+    const input = { owner: uniqueOwner('pki/etcd'), plan };
     const { id } = await authorities.create(input);
     const { Body } = await cloud.clients.s3.send(new GetObjectCommand({ Bucket: bucket, Key: id }));
     const pem = (await Body?.transformToString()) ?? '';
@@ -165,16 +171,16 @@ suite('resource handlers for the zone store', () => {
   });
 
   test("signs a machine's certificates once all its CSRs have arrived, idempotently, and renews them", async () => {
-    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
+    const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const prefix = 'zones/zone06/pki';
     const createAuthority = (profile: string) => {
       const plan = { bucket, prefix, profile, zone: 'zone06.prod.example.com' };
-      return authorities.create({ owner: someOwner(`pki/${profile}`), plan });
+      return authorities.create({ owner: uniqueOwner(`pki/${profile}`), plan });
     };
     for (const profile of AUTHORITY_IDS) await createAuthority(profile);
     const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    const certificates = effectRunner('machine-certificates', handler);
-    const [input] = await knownMachines(cloud, bucket, 6, 'worker', 1);
+    const certificates = handlerRunner('machine-certificates', handler);
+    const [input] = await createRecordedMachines(cloud, bucket, 6, 'worker', 1);
     assert.ok(input);
     const { plan } = input;
     const keys = machineKeys(`${plan.roleId}:${plan.instanceId}`);
@@ -197,9 +203,9 @@ suite('resource handlers for the zone store', () => {
     const name = `system:node:${plan.instanceId}.worker.zone.local`;
     assert.equal(kubelet.subject, `O=system:nodes\nCN=${name}`);
     // Renewal happens much later, after another operation has changed the zone.
-    const renewals = () => signRenewals(cloud.clients, bucket, signal);
+    const renewals = () => signRenewalRequests(cloud.clients, bucket, signal);
     const serials = async () => (await certificates.describe(input))[0]?.ref.serials ?? [];
-    await noteCertificates(cloud, input, ref);
+    await recordCertificates(cloud, input, ref);
     const before = await serials();
     assert.deepEqual([await renewals(), await serials()], [{ signed: 0, problems: [] }, before]);
     await sleep(1_000); // S3 timestamps have a resolution of one second
@@ -212,8 +218,13 @@ suite('resource handlers for the zone store', () => {
     await createAuthority(SERVICES_AUTHORITY);
     await recordServices(cloud, bucket, 'zone06', { web: plan.instanceId, db: 'i-0' });
     const idOf = (service: string, credentials: typeof CREDENTIALS) =>
-      serviceProfiles({ ...plan.facts, role: 'worker' }, service, credentials)[0]?.id ?? assert.fail();
-    const [web, older, db] = [idOf('web', CREDENTIALS), idOf('web', FORMER), idOf('db', CREDENTIALS)];
+      certificateProfilesOfService({ ...plan.facts, role: 'worker' }, service, credentials)[0]?.id ??
+      assert.fail();
+    const [web, older, db] = [
+      idOf('web', CREDENTIALS),
+      idOf('web', FORMER_CREDENTIALS),
+      idOf('db', CREDENTIALS),
+    ];
     await sleep(1_000);
     for (const id of [web, older, db]) await put(keys.request(id), signingRequest());
     assert.deepEqual(await renewals(), { signed: 1, problems: [] });
@@ -244,17 +255,17 @@ suite('resource handlers for the zone store', () => {
   });
 
   test('gives each director the service account key, sealed for that director', async () => {
-    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
+    const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const [prefix, domain] = ['zones/zone08/pki', 'zone08.prod.example.com'];
     for (const profile of [...AUTHORITY_IDS, SERVICE_ACCOUNT_KEY.id])
       await authorities.create({
-        owner: someOwner(`pki/${profile}`),
+        owner: uniqueOwner(`pki/${profile}`),
         plan: { bucket, prefix, profile, zone: domain },
       });
     const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    const certificates = effectRunner('machine-certificates', handler);
+    const certificates = handlerRunner('machine-certificates', handler);
     const opened: string[] = [];
-    for (const input of await knownMachines(cloud, bucket, 8, 'director', 2)) {
+    for (const input of await createRecordedMachines(cloud, bucket, 8, 'director', 2)) {
       const keys = machineKeys(`${input.plan.roleId}:${input.plan.instanceId}`);
       const { privateKey } = generateKeyPairSync('rsa', {
         modulusLength: 2048,
@@ -268,7 +279,7 @@ suite('resource handlers for the zone store', () => {
       assert.ok(!text.includes('PRIVATE KEY'));
       const { serviceAccountKey } = machineCertificatesSchema.parse(JSON.parse(text));
       assert.ok(serviceAccountKey);
-      opened.push(openSealed(serviceAccountKey, SERVICE_ACCOUNT_KEY.id, privateKey));
+      opened.push(decryptForMachine(serviceAccountKey, SERVICE_ACCOUNT_KEY.id, privateKey));
     }
     assert.match(opened[0] ?? '', /BEGIN PRIVATE KEY/);
     assert.equal(opened[0], opened[1]);
@@ -276,8 +287,8 @@ suite('resource handlers for the zone store', () => {
 
   test('refuses to sign for a machine whose details differ from EC2 or the manifest', async () => {
     const handler = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    const certificates = effectRunner('machine-certificates', handler);
-    const [worker, other] = await knownMachines(cloud, bucket, 9, 'worker', 2);
+    const certificates = handlerRunner('machine-certificates', handler);
+    const [worker, other] = await createRecordedMachines(cloud, bucket, 9, 'worker', 2);
     assert.ok(worker && other);
     const { owner, plan } = worker;
     const keys = machineKeys(`${plan.roleId}:${plan.instanceId}`);
@@ -325,7 +336,7 @@ suite('resource handlers for the zone store', () => {
   });
 
   test("purges only the folders of the zone's own machines", async () => {
-    const [machine] = await knownMachines(cloud, bucket, 10, 'border', 1);
+    const [machine] = await createRecordedMachines(cloud, bucket, 10, 'border', 1);
     const folder = `machines/${machine?.plan.roleId}:`;
     const keys = [`${folder}i-1/log`, 'zones/zone10/pki/etcd/key.sealed', 'machines/OTHER:i-2/log'];
     for (const key of [...keys, ...keys]) await put(key, 'text');
@@ -361,7 +372,7 @@ suite('resource handlers for the zone store', () => {
   test('writes a large record completely while keeping every payload small', async () => {
     const operation = 'create-zone09.0a1b2c3d';
     const steps = Array.from({ length: 500 }, (_, n) => ({ step: `machines/worker-${n}`, state: 'done' }));
-    const pages = pagesOf(JSON.stringify(steps));
+    const pages = splitIntoPages(JSON.stringify(steps));
     assert.ok(pages.length > 1);
     for (const [page, text] of pages.entries()) {
       assert.ok(Buffer.byteLength(JSON.stringify(text)) < 32 * 1024);

@@ -11,7 +11,7 @@ import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
 
 suite('sweeps for leftover resources, and the account identity', () => {
   let cloud: Cloud;
@@ -34,9 +34,9 @@ suite('sweeps for leftover resources, and the account identity', () => {
     inActivity(() => sweepMutations(cloud.clients, all(), settings())['sweep.remove'](input));
 
   test('a sweep searches only the requested kinds and scope', async () => {
-    const owner = someOwner('vpc');
+    const owner = uniqueOwner('vpc');
     const handlers = createAwsHandlers(cloud.clients, { bucket });
-    const created = await effectRunner('vpc', handlers.vpc).create({
+    const created = await handlerRunner('vpc', handlers.vpc).create({
       owner,
       plan: { cidr: '172.16.30.0/23' },
     });
@@ -51,12 +51,12 @@ suite('sweeps for leftover resources, and the account identity', () => {
   });
 
   test("a sweep finds all of an operation's resources and deletes them in reverse order", async () => {
-    const base = someOwner('base');
+    const base = uniqueOwner('base');
     const owner = (step: string): Owner => ({ ...base, step });
     const handlers = createAwsHandlers(cloud.clients, { bucket });
     const create = <K extends keyof typeof handlers & Kind>(kind: K, step: string, plan: PlanOf<K>) =>
-      untilSettled((attempt) =>
-        effectRunner(kind, handlers[kind] as never).create({ owner: owner(step), plan }, { attempt }),
+      retryActivity((attempt) =>
+        handlerRunner(kind, handlers[kind] as never).create({ owner: owner(step), plan }, { attempt }),
       ) as Promise<RefOf<K>>;
     const { id: vpcId } = await create('vpc', 'vpc', { cidr: '172.16.0.0/23' });
     await create('internet-gateway', 'igw', { vpcId });
@@ -95,7 +95,7 @@ suite('sweeps for leftover resources, and the account identity', () => {
     const { id: allocationId } = await create('elastic-ip', 'eip', {});
     await create('nat-gateway', 'nat', { subnetId, allocationId });
     const plan = { bucket, key: 'zones/zone03/claim.json', content: {} };
-    const documents = effectRunner('store-document', storeDocumentHandler(cloud.clients, { bucket }));
+    const documents = handlerRunner('store-document', storeDocumentHandler(cloud.clients, { bucket }));
     await documents.create({ owner: owner('claim'), plan });
 
     const scope = { operation: base.operation };
@@ -126,9 +126,9 @@ suite('sweeps for leftover resources, and the account identity', () => {
   });
 
   test('a sweep spares kept resources and those of other operations', async () => {
-    const vpc = effectRunner('vpc', createAwsHandlers(cloud.clients, { bucket }).vpc);
+    const vpc = handlerRunner('vpc', createAwsHandlers(cloud.clients, { bucket }).vpc);
     const inputs = [1, 2, 3].map((n) => ({
-      owner: someOwner('vpc'),
+      owner: uniqueOwner('vpc'),
       plan: { cidr: `172.16.${n * 2}.0/23` },
     }));
     const [first, second, third] = await Promise.all(inputs.map((input) => vpc.create(input)));

@@ -13,8 +13,8 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
 import { renderAwsError } from '../../sandbox/aws/proxy/errors.ts';
 import { renderXml, type XmlObject } from '../../sandbox/aws/proxy/xml.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { effectRunner, someOwner } from './run-effect.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { handlerRunner, uniqueOwner } from './run-effect.ts';
 
 interface Waiters {
   readonly waiters: Readonly<
@@ -83,7 +83,7 @@ after(() => {
 });
 
 async function waitersOf(service: string): Promise<Waiters['waiters']> {
-  const folder = join(dirname(dirname(await obtain('moto'))), 'packages/botocore/data', service);
+  const folder = join(dirname(dirname(await obtainToolByName('moto'))), 'packages/botocore/data', service);
   const file = join(folder, readdirSync(folder).toSorted().at(-1) ?? '', 'waiters-2.json');
   return (JSON.parse(readFileSync(file, 'utf8')) as Waiters).waiters;
 }
@@ -95,9 +95,9 @@ for (const { kind, waiter, plan, response } of WAITS)
       string,
       ResourceHandler<never, never>
     >;
-    const runner = effectRunner(kind, handlers[kind]!);
+    const runner = handlerRunner(kind, handlers[kind]!);
     const known = { id: 'x', changeId: 'C1' };
-    const input = { owner: someOwner(kind), plan, known } as unknown as HandlerInput<Kind>;
+    const input = { owner: uniqueOwner(kind), plan, known } as unknown as HandlerInput<Kind>;
     const { acceptors = [] } = (await waitersOf(service))[name] ?? {};
     assert.ok(acceptors.length > 0);
     for (const { state, matcher, expected } of acceptors) {

@@ -14,7 +14,7 @@ import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { nodeAdmissionHandler } from '../../activities/node/node-handlers.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;
@@ -35,7 +35,7 @@ suite("activities of a zone's Temporal worker", () => {
       inActivity(() =>
         etcdHealthMutations(plane.access.etcd)['etcd.health'](members === undefined ? {} : { members }),
       );
-    const { members } = await untilSettled(() => health(1));
+    const { members } = await retryActivity(() => health(1));
     assert.deepEqual(
       members.map(({ name, isLearner }) => [name, isLearner]),
       [['director-0', false]],
@@ -52,7 +52,7 @@ suite("activities of a zone's Temporal worker", () => {
   test('waits for the API server, and fails with a retryable error if it is unreachable', async () => {
     const ready = (access = plane.access.kubernetes) =>
       inActivity(() => controlPlaneQueries(access)['apiserver.ready']({}));
-    await untilSettled(() => ready());
+    await retryActivity(() => ready());
     const unreachable = { ...plane.access.kubernetes, server: 'https://127.0.0.1:1' };
     await assert.rejects(ready(unreachable), { type: 'CloudUnavailable' });
   });
@@ -83,9 +83,9 @@ suite("activities of a zone's Temporal worker", () => {
 
   test('admits a node once it is ready, and only if it belongs to the planned instance', async () => {
     const handler = nodeAdmissionHandler(plane.access.kubernetes, SETTINGS);
-    const admission = effectRunner('node-admission', handler);
+    const admission = handlerRunner('node-admission', handler);
     const plan = { node: NODE, instanceId: INSTANCE, labels: { 'zonewright.dev/pool': 'general' } };
-    const input = { owner: someOwner('admission'), plan };
+    const input = { owner: uniqueOwner('admission'), plan };
     const ready = () => inActivity(() => checks()['node.ready']({ instanceId: INSTANCE }));
     await assert.rejects(admission.create(input), /waiting for node ".*" to register/);
     await assert.rejects(ready(), /waiting for node "i-0123456789abcdef0" to register/);
@@ -175,7 +175,7 @@ suite("activities of a zone's Temporal worker", () => {
     ].map((object) => gzipSync(JSON.stringify(object)).toString('base64'));
     const apply = () => inActivity(() => mutations['objects.apply']({ namespace: 'default', objects }));
     // A CRD is served shortly after it is created.
-    const awaited = await untilSettled(apply);
+    const awaited = await retryActivity(apply);
     assert.deepEqual(await apply(), awaited);
     assert.deepEqual(
       awaited.map(({ kind }) => kind),

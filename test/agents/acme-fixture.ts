@@ -5,20 +5,20 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
-import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
+import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { DOMAIN } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
 
 /** Creates a server key and certificate with the same signing code as machine certificates. */
-export async function serverPair(
+export async function createServerKeyPair(
   files: MachineFiles,
   authority: KeyPair,
   dnsNames: readonly string[],
@@ -35,7 +35,7 @@ export async function serverPair(
     ipAddresses,
   } satisfies Partial<CertificateProfile>;
   const signing = { profile, authority, notBefore: new Date(Date.now() - 60_000), serial: newSerial() };
-  const cert = signCsr({ ...signing, csrPem: signingRequest(key, 'server') });
+  const cert = signCsr({ ...signing, csrPem: createSigningRequest(key, 'server') });
   files.write({ path: `${path}.crt`, text: cert });
   return { key, cert, path: files.at(path) };
 }
@@ -65,8 +65,12 @@ export class TestAcme {
       { ...authorityProfile('services', DOMAIN), commonName: 'pebble-ca' },
       10,
     );
-    const { path } = await serverPair(files, own, ['localhost']);
-    const [port, management, dns] = [await freePort(), await freePort(), await freePort()];
+    const { path } = await createServerKeyPair(files, own, ['localhost']);
+    const [port, management, dns] = [
+      await findFreeLocalPort(),
+      await findFreeLocalPort(),
+      await findFreeLocalPort(),
+    ];
     const pebble = {
       listenAddress: `127.0.0.1:${port}`,
       managementListenAddress: `127.0.0.1:${management}`,
@@ -78,13 +82,13 @@ export class TestAcme {
     };
     writeFileSync(join(acme.folder, 'pebble.json'), JSON.stringify({ pebble }));
     writeFileSync(join(acme.folder, 'corefile'), names(dns));
-    await acme.#run(await obtain('coredns'), ['-conf', join(acme.folder, 'corefile')]);
+    await acme.#run(await obtainToolByName('coredns'), ['-conf', join(acme.folder, 'corefile')]);
     const config = ['-config', join(acme.folder, 'pebble.json'), '-dnsserver', `127.0.0.1:${dns}`];
-    await acme.#run(await obtain('pebble'), config);
+    await acme.#run(await obtainToolByName('pebble'), config);
     acme.directory = `https://localhost:${port}/dir`;
     acme.authority = own.certificatePem;
     acme.root = await eventually(
-      () => read(`https://localhost:${management}/roots/0`, own.certificatePem).catch(() => undefined),
+      () => fetchHttps(`https://localhost:${management}/roots/0`, own.certificatePem).catch(() => undefined),
       'Pebble is ready',
     );
     return acme;
@@ -105,7 +109,7 @@ export class TestAcme {
 }
 
 /** Fetches a page over HTTPS. */
-export const read = (url: string, ca: string): Promise<string> =>
+export const fetchHttps = (url: string, ca: string): Promise<string> =>
   new Promise((resolve, reject) => {
     const outgoing = request(url, { ca, agent: false }, (response) => {
       let text = '';

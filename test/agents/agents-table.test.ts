@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { unitsOf } from '../../agents/join/units.ts';
+import { systemdUnitsOf } from '../../agents/join/units.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { type Agent, discoveryUsers, nodeExecStart, agentSettingsFor } from '../../domain/machines/agent.ts';
 import {
@@ -11,8 +11,8 @@ import {
   readAgentSettings,
 } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
-import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
-import { programsOf } from '../../clients/recipes/bundle-agents.ts';
+import { renderAgentUnitFiles, renderAgentSysusersFile } from '../../machine/agent-files.ts';
+import { agentEntryModules } from '../../clients/recipes/bundle-agents.ts';
 import { machineConfig, nodeFacts, SERVICE_CIDR } from './machine-fixture.ts';
 
 const settings = {
@@ -37,15 +37,15 @@ const agents = { ...AGENTS, tides };
 const { instanceId, privateIp } = nodeFacts();
 
 test('an agent’s row defines its unit, its user and its program', () => {
-  const unit = agentUnits(agents)['zonewright-tides.service'] ?? '';
+  const unit = renderAgentUnitFiles(agents)['zonewright-tides.service'] ?? '';
   assert.match(unit, /^User=zonewright-tides$/m);
   assert.match(unit, /^ExecStart=.*\/agents\/tides\.mjs$/m);
-  assert.match(agentUsers(agents), /^u zonewright-tides - "Tides" \/$/m);
-  assert.equal(programsOf(agents)['tides'], 'agents/tides.ts');
+  assert.match(renderAgentSysusersFile(agents), /^u zonewright-tides - "Tides" \/$/m);
+  assert.equal(agentEntryModules(agents)['tides'], 'agents/tides.ts');
 });
 
 test('only root and the zone’s Temporal worker can read the instance credentials', () => {
-  const units = Object.entries(agentUnits(agents));
+  const units = Object.entries(renderAgentUnitFiles(agents));
   const denied = units.filter(([, text]) => /^IPAddressDeny=169\.254\.169\.254$/m.test(text));
   assert.deepEqual(denied.map(([name]) => name.replace(/^zonewright-|\.service$/g, '')).toSorted(), [
     'alertmanager',
@@ -67,8 +67,8 @@ test('only root and the zone’s Temporal worker can read the instance credentia
 });
 
 test('the join starts an agent only on the roles that its row lists', () => {
-  assert.equal(unitsOf({ role: 'worker' }, agents).at(-1), 'zonewright-tides.service');
-  assert.deepEqual(unitsOf({ role: 'border' }, agents), unitsOf({ role: 'border' }));
+  assert.equal(systemdUnitsOf({ role: 'worker' }, agents).at(-1), 'zonewright-tides.service');
+  assert.deepEqual(systemdUnitsOf({ role: 'border' }, agents), systemdUnitsOf({ role: 'border' }));
 });
 
 test('an agent gets a certificate that authenticates it as a discovery etcd user', () => {

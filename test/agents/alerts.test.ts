@@ -10,10 +10,10 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { alertsFiles } from '../../agents/configs/alerts.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { ALERTMANAGER_FILES } from '../../domain/machines/alerts.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { machineConfig } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';
@@ -46,12 +46,12 @@ async function startAlertmanager(t: TestContext, alerts: object): Promise<string
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-alerts-'));
   const [file] = alertsFiles(border({ monitoring: true, alerts }), () => undefined);
   writeFileSync(join(folder, 'config.yml'), file!.text.replace('group_wait: 10s', 'group_wait: 0s'));
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = `127.0.0.1:${await findFreeLocalPort()}`;
   const [, ...args] = unitCommand('zonewright-alertmanager.service', {}).map((word) =>
     word.replace(ALERTMANAGER_FILES.config, join(folder, 'config.yml')).replace('/var/lib', folder),
   );
-  const templates = await obtain('alertmanager-templates');
-  const command = [await obtain('alertmanager'), ...args, `--web.listen-address=${address}`];
+  const templates = await obtainToolByName('alertmanager-templates');
+  const command = [await obtainToolByName('alertmanager'), ...args, `--web.listen-address=${address}`];
   const child = spawn('unshare', ['--mount', 'sh', '-c', WITH_TEMPLATES, templates, ...command], {
     stdio: 'ignore',
   });

@@ -15,7 +15,7 @@ import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { apiProxyConfig } from '../../agents/configs/api-proxy.ts';
-import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
+import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { unpackHaproxy } from './haproxy.ts';
@@ -63,7 +63,7 @@ function insideNamespace(): void {
     assert.ok(profile);
     const key = await ensureKey(machine.files, `/apiserver-${slot}-${newSerial()}`, 'root');
     const cert = signCsr({
-      csrPem: signingRequest(key, 'apiserver'),
+      csrPem: createSigningRequest(key, 'apiserver'),
       profile,
       authority: issuer,
       notBefore: new Date(Date.now() - 60_000),

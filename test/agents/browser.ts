@@ -32,7 +32,7 @@ export class Browser {
   }
 
   /** Sends one request without following redirects. */
-  async ask(address: string, headers: Readonly<Record<string, string>> = {}): Promise<Page> {
+  async request(address: string, headers: Readonly<Record<string, string>> = {}): Promise<Page> {
     const url = new URL(address);
     const own = { host: url.host, cookie: this.cookies(url.host), ...headers };
     const to = { ...(await this.#options.find(url)), path: url.pathname + url.search, headers: own };
@@ -55,10 +55,10 @@ export class Browser {
 
   /** Follows redirects and returns the final page. */
   async open(address: string): Promise<Page> {
-    let page = await this.ask(address);
+    let page = await this.request(address);
     for (let left = 12; page.headers.location !== undefined; left -= 1) {
       if (left === 0) throw new Error(`too many redirects from ${address}`);
-      page = await this.ask(new URL(page.headers.location, page.url).href);
+      page = await this.request(new URL(page.headers.location, page.url).href);
     }
     return page;
   }

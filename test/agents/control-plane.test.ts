@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
+import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { phaseReportSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { openDirector, type Director } from './director-fixture.ts';
@@ -90,7 +90,7 @@ function insideNamespace(): void {
     assert.ok(profile);
     const key = await ensureKey(director.machine.files, profile.path, profile.owner);
     const { certificates } = signRequests(
-      new Map([[id, signingRequest(key, id)]]),
+      new Map([[id, createSigningRequest(key, id)]]),
       director.authorities,
       role,
       otherFacts,

@@ -19,14 +19,14 @@ import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.
 import { enforceCoordinationQuota } from '../../activities/service/coordination-quota.ts';
 import { deleteCoordinationData } from '../../activities/service/definitions.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
-import { openDiscovery } from '../../agents/discovery/client.ts';
+import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
+import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { effectRunner, inActivity, someOwner } from '../activities/run-effect.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { handlerRunner, inActivity, uniqueOwner } from '../activities/run-effect.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { eventually } from '../workflows/frame.ts';
 import { BORDER, TestDiscovery, WORKERS } from './discovery-fixture.ts';
@@ -51,15 +51,15 @@ suite('coordination', () => {
   const operator = () => discovery.access('border', BORDER, 'discovery-operator');
   const userOf = (service: string) => {
     const host = { ...WORKERS.a, role: 'worker' } as const;
-    const [profile, ...more] = serviceProfiles(host, service, watch.service_credentials);
+    const [profile, ...more] = certificateProfilesOfService(host, service, watch.service_credentials);
     assert.ok(profile && more.length === 0);
     return discovery.access('worker', WORKERS.a.instanceId, profile);
   };
   const define = async (service: string) => {
     const { definition } = recordedService(service, { service_credentials: watch.service_credentials });
     const handler = serviceDefinitionHandler({ discovery: await operator(), kubernetes: UNUSED_KUBERNETES });
-    const runner = effectRunner('service-definition', handler);
-    const input = { owner: someOwner(), plan: { service, definition } };
+    const runner = handlerRunner('service-definition', handler);
+    const input = { owner: uniqueOwner(), plan: { service, definition } };
     await runner.create(input);
     return { runner, input };
   };
@@ -80,7 +80,7 @@ suite('coordination', () => {
         .replaceAll('/etc/credentials/x509/etcd', folder)
         .replace(/^httpd.*$/m, ''),
     );
-    const etcdctl = await obtain('etcdctl');
+    const etcdctl = await obtainToolByName('etcdctl');
     const child = spawn(
       program,
       here.map((text) => text.replace('/usr/local/bin/etcdctl', etcdctl)),
@@ -111,14 +111,16 @@ suite('coordination', () => {
 
   test('a service cannot read other keys, and its data is deleted with it', async () => {
     const { runner, input } = await define('ledger');
-    const ledger = await openDiscovery(await userOf('ledger'), '/coordination/ledger/x');
+    const ledger = await connectToDiscoveryEtcd(await userOf('ledger'), '/coordination/ledger/x');
     await ledger.put('/coordination/ledger/x').value('1');
     for (const key of ['/coordination/watch/x', '/services/', '/nodes/x'])
       await assert.rejects(ledger.get(key).string(), /permission denied/);
     ledger.close();
     await runner.create(input);
     await deleteCoordinationData(await operator(), 'ledger');
-    await assert.rejects(async () => openDiscovery(await userOf('ledger'), '/coordination/ledger/x'));
+    await assert.rejects(async () =>
+      connectToDiscoveryEtcd(await userOf('ledger'), '/coordination/ledger/x'),
+    );
     const root = await discovery.root();
     assert.equal(await root.get('/coordination/ledger/x').string(), null);
     root.close();
@@ -128,7 +130,7 @@ suite('coordination', () => {
     const [access, root] = [await operator(), await discovery.root()];
     for (const service of ['hoarder', 'modest']) await define(service);
     const open = async (service: string) =>
-      openDiscovery(await userOf(service), `/coordination/${service}/x`);
+      connectToDiscoveryEtcd(await userOf(service), `/coordination/${service}/x`);
     const [hoarder, modest] = [await open('hoarder'), await open('modest')];
     const write = (client: typeof root, key: string) =>
       client

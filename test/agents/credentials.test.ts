@@ -14,7 +14,11 @@ import { MachineFiles, type MachineFile } from '../../agents/host/files.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
-import { CREDENTIALS, serviceProfiles, type Credential } from '../../domain/services/spec/credentials.ts';
+import {
+  NODE_CREDENTIALS_DIR,
+  certificateProfilesOfService,
+  type Credential,
+} from '../../domain/services/spec/credentials.ts';
 import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import {
@@ -79,7 +83,7 @@ function podOf(service: string, wanted: readonly Credential[]): { readonly pod: 
 /** Signs the pending CSRs, as the Temporal worker does. */
 function sign(service: string, wanted: readonly Credential[], notBefore = new Date()): void {
   const requests = requestsIn(store);
-  const signed = serviceProfiles(host, service, wanted).flatMap((profile) => {
+  const signed = certificateProfilesOfService(host, service, wanted).flatMap((profile) => {
     const csrPem = requests.get(profile.id);
     const authority = authorities[profile.authority];
     return csrPem === undefined
@@ -177,7 +181,7 @@ test('services authenticate each other, and renewal needs no restart and drops n
   await assert.rejects(call('api.zone.local'), /Hostname\/IP does not match/);
 
   const key = pairOf(web, 'server').key;
-  const [, profile] = serviceProfiles(host, 'web', credentialsOf());
+  const [, profile] = certificateProfilesOfService(host, 'web', credentialsOf());
   const path = root.files.at(`${profile?.path}.crt`);
   sign('web', credentialsOf(), new Date(Date.now() - 0.7 * YEAR));
   const aged = JSON.parse(store.objects.get(store.keys.certificates) ?? '').certificates[profile?.id ?? ''];
@@ -264,6 +268,6 @@ test('a removed service’s keys are deleted after the rollback window, and an i
   await credentials.round(now + 47 * HOUR);
   assert.ok(existsSync(seen), 'the keys are kept for a rollback');
   await credentials.round(now + 49 * HOUR);
-  assert.deepEqual(root.files.list(`${CREDENTIALS}/web`), []);
+  assert.deepEqual(root.files.list(`${NODE_CREDENTIALS_DIR}/web`), []);
   assert.equal(requestsIn(store).size, 2);
 });

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { joinZone } from '../../agents/join/join.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
-import { obtainAll } from '../../toolchain/index.ts';
+import { obtainAllTools } from '../../toolchain/index.ts';
 import {
   machineConfig,
   makeAuthorities,
@@ -37,7 +37,12 @@ export async function openDirector(privateIp: string) {
   const machine = makeRoot(machineConfig('director', privateIp));
   const facts = nodeFacts(privateIp);
   const running = new Map<string, ChildProcess>();
-  const tools: Readonly<Record<string, string>> = await obtainAll(['etcd', 'etcdctl', 'kubectl', ...SERVERS]);
+  const tools: Readonly<Record<string, string>> = await obtainAllTools([
+    'etcd',
+    'etcdctl',
+    'kubectl',
+    ...SERVERS,
+  ]);
   const authorities = await makeAuthorities();
   const at = (path: string): string => machine.files.at(path);
   const store = memoryStore((self, key) => {

@@ -6,20 +6,20 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { discoveryMemberHandler } from '../../activities/etcd/member-handlers.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
-import { openDiscovery, type DiscoveryAccess } from '../../agents/discovery/client.ts';
-import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
+import { connectToDiscoveryEtcd, type DiscoveryAccess } from '../../agents/discovery/client.ts';
+import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { nodeName, type MachineRole } from '../../domain/pki/facts.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { effectRunner, someOwner } from '../activities/run-effect.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { handlerRunner, uniqueOwner } from '../activities/run-effect.ts';
 import { DOMAIN, makeRoot, machineConfig, SERVICE_CIDR } from './machine-fixture.ts';
 
 export const BORDER = 'i-0b00000000000000a';
@@ -72,13 +72,13 @@ export class TestDiscovery {
       const profile = typeof of === 'string' ? certificateProfiles(facts).find(({ id }) => id === of)! : of;
       const { id } = profile;
       const path = `/pki/${instanceId}-${id}`;
-      const csrPem = signingRequest(await ensureKey(files, path, 'root'), id);
+      const csrPem = createSigningRequest(await ensureKey(files, path, 'root'), id);
       const notBefore = new Date(Date.now() - 60_000);
       const text = signCsr({ csrPem, profile, authority, notBefore, serial: newSerial() });
       files.write({ path: `${path}.crt`, text });
       return files.at(path);
     };
-    const [client, peer] = [await freePort(), await freePort()];
+    const [client, peer] = [await findFreeLocalPort(), await findFreeLocalPort()];
     const endpoint = `https://127.0.0.1:${client}`;
     let pair = '';
     const flags = (folder: string) => [
@@ -106,11 +106,11 @@ export class TestDiscovery {
 
   /** Starts etcd and waits until it accepts connections. */
   async run(): Promise<void> {
-    this.#child = spawn(await obtain('etcd'), this.#flags, { stdio: 'ignore' });
+    this.#child = spawn(await obtainToolByName('etcd'), this.#flags, { stdio: 'ignore' });
     const root = await this.access('border', BORDER, 'discovery-operator');
     for (let left = 100; ; left--) {
       try {
-        (await openDiscovery(root, '/x')).close();
+        (await connectToDiscoveryEtcd(root, '/x')).close();
         return;
       } catch (error) {
         if (left === 0) throw error;
@@ -147,20 +147,20 @@ export class TestDiscovery {
   }
 
   async root(): Promise<Etcd3> {
-    return openDiscovery(await this.access('border', BORDER, 'discovery-operator'), '/x');
+    return connectToDiscoveryEtcd(await this.access('border', BORDER, 'discovery-operator'), '/x');
   }
 
   /** Returns a client authenticated as a worker node's agent. */
   async worker(name: WorkerName): Promise<Etcd3> {
     const access = await this.access('worker', WORKERS[name].instanceId, 'discovery-node');
-    return openDiscovery(access, `/nodes/${nodeOf(name)}/agent`);
+    return connectToDiscoveryEtcd(access, `/nodes/${nodeOf(name)}/agent`);
   }
 
   /** Returns the resource handler and inputs with which an operation grants machines access. */
   async members() {
     const handler = discoveryMemberHandler(await this.access('border', BORDER, 'discovery-operator'));
-    const runner = effectRunner('discovery-member', handler);
-    const input = (plan: PlanOf<'discovery-member'>) => ({ owner: someOwner(plan.machine), plan });
+    const runner = handlerRunner('discovery-member', handler);
+    const input = (plan: PlanOf<'discovery-member'>) => ({ owner: uniqueOwner(plan.machine), plan });
     return {
       runner,
       border: input({ machine: 'border-0', instanceId: BORDER, privateIp: '172.16.0.10' }),

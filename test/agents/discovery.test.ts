@@ -7,27 +7,31 @@ import { request } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { after, afterEach, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { RouterConfiguration } from '../../agents/router/configuration.ts';
-import { readRouting } from '../../activities/service/routing.ts';
+import { readServiceRouting } from '../../activities/service/routing.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
-  CHANGED_KEY,
+  ROUTING_CHANGED_KEY,
   agentKey,
   definitionKey,
-  frozenKey,
-  PROBLEMS_KEY,
+  staleRoutesKey,
+  ROUTING_PROBLEMS_KEY,
   instanceRegistrationKey,
   routerKey,
 } from '../../domain/discovery/keys.ts';
-import { serversIn } from '../../domain/discovery/haproxy-servers.ts';
-import { routerReportSchema, type Definition, type RouterReport } from '../../domain/discovery/values.ts';
-import { inActivity, untilSettled } from '../activities/run-effect.ts';
+import { parseHaproxyServers } from '../../domain/discovery/haproxy-servers.ts';
+import {
+  routerReportSchema,
+  type RoutingDefinition,
+  type RouterReport,
+} from '../../domain/discovery/values.ts';
+import { inActivity, retryActivity } from '../activities/run-effect.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { BORDER, nodeOf, TestDiscovery, type WorkerName } from './discovery-fixture.ts';
-import { eventually, startShouter, TestBorder, TestInstance } from './router-fixture.ts';
+import { eventually, startUppercaseServer, TestBorder, TestInstance } from './router-fixture.ts';
 
 suite('discovery', { timeout: 240_000 }, () => {
   let discovery: TestDiscovery;
@@ -53,7 +57,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await discovery?.stop();
   });
 
-  const define = (service: string, definition: Partial<Definition> = {}) =>
+  const define = (service: string, definition: Partial<RoutingDefinition> = {}) =>
     root
       .put(definitionKey(service))
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
@@ -151,7 +155,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       '/members/x',
       '/definitions/web',
       routerKey(BORDER),
-      PROBLEMS_KEY,
+      ROUTING_PROBLEMS_KEY,
     ]) {
       await assert.rejects(a.put(key).value('x').exec(), denied, key);
       await assert.rejects(a.get(key).exec(), denied, key);
@@ -166,16 +170,16 @@ suite('discovery', { timeout: 240_000 }, () => {
 
   test('the projector and the router can write only their own keys', async () => {
     const open = async (id: string) => {
-      const { openDiscovery } = await import('../../agents/discovery/client.ts');
-      const key = id === 'discovery-router' ? routerKey(BORDER) : PROBLEMS_KEY;
-      return openDiscovery(await discovery.access('border', BORDER, id), key);
+      const { connectToDiscoveryEtcd } = await import('../../agents/discovery/client.ts');
+      const key = id === 'discovery-router' ? routerKey(BORDER) : ROUTING_PROBLEMS_KEY;
+      return connectToDiscoveryEtcd(await discovery.access('border', BORDER, id), key);
     };
     const [projector, router] = [await open('discovery-projector'), await open('discovery-router')];
     const denied = /permission denied/;
     try {
       for (const key of ['/nodes/x/web/1', '/members/x', '/definitions/x', routerKey(BORDER)])
         await assert.rejects(projector.put(key).value('x').exec(), denied, key);
-      for (const key of ['/services/web/hosts/1', '/nodes/x/web/1', PROBLEMS_KEY, routerKey('i-0')])
+      for (const key of ['/services/web/hosts/1', '/nodes/x/web/1', ROUTING_PROBLEMS_KEY, routerKey('i-0')])
         await assert.rejects(router.put(key).value('x').exec(), denied, key);
       await assert.rejects(router.getAll().prefix('/nodes/').exec(), denied);
     } finally {
@@ -187,8 +191,8 @@ suite('discovery', { timeout: 240_000 }, () => {
   test('a service is reached by host name, public name, path and port', async () => {
     used.push('web', 'shout');
     const one = await TestInstance.start('one', '127.0.1.1');
-    const uppercaseServer = await startShouter('127.0.2.9');
-    const port = await freePort();
+    const uppercaseServer = await startUppercaseServer('127.0.2.9');
+    const port = await findFreeLocalPort();
     try {
       await define('web', { publicNames: ['shop.example.com'] });
       await define('shout', { scheme: 'tcp', hostPort: port });
@@ -243,7 +247,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await register('a', 'web', 1, one.address);
     await routed('web', [1]);
     const problems = await eventually(async () => {
-      const found = JSON.parse((await root.get(PROBLEMS_KEY).string()) ?? '[]') as {
+      const found = JSON.parse((await root.get(ROUTING_PROBLEMS_KEY).string()) ?? '[]') as {
         key: string;
         reason: string;
       }[];
@@ -254,7 +258,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     one.die();
     for (const key of Object.keys(bad)) await nodes.a.delete().key(key);
     await eventually(
-      async () => (await root.get(PROBLEMS_KEY).string()) === '[]',
+      async () => (await root.get(ROUTING_PROBLEMS_KEY).string()) === '[]',
       'the problems are cleared',
     );
   });
@@ -275,7 +279,7 @@ suite('discovery', { timeout: 240_000 }, () => {
       await sleep(300);
     }
     await eventually(
-      async () => (await root.get(frozenKey('web')).string()) !== null,
+      async () => (await root.get(staleRoutesKey('web')).string()) !== null,
       'the service is frozen',
     );
     assert.equal(Object.keys(await hosts('web')).length, 2);
@@ -286,7 +290,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     for (const name of ['a', 'b'] as const) await nodes[name].put(agentKey(nodeOf(name))).value('{}');
     await register('b', 'web', 2, two.address);
     await routed('web', [2]);
-    assert.equal(await root.get(frozenKey('web')).string(), null);
+    assert.equal(await root.get(staleRoutesKey('web')).string(), null);
     one.die();
     two.die();
   });
@@ -362,7 +366,10 @@ suite('discovery', { timeout: 240_000 }, () => {
     assert.equal((await asked).lines[0], 'slow');
     await drained(revision);
     // The file on disk is current, so a restarted HAProxy has the same routes.
-    assert.deepEqual([...serversIn(readFileSync(border.file, 'utf8')).keys()], ['service_web/web.2']);
+    assert.deepEqual(
+      [...parseHaproxyServers(readFileSync(border.file, 'utf8')).keys()],
+      ['service_web/web.2'],
+    );
     // An instance that registers again at the same address needs no reload.
     await register('a', 'web', 1, slow.address);
     await routed('web', [1, 2]);
@@ -434,8 +441,8 @@ suite('discovery', { timeout: 240_000 }, () => {
 
   test('a router does not repeat its report while a long-lived connection stays open', async () => {
     used.push('shout', 'web');
-    const uppercaseServer = await startShouter('127.0.1.1');
-    const hostPort = await freePort();
+    const uppercaseServer = await startUppercaseServer('127.0.1.1');
+    const hostPort = await findFreeLocalPort();
     await define('shout', { scheme: 'tcp', hostPort });
     await register('a', 'shout', 1, uppercaseServer.address);
     await routed('shout', [1]);
@@ -471,7 +478,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     }, 'the router reports the error');
     assert.match(error ?? '', new RegExp(`port ${port} is taken`));
     assert.match(
-      (await readRouting(rootAccess, 'taken')).unreached ?? '',
+      (await readServiceRouting(rootAccess, 'taken')).unreached ?? '',
       new RegExp(`port ${port} is already in use on .`),
     );
     await register('a', 'web', 2, one.address);
@@ -481,7 +488,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     );
     other.close();
     await eventually(async () => (await report())?.error === undefined, 'the router has bound the port');
-    assert.equal((await readRouting(rootAccess, 'taken')).unreached, undefined);
+    assert.equal((await readServiceRouting(rootAccess, 'taken')).unreached, undefined);
     one.die();
   });
 
@@ -493,7 +500,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await routed('web', [1]);
     await border.stopAgents();
     // Delete everything in one transaction, to imitate the empty etcd of a replacement director.
-    const gone = [definitionKey('web'), CHANGED_KEY].map((key) => ({ key: Buffer.from(key) }));
+    const gone = [definitionKey('web'), ROUTING_CHANGED_KEY].map((key) => ({ key: Buffer.from(key) }));
     const services = { key: Buffer.from('/services/'), range_end: Buffer.from('/services0') };
     const success = [...gone, services].map((request_delete_range) => ({ request_delete_range }));
     await root.kv.txn({ compare: [], failure: [], success });
@@ -556,7 +563,7 @@ suite('discovery', { timeout: 240_000 }, () => {
   test('the Temporal worker waits for routers, and skips an unresponsive one after its lease and a reload period', async () => {
     const loaded = (revision: number, age: number) =>
       inActivity(() => discoveryQueries(rootAccess)['discovery.loaded']({ revision }), { age });
-    assert.deepEqual(await untilSettled(() => loaded(1, 0)), { routers: [BORDER], silent: [] });
+    assert.deepEqual(await retryActivity(() => loaded(1, 0)), { routers: [BORDER], silent: [] });
     await root.put('/borders/i-0ffffffffffffffff').value('{"name":"border-1"}');
     await assert.rejects(loaded(1, 0), /"i-0ffffffffffffffff" is not reporting/);
     assert.deepEqual((await loaded(1, 71_000)).silent, ['i-0ffffffffffffffff']);

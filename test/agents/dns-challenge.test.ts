@@ -10,12 +10,12 @@ import { test } from 'node:test';
 import { CreateHostedZoneCommand, ListResourceRecordSetsCommand } from '@aws-sdk/client-route-53';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { newAccountKey, orderCertificate } from '../../agents/https/lego.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { renderNameServerFiles } from '../../sandbox/dns/zone-file.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { ADMIN, REGION, startFront } from '../sandbox/aws-front.ts';
-import { serverPair, TestAcme } from './acme-fixture.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { ADMIN, REGION, startAwsProxy } from '../sandbox/aws-front.ts';
+import { createServerKeyPair, TestAcme } from './acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 
 const ROUTE53 = 'route53.amazonaws.com';
@@ -26,7 +26,7 @@ test(
   async (t) => {
     const { files, remove } = makeRoot(machineConfig('border'));
     t.after(() => remove());
-    const front = await startFront();
+    const front = await startAwsProxy();
     t.after(() => front[Symbol.asyncDispose]());
     const create = new CreateHostedZoneCommand({ Name: DOMAIN, CallerReference: DOMAIN });
     const { HostedZone: { Id = '' } = {} } = await front.route53.send(create);
@@ -42,20 +42,23 @@ test(
     front.front.route53.onChange(serve);
     const names = (port: number) =>
       `${DOMAIN}:${port} {\n bind 127.0.0.1\n file ${files.at('/served')} ${DOMAIN} {\n reload 100ms\n }\n}\n`;
-    const acme = await TestAcme.start({ files, httpPort: await freePort(), seconds: 6_000, names });
+    const acme = await TestAcme.start({ files, httpPort: await findFreeLocalPort(), seconds: 6_000, names });
     t.after(() => acme.stop());
 
     // lego has no endpoint setting for Route 53, so intercept the real host name with an HTTPS proxy.
     const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     files.write({ path: '/roots.pem', text: authority.certificatePem });
-    const route53 = createTlsServer(await serverPair(files, authority, [ROUTE53]), (asked, response) => {
-      const { method, url, headers } = asked;
-      const passed = request(`${front.url}${url}`, { method, headers }, (answer) => {
-        response.writeHead(answer.statusCode ?? 502, answer.headers);
-        answer.pipe(response);
-      });
-      asked.pipe(passed);
-    });
+    const route53 = createTlsServer(
+      await createServerKeyPair(files, authority, [ROUTE53]),
+      (asked, response) => {
+        const { method, url, headers } = asked;
+        const passed = request(`${front.url}${url}`, { method, headers }, (answer) => {
+          response.writeHead(answer.statusCode ?? 502, answer.headers);
+          answer.pipe(response);
+        });
+        asked.pipe(passed);
+      },
+    );
     const proxy = createServer();
     proxy.on('connect', ({ url }, socket: Socket) => {
       assert.equal(url, `${ROUTE53}:443`);
@@ -85,7 +88,7 @@ test(
       directory: acme.directory,
       authority: acme.authority,
       accountKey: newAccountKey(),
-      program: await obtain('lego'),
+      program: await obtainToolByName('lego'),
       signal: new AbortController().signal,
     });
     assert.equal(new X509Certificate(pem).subjectAltName, `DNS:*.${DOMAIN}`);

@@ -2,12 +2,12 @@
 import { execFileSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 /** Unpacks HAProxy into `folder` and returns the command line that runs it. */
 export async function unpackHaproxy(folder: string): Promise<readonly [string, ...string[]]> {
   const members = ['./usr/sbin/haproxy', './usr/lib/*-linux-gnu/*.so*'];
-  execFileSync('tar', ['-xf', await obtain('base-root'), '-C', folder, '--wildcards', ...members]);
+  execFileSync('tar', ['-xf', await obtainToolByName('base-root'), '-C', folder, '--wildcards', ...members]);
   const [loader = ''] = globSync(join(folder, 'usr/lib/*-linux-gnu/ld-linux-*.so.*'));
   return [loader, '--library-path', join(loader, '..'), join(folder, 'usr/sbin/haproxy')];
 }

@@ -10,13 +10,13 @@ import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
-import { readHttps } from '../../agents/router/https.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { readRouterHttpsSettings } from '../../agents/router/https.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
-import type { ServiceView } from '../../domain/discovery/values.ts';
+import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { until } from '../system/until.ts';
-import { serverPair } from './acme-fixture.ts';
+import { createServerKeyPair } from './acme-fixture.ts';
 import { unpackHaproxy } from './haproxy.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 
@@ -35,20 +35,23 @@ before(async () => {
   const { files } = root;
   backend = createServer((_, response) => response.end('web')).listen(0, '127.0.0.1');
   await once(backend, 'listening');
-  [httpPort, httpsPort] = [await freePort(), await freePort()];
+  [httpPort, httpsPort] = [await findFreeLocalPort(), await findFreeLocalPort()];
   const authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 1);
   ca = authority.certificatePem;
   for (const name of [SECURE, `*.${DOMAIN}`]) {
-    const { key, cert } = await serverPair(files, authority, [name]);
+    const { key, cert } = await createServerKeyPair(files, authority, [name]);
     new InstalledCertificates(files, '/https').write(name, `${cert}${key}`);
   }
   const hosts = { 1: `127.0.0.1:${(backend.address() as AddressInfo).port}` };
-  const web: ServiceView = { scheme: 'http', names: [PLAIN, SECURE], hosts };
+  const web: ServiceRoute = { scheme: 'http', names: [PLAIN, SECURE], hosts };
   const config = renderHaproxy(new Map([['web', web]]), {
     statsSocket: files.at('/stats'),
     bind: '127.0.0.1',
     httpPort,
-    https: readHttps({ folder: files.at('/https'), port: httpsPort, hstsSeconds: 0 }, undefined),
+    https: readRouterHttpsSettings(
+      { folder: files.at('/https'), port: httpsPort, hstsSeconds: 0 },
+      undefined,
+    ),
   });
   writeFileSync(files.at('/haproxy.cfg'), config);
   const [program, ...args] = await unpackHaproxy(files.at('/https'));

@@ -11,28 +11,28 @@ import { connect, type PeerCertificate } from 'node:tls';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
-import { openDiscovery } from '../../agents/discovery/client.ts';
+import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { orderCertificate } from '../../agents/https/lego.ts';
-import { runPublicCertificates, type RunOptions } from '../../agents/https/run.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { runPublicCertificates, type CertificateAgentOptions } from '../../agents/https/run.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import {
   agentKey,
   definitionKey,
-  DEFINITIONS,
-  HTTPS_NAMES,
-  HTTPS_RENEWED,
-  HTTPS_ORDER_LOCK,
+  DEFINITIONS_PREFIX,
+  CERTIFICATE_STATUS_PREFIX,
+  RECENTLY_RENEWED_PREFIX,
+  CERTIFICATE_ORDER_LOCK_KEY,
   instanceRegistrationKey,
   routerKey,
 } from '../../domain/discovery/keys.ts';
-import type { Definition, PublicCertificate } from '../../domain/discovery/values.ts';
-import { CERTIFICATE_LATE, renewalLateAt } from '../../domain/machines/monitoring.ts';
+import type { RoutingDefinition, PublicCertificate } from '../../domain/discovery/values.ts';
+import { CERTIFICATE_LATE_METRIC, renewalLateAt } from '../../domain/machines/monitoring.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { inActivity, someOwner } from '../activities/run-effect.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { inActivity, uniqueOwner } from '../activities/run-effect.ts';
 import {
   BUCKET,
   CREDENTIALS,
@@ -43,10 +43,17 @@ import {
   type TestStore,
 } from '../machine/stand-ins.ts';
 import { Scrape } from '../workers/scrape.ts';
-import { serverPair, TestAcme } from './acme-fixture.ts';
+import { createServerKeyPair, TestAcme } from './acme-fixture.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
-import { eventually, listening, startEcho, TestBorder, TestInstance, WEBSOCKET } from './router-fixture.ts';
+import {
+  eventually,
+  listenOnPodAddress,
+  startEcho,
+  TestBorder,
+  TestInstance,
+  WEBSOCKET,
+} from './router-fixture.ts';
 
 /** Border addresses by instance id. Service names resolve to the first border, other names to the second. */
 const BORDERS = { [BORDER]: '127.0.0.1', 'i-0b00000000000000b': '127.0.0.2' } as const;
@@ -84,11 +91,12 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     root = await discovery.root();
     const { runner, a, border } = await discovery.members();
     const other = { machine: 'border-1', instanceId: 'i-0b00000000000000b', privateIp: '172.16.0.11' };
-    for (const each of [a, border, { owner: someOwner('border-1'), plan: other }]) await runner.create(each);
+    for (const each of [a, border, { owner: uniqueOwner('border-1'), plan: other }])
+      await runner.create(each);
     node = await discovery.worker('a');
     await node.put(agentKey(nodeOf('a'))).value('{}');
-    const httpPort = await freePort();
-    port = await freePort();
+    const httpPort = await findFreeLocalPort();
+    port = await findFreeLocalPort();
     authority = await createSelfSignedCa(authorityProfile('services', DOMAIN), 10);
     acme = await TestAcme.start({ files: machines[0]!.files, httpPort, seconds: LIFE_SECONDS, names });
     s3 = await openTestStore();
@@ -119,14 +127,17 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
 
   /** Remove the services, so that their certificates are not renewed in later tests. */
   afterEach(async () => {
-    await root.delete().prefix(DEFINITIONS);
+    await root.delete().prefix(DEFINITIONS_PREFIX);
   });
 
-  async function certificatesOf(instanceId: string, installed: InstalledCertificates): Promise<RunOptions> {
+  async function certificatesOf(
+    instanceId: string,
+    installed: InstalledCertificates,
+  ): Promise<CertificateAgentOptions> {
     const access = await discovery!.access('border', instanceId, 'discovery-router');
     const store = await openMachineStore({ region: REGION, bucket: BUCKET, storePrefix: '' });
     const { directory, authority: pebble } = acme!;
-    const program = await obtain('lego');
+    const program = await obtainToolByName('lego');
     return {
       instanceId,
       installed,
@@ -134,7 +145,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       publicDomain: DOMAIN,
       signal: stopping.signal,
       now: () => Date.now() + aheadMs,
-      open: () => openDiscovery(access, routerKey(instanceId)),
+      open: () => connectToDiscoveryEtcd(access, routerKey(instanceId)),
       store: { get: (key) => store.get(key), put: (key, text) => store.putSealed(key, text) },
       pointsHere: async (host) => host !== LOST || isFound,
       order: (host, accountKey, signal) =>
@@ -150,7 +161,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     };
   }
 
-  const define = (service: string, definition: Partial<Definition> = {}) =>
+  const define = (service: string, definition: Partial<RoutingDefinition> = {}) =>
     root
       .put(definitionKey(service))
       .value(JSON.stringify({ scheme: 'http', port: 80, publicNames: [], ...definition }));
@@ -174,7 +185,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       ms,
     );
   const stateOf = async (host: string): Promise<PublicCertificate> =>
-    JSON.parse((await root.get(`${HTTPS_NAMES}${host}`).string()) ?? '{}') as PublicCertificate;
+    JSON.parse((await root.get(`${CERTIFICATE_STATUS_PREFIX}${host}`).string()) ?? '{}') as PublicCertificate;
   const httpsGet = (
     host: string,
     path: string,
@@ -214,7 +225,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
     const { renewAt = '', notAfter = '' } = certificates[WEB] ?? {};
     const late = renewalLateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;
     const readLateMetric = async () =>
-      (await Scrape.of(borders[0]!.metrics)).value(CERTIFICATE_LATE, { certificate: WEB });
+      (await Scrape.of(borders[0]!.metrics)).value(CERTIFICATE_LATE_METRIC, { certificate: WEB });
     await eventually(
       async () => (await readLateMetric()) === late,
       'the border’s metric reports when the renewal becomes overdue',
@@ -273,7 +284,7 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
 
   test('the router connects to a TLS backend only if it has the zone’s certificate for that service', async () => {
     const { files } = machines[0]!;
-    const pair = (name: string) => serverPair(files, authority, [`${name}.zone.local`]);
+    const pair = (name: string) => createServerKeyPair(files, authority, [`${name}.zone.local`]);
     const [safe, forged] = [await startTls(await pair('safe')), await startTls(await pair('other'))];
     await define('safe', { scheme: 'https' });
     await define('forged', { scheme: 'https' });
@@ -317,13 +328,13 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
       startLoad({ url, host, ca: acme!.root, rate: 10, keepAlive, timeoutMs: 60_000 }),
     );
     aheadMs = (LIFE_SECONDS * 2_000) / 3 - 60_000;
-    await root.put(HTTPS_ORDER_LOCK).value(BORDER);
+    await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);
     await sleep(2_000);
     assert.equal((await stateOf(host)).fingerprint, first.fingerprint256, 'the renewal is not due yet');
     // In real time, etcd would have expired these keys by now.
-    await root.delete().prefix(HTTPS_RENEWED);
+    await root.delete().prefix(RECENTLY_RENEWED_PREFIX);
     aheadMs += 60_000;
-    await root.put(HTTPS_ORDER_LOCK).value(BORDER);
+    await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(BORDER);
     const { fingerprint } = await eventually(
       async () => {
         await sleep(200);
@@ -352,13 +363,13 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
   });
 
   test('another border takes over ordering when the lock holder’s lease expires', async () => {
-    const before = await root.get(HTTPS_ORDER_LOCK).string();
+    const before = await root.get(CERTIFICATE_ORDER_LOCK_KEY).string();
     const other = Object.keys(BORDERS).find((id) => id !== before)!;
-    await root.put(HTTPS_ORDER_LOCK).value(other);
+    await root.put(CERTIFICATE_ORDER_LOCK_KEY).value(other);
     await define('late');
     const one = await served('127.0.0.1', `late.${DOMAIN}`);
     assert.equal(one.fingerprint256, (await served('127.0.0.2', `late.${DOMAIN}`)).fingerprint256);
-    assert.equal(await root.get(HTTPS_ORDER_LOCK).string(), other);
+    assert.equal(await root.get(CERTIFICATE_ORDER_LOCK_KEY).string(), other);
   });
 
   /** Returns the status and `Location` header of a plain HTTP request. */
@@ -375,4 +386,4 @@ suite('HTTPS for public names', { timeout: 540_000 }, () => {
 });
 
 const startTls = (pair: { readonly key: string; readonly cert: string }) =>
-  listening(createTlsServer(pair, (_, response) => response.end('by TLS')));
+  listenOnPodAddress(createTlsServer(pair, (_, response) => response.end('by TLS')));

@@ -15,7 +15,7 @@ import type { Systemd } from '../../agents/host/systemd.ts';
 import { machineKeys, phaseReportSchema } from '../../domain/machine-config.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
-import { CERTIFICATE_LATE, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
+import { CERTIFICATE_LATE_METRIC, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import {
   BUCKET,
   openMetadata,
@@ -168,7 +168,7 @@ test('a border joins, and a second boot reuses its keys and certificates', async
 
   const left = new Scrape(readFileSync(at(`${TEXTFILE_METRICS_DIR}/join.prom`), 'utf8'));
   // Renewal is due after two thirds of the year, and overdue halfway between then and expiry.
-  const late = left.value(CERTIFICATE_LATE, { certificate: 'operator' }) ?? 0;
+  const late = left.value(CERTIFICATE_LATE_METRIC, { certificate: 'operator' }) ?? 0;
   assert.ok(Math.abs(late * 1_000 - Date.now() - (YEAR_MS * 5) / 6) < 600_000);
 
   const key = readFileSync(at('/etc/zonewright/pki/operator.key'), 'utf8');

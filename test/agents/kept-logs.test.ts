@@ -7,7 +7,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import type { LogLine, LogFilter } from '../../domain/logs/logs.ts';
 import { Scrape } from '../workers/scrape.ts';
-import { obtainAll } from '../../toolchain/index.ts';
+import { obtainAllTools } from '../../toolchain/index.ts';
 import { TestLogs, TestMachine } from './log-fixture.ts';
 import { eventually } from './router-fixture.ts';
 
@@ -16,7 +16,7 @@ const never = new AbortController().signal;
 const textOf = ({ from, text }: LogLine): string => `${from}: ${text}`;
 
 // Outside the suite, so that a build does not count against its time limit.
-await obtainAll(['victoria-logs', 'vlagent', 'journal-upload']);
+await obtainAllTools(['victoria-logs', 'vlagent', 'journal-upload']);
 
 suite('zone logs', { timeout: 240_000 }, () => {
   let logs: TestLogs;
@@ -26,10 +26,10 @@ suite('zone logs', { timeout: 240_000 }, () => {
     const director = await TestMachine.start('i-0fffffffffffffff0.director.zone.local');
     for (const machine of [worker, director]) await logs.run('zonewright-journal-sender.service', machine);
     await logs.run('zonewright-pod-logs.service', worker);
-    worker.say('default_web-g2-7_u1', 'web', 'first words of web');
-    worker.say('default_web-g2-8_u2', 'redis', '{"level":"error","message":"no room"}');
-    worker.say('default_web-admin-g1-7_u3', 'web-admin', 'another service');
-    worker.say('kube-system_coredns-x7k2_u4', 'coredns', 'a name that nobody has');
+    worker.logFromContainer('default_web-g2-7_u1', 'web', 'first words of web');
+    worker.logFromContainer('default_web-g2-8_u2', 'redis', '{"level":"error","message":"no room"}');
+    worker.logFromContainer('default_web-admin-g1-7_u3', 'web-admin', 'another service');
+    worker.logFromContainer('kube-system_coredns-x7k2_u4', 'coredns', 'a name that nobody has');
     await director.write('etcd', 'the last words of etcd');
     await worker.write('kubelet', 'the last words of kubelet');
     const each = '^(first words|the last words|another service|a name|.*no room)';

@@ -5,9 +5,9 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fetch } from 'undici';
-import { freePort } from '../../clients/access/free-port.ts';
-import { LOG_STORE_PORT, LOG_BORDER, LOGS_PORT } from '../../domain/machines/logs.ts';
-import { obtain, type ToolName } from '../../toolchain/index.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { LOG_STORE_PORT, LOG_STORE_MACHINE, LOG_INGEST_PORT } from '../../domain/machines/logs.ts';
+import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 import { haproxyProgram } from './haproxy-starter.ts';
 import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';
@@ -32,14 +32,14 @@ export class TestLogs {
     this.gate = `127.0.0.1:${gate}`;
     const config = join(this.folder, 'logs.cfg');
     const text = readFileSync(join(IMAGE, 'monitoring/logs.cfg'), 'utf8')
-      .replace(`"\${ZW_PRIVATE_IP}:${LOGS_PORT}"`, this.gate)
+      .replace(`"\${ZW_PRIVATE_IP}:${LOG_INGEST_PORT}"`, this.gate)
       .replace(`127.0.0.1:${LOG_STORE_PORT}`, this.store);
     writeFileSync(config, text);
     this.#here = [
       ...here,
       ['/usr/share/zonewright/monitoring/logs.cfg', config],
       ['/var/lib', this.folder],
-      [`${LOG_BORDER}.zone.local:${LOGS_PORT}`, this.gate],
+      [`${LOG_STORE_MACHINE}.zone.local:${LOG_INGEST_PORT}`, this.gate],
       [`-httpListenAddr=:${LOG_STORE_PORT}`, `-httpListenAddr=${this.store}`],
     ];
   }
@@ -48,7 +48,7 @@ export class TestLogs {
   static async start(changes: Readonly<Record<string, string>> = {}): Promise<TestLogs> {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-logs-'));
     const haproxy = ['/usr/sbin/haproxy', await haproxyProgram(folder)] as const;
-    const ports = [await freePort(), await freePort()];
+    const ports = [await findFreeLocalPort(), await findFreeLocalPort()];
     const logs = new TestLogs(folder, ports, [...Object.entries(changes), haproxy]);
     mkdirSync(join(folder, 'zonewright-sender'));
     await logs.run('zonewright-log-store.service');
@@ -66,8 +66,8 @@ export class TestLogs {
     // The image's programs have the same names as the toolchain's tools.
     const [, path = '', name] =
       /^(\/usr\/local\/(?:bin|lib\/zonewright)\/([\w-]+))/.exec(words[0] ?? '') ?? [];
-    if (name !== undefined) words[0] = words[0]!.replace(path, await obtain(name as ToolName));
-    const [program = '', ...args] = [...(on?.entering ?? []), ...words];
+    if (name !== undefined) words[0] = words[0]!.replace(path, await obtainToolByName(name as ToolName));
+    const [program = '', ...args] = [...(on?.commandPrefix ?? []), ...words];
     const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
     this.#children.push(child);
     return child;
@@ -107,19 +107,19 @@ export class TestMachine {
   }
 
   /** The prefix that runs a command in this machine's namespaces. */
-  get entering(): readonly string[] {
+  get commandPrefix(): readonly string[] {
     return ['nsenter', '-t', String(this.#journald.pid), '--mount', '--uts'];
   }
 
   /** Writes a line to the journal under a syslog identifier. */
   async write(identifier: string, line: string): Promise<boolean> {
-    const [program = '', ...args] = [...this.entering, 'systemd-cat', '-t', identifier, 'echo', line];
+    const [program = '', ...args] = [...this.commandPrefix, 'systemd-cat', '-t', identifier, 'echo', line];
     const [code] = (await once(spawn(program, args, { stdio: 'ignore' }), 'exit')) as [number | null];
     return code === 0;
   }
 
   /** Writes a container log line in containerd's format. @param pod `default_web-g2-7_<uid>` */
-  say(pod: string, container: string, line: string): void {
+  logFromContainer(pod: string, container: string, line: string): void {
     appendFileSync(this.containerLog(pod, container), `${new Date().toISOString()} stdout F ${line}\n`);
   }
 

@@ -11,7 +11,7 @@ import { MachineFiles } from '../../agents/host/files.ts';
 import type { NodeFacts } from '../../agents/host/metadata.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import {
-  BUMP_METADATA,
+  REVISION_BUMP_METADATA_KEY,
   machineKeys,
   type MachineCertificates,
   type MachineConfigInput,
@@ -156,7 +156,7 @@ export function memoryStore(onPut: (store: MemoryStore, key: string) => void = (
       writeFileSync(path, bytes);
       return {
         sha256: createHash('sha256').update(bytes).digest('hex'),
-        metadata: { [BUMP_METADATA]: '1000000' },
+        metadata: { [REVISION_BUMP_METADATA_KEY]: '1000000' },
       };
     },
   };

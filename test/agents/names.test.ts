@@ -7,13 +7,13 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { corefile } from '../../agents/configs/coredns.ts';
-import { openDiscovery } from '../../agents/discovery/client.ts';
+import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runProjector } from '../../agents/discovery/projector.ts';
 import { agentKey, definitionKey, instanceRegistrationKey } from '../../domain/discovery/keys.ts';
 import { DNS_TTL_SECONDS } from '../../domain/discovery/names.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
 import { eventually } from './router-fixture.ts';
 
@@ -31,7 +31,9 @@ suite('zone DNS', { timeout: 120_000 }, () => {
   const serve = async (name: string, text: string): Promise<void> => {
     const file = join(discovery.folder, `${name}.corefile`);
     writeFileSync(file, text);
-    const child = spawn(await obtain('coredns'), ['-conf', file], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(await obtainToolByName('coredns'), ['-conf', file], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     servers.push(child);
     await once(child.stdout, 'data');
   };
@@ -45,7 +47,7 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     await node.put(agentKey(nodeOf('a'))).value('{}');
     const access = await discovery.access('border', BORDER, 'discovery-projector');
     projecting = runProjector({ access, signal: stopping.signal });
-    const [port, upstreamPort] = [await freePort(), await freePort()];
+    const [port, upstreamPort] = [await findFreeLocalPort(), await findFreeLocalPort()];
     await serve(
       'world',
       `.:${upstreamPort} {\n bind 127.0.0.1\n template IN A {\n answer "{{ .Name }} 60 IN A ${EXTERNAL_IP}"\n }\n}\n`,
@@ -128,7 +130,7 @@ suite('zone DNS', { timeout: 120_000 }, () => {
     const forged = '/skydns/local/zone/forged';
     await assert.rejects(node.put(forged).value('{"host":"127.0.1.9"}').exec(), /permission denied/);
     const access = await discovery.access('border', BORDER, 'discovery-names');
-    const reader = await openDiscovery(access, forged);
+    const reader = await connectToDiscoveryEtcd(access, forged);
     await assert.rejects(reader.put(forged).value('{"host":"127.0.1.9"}').exec(), /permission denied/);
     await assert.rejects(reader.get(definitionKey('shop')).exec(), /permission denied/);
     reader.close();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { Etcd3 } from 'etcd3';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { outdatedRouters, readRouting, undrainedRouters } from '../../activities/service/routing.ts';
+import { outdatedRouters, readServiceRouting, undrainedRouters } from '../../activities/service/routing.ts';
 import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
@@ -12,7 +12,7 @@ import {
   nodeRouterKey,
   instanceRegistrationKey,
 } from '../../domain/discovery/keys.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { inActivity } from '../activities/run-effect.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
@@ -65,7 +65,7 @@ suite('node router', { timeout: 120_000 }, () => {
     const response = await fetch(`http://127.0.0.1:${router.httpPort}/web/`, { headers });
     return (await response.text()).split('\n')[0] ?? '';
   };
-  const routing = () => readRouting(access, 'web');
+  const routing = () => readServiceRouting(access, 'web');
   const upToDate = () =>
     eventually(
       async () => {
@@ -113,7 +113,7 @@ suite('node router', { timeout: 120_000 }, () => {
   });
 
   test('loses no request to an instance that died without deregistering, despite infrequent health checks', async () => {
-    await registerAt(3, `127.0.1.3:${await freePort()}`);
+    await registerAt(3, `127.0.1.3:${await findFreeLocalPort()}`);
     await eventually(async () => (await routing()).hosts.size === 3, 'the instance is projected');
     await upToDate();
     const load = startLoad({ url: `http://127.0.0.1:${router.httpPort}/web/`, rate: 50, keepAlive: false });

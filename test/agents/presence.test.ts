@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
-import { podRegistrationOf, gatePatch, isServing } from '../../agents/presence/pod.ts';
+import { podRegistrationOf, readinessGatePatch, isServing } from '../../agents/presence/pod.ts';
 import { DrainTracker } from '../../agents/router/drain-tracker.ts';
-import { readProcesses, type RouterProcess } from '../../agents/router/haproxy-process.ts';
+import { parseHaproxyProcesses, type RouterProcess } from '../../agents/router/haproxy-process.ts';
 
 interface PodOptions {
   readonly ready?: string;
@@ -79,7 +79,7 @@ suite('serving state and readiness gate of a pod', () => {
     test(what, () => {
       const pod = podOf(options);
       assert.equal(isServing(pod), serving);
-      const patch = gatePatch(pod, new Date(0)) as
+      const patch = readinessGatePatch(pod, new Date(0)) as
         { metadata: { uid: string }; status: { conditions: { status: string }[] } } | undefined;
       assert.equal(patch?.status.conditions[0]?.status, gate);
       if (patch) assert.equal(patch.metadata.uid, 'u');
@@ -119,8 +119,8 @@ suite('HAProxy processes and draining', () => {
       '# programs',
       '20300           prog            1               0d00h00m05s     -',
     ].join('\n');
-    assert.deepEqual(readProcesses(output), { workers: ['20398'], former: ['20192', '20193'] });
-    assert.throws(() => readProcesses(''), /cannot parse haproxy's response/);
+    assert.deepEqual(parseHaproxyProcesses(output), { workers: ['20398'], former: ['20192', '20193'] });
+    assert.throws(() => parseHaproxyProcesses(''), /cannot parse haproxy's response/);
   });
 
   const process = (pid: string, servers: Readonly<Record<string, 'in' | number>> = {}): RouterProcess => ({

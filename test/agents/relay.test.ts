@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { hostHandler } from '../../activities/machine/host-handler.ts';
-import { OWN_KEYS } from '../../agents/host/relayed-store.ts';
+import { RELAYED_STORE_KEYS } from '../../agents/host/relayed-store.ts';
 import { openMachineStore, type MachineStore } from '../../agents/host/store.ts';
 import { handleRelayRequest, type RelayRequest } from '../../agents/relay/relay.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { effectRunner, someOwner } from '../activities/run-effect.ts';
+import { handlerRunner, uniqueOwner } from '../activities/run-effect.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
 const PLACE = { zone: 'zone03', region: REGION, bucket: 'store', storePrefix: '' };
@@ -31,7 +31,7 @@ suite('a host that joins through the relay', () => {
 
   async function inviteHost(forMs = 600_000) {
     const id = `i-ffff${String(++count).padStart(12, '0')}`;
-    const hosts = effectRunner('host', hostHandler(cloud.clients, PLACE));
+    const hosts = handlerRunner('host', hostHandler(cloud.clients, PLACE));
     const plan = {
       id,
       zone: PLACE.zone,
@@ -40,7 +40,7 @@ suite('a host that joins through the relay', () => {
       tokenSha256: sha256Hex('token'),
       expiresAt: new Date(Date.now() + forMs).toISOString(),
     };
-    const input = { owner: someOwner(), plan };
+    const input = { owner: uniqueOwner(), plan };
     const known = await hosts.create(input);
     const send = async (key: string, overrides: Partial<RelayRequest> = {}) =>
       (
@@ -64,7 +64,7 @@ suite('a host that joins through the relay', () => {
 
   test('exchanges its token for its own secret once, and only from the invited address', async () => {
     const { claim, ask: send, ready } = await inviteHost();
-    assert.match(await send(OWN_KEYS.certificates), /^403/);
+    assert.match(await send(RELAYED_STORE_KEYS.certificates), /^403/);
     assert.match(await claim('secret', { bearer: 'guess' }), /^403 wrong join token for this host/);
     assert.match(
       await claim('secret', { from: '192.168.10.6' }),
@@ -75,7 +75,7 @@ suite('a host that joins through the relay', () => {
       [await claim(), await claim(), await claim('other')],
       ['200 ', '200 ', '403 cannot admit the host: its token has been used'],
     );
-    assert.match(await send(OWN_KEYS.certificates, { bearer: 'token' }), /^403/);
+    assert.match(await send(RELAYED_STORE_KEYS.certificates, { bearer: 'token' }), /^403/);
     await ready();
   });
 
@@ -96,19 +96,20 @@ suite('a host that joins through the relay', () => {
   test('can access only its own prefix, and nothing after it is removed', async () => {
     const { plan, claim, ask: send, remove } = await inviteHost();
     await claim();
-    await send(OWN_KEYS.request('kubelet'), { body: 'request' });
+    await send(RELAYED_STORE_KEYS.request('kubelet'), { body: 'request' });
     assert.equal(await store.get(`${plan.prefix}csr/kubelet.pem`), 'request');
-    assert.equal(await send(OWN_KEYS.certificates), '404 ');
+    assert.equal(await send(RELAYED_STORE_KEYS.certificates), '404 ');
     await store.put(`${plan.prefix}certificates.json`, 'signed');
-    assert.equal(await send(OWN_KEYS.certificates), '200 signed');
-    assert.match(await send(OWN_KEYS.certificates, { body: 'forged' }), /^403/);
+    assert.equal(await send(RELAYED_STORE_KEYS.certificates), '200 signed');
+    assert.match(await send(RELAYED_STORE_KEYS.certificates, { body: 'forged' }), /^403/);
     for (const key of [
       'zones/zone03/fence.json',
-      `${OWN_KEYS.prefix}../other/certificates.json`,
-      OWN_KEYS.secrets('../../x'),
+      `${RELAYED_STORE_KEYS.prefix}../other/certificates.json`,
+      RELAYED_STORE_KEYS.secrets('../../x'),
     ])
       for (const body of [undefined, 'x']) assert.match(await send(key, { body }), /^403/, key);
     await remove();
-    for (const answer of [await send(OWN_KEYS.certificates), await claim()]) assert.match(answer, /^410/);
+    for (const answer of [await send(RELAYED_STORE_KEYS.certificates), await claim()])
+      assert.match(answer, /^410/);
   });
 });

@@ -12,7 +12,7 @@ import { JoinReport } from '../../agents/join/report.ts';
 import { mountDisks } from '../../agents/join/disks.ts';
 import { restoreEtcd } from '../../agents/join/restore.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../activities/etcd-fixture.ts';
 import { machineConfig, makeRoot, memoryStore, nodeFacts, type MemoryStore } from './machine-fixture.ts';
 
@@ -29,9 +29,13 @@ suite('restore at boot', () => {
     const file = join(etcd.folder, 'snapshot.db');
     const { caFile, certFile, keyFile, endpoints } = etcd.access;
     const tls = [`--cacert=${caFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
-    execFileSync(await obtain('etcdctl'), [...tls, `--endpoints=${endpoints[0]}`, 'snapshot', 'save', file], {
-      stdio: 'ignore',
-    });
+    execFileSync(
+      await obtainToolByName('etcdctl'),
+      [...tls, `--endpoints=${endpoints[0]}`, 'snapshot', 'save', file],
+      {
+        stdio: 'ignore',
+      },
+    );
     snapshot = readFileSync(file);
   });
   after(() => etcd?.stop());
@@ -57,7 +61,7 @@ suite('restore at boot', () => {
     openStore: never,
     pollMs: 20,
     healthMs: 1_000,
-    etcdutl: await obtain('etcdutl'),
+    etcdutl: await obtainToolByName('etcdutl'),
   });
   const restored = async (restore = expectedSnapshot()) =>
     restoreEtcd(await machine(), config(restore), nodeFacts(), store);
@@ -90,7 +94,9 @@ suite('restore at boot', () => {
     assert.ok(!existsSync(root.files.at('/var/lib/etcd/restore.db')));
     const db = join(data(), 'member/snap/db');
     const { revision: now } = JSON.parse(
-      execFileSync(await obtain('etcdutl'), ['snapshot', 'status', db, '-w', 'json'], { encoding: 'utf8' }),
+      execFileSync(await obtainToolByName('etcdutl'), ['snapshot', 'status', db, '-w', 'json'], {
+        encoding: 'utf8',
+      }),
     ) as { revision: number };
     assert.ok(now >= revision + 1_000_000, `${now} after ${revision}`);
   });

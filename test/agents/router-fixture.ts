@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePort } from '../../clients/access/free-port.ts';
-import { openDiscovery } from '../../agents/discovery/client.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runProjector } from '../../agents/discovery/projector.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import type { HttpsOptions } from '../../agents/router/https.ts';
@@ -52,7 +52,12 @@ export class TestBorder {
 
   static async start(discovery: TestDiscovery, options: BorderOptions = {}): Promise<TestBorder> {
     const program = await haproxyProgram(mkdtempSync(join(discovery.folder, 'haproxy-')));
-    const border = new TestBorder(discovery, options.httpPort ?? (await freePort()), program, options);
+    const border = new TestBorder(
+      discovery,
+      options.httpPort ?? (await findFreeLocalPort()),
+      program,
+      options,
+    );
     await border.startAgents();
     await border.startHaproxy();
     return border;
@@ -76,7 +81,7 @@ export class TestBorder {
       ),
     );
     const metrics = new RouterMetrics();
-    this.metrics = `127.0.0.1:${await freePort()}`;
+    this.metrics = `127.0.0.1:${await findFreeLocalPort()}`;
     metrics.serve(this.metrics, stopping.signal);
     const settings = {
       statsSocket: join(this.folder, 'stats.sock'),
@@ -87,7 +92,7 @@ export class TestBorder {
       runProjector({ signal: stopping.signal, access: projector! }),
       runRouter({
         signal: stopping.signal,
-        open: () => openDiscovery(router!, routerKey(instanceId)),
+        open: () => connectToDiscoveryEtcd(router!, routerKey(instanceId)),
         key: routerKey(instanceId),
         servicesAuthority: join(https?.folder ?? this.folder, 'services-ca.crt'),
         file: this.file,
@@ -107,7 +112,7 @@ export class TestBorder {
       signal,
       file: this.file,
       haproxy: this.process,
-      open: () => openDiscovery(access, options.key),
+      open: () => connectToDiscoveryEtcd(access, options.key),
       settings: {
         ...options.settings,
         httpPort: this.httpPort,
@@ -182,7 +187,7 @@ export class TestInstance {
 }
 
 /** Starts a TCP service that echoes its input in upper case. */
-export async function startShouter(ip: string): Promise<{ address: string; stop: () => void }> {
+export async function startUppercaseServer(ip: string): Promise<{ address: string; stop: () => void }> {
   const server = createTcpServer((socket) => {
     socket.on('data', (data) => socket.write(data.toString().toUpperCase()));
     socket.on('error', () => {});
@@ -193,7 +198,7 @@ export async function startShouter(ip: string): Promise<{ address: string; stop:
 }
 
 /** Listens on an address in the first worker node's pod CIDR. */
-export async function listening<S extends Server | TlsServer>(
+export async function listenOnPodAddress<S extends Server | TlsServer>(
   server: S,
 ): Promise<{ server: S; address: string }> {
   server.listen(0, '127.0.1.3');
@@ -214,7 +219,7 @@ export async function startEcho(): Promise<{ address: string; stop: () => void }
     socket.on('data', (data: Buffer) => socket.write(data.toString().toUpperCase()));
     socket.on('error', () => {});
   });
-  const { address } = await listening(server);
+  const { address } = await listenOnPodAddress(server);
   return { address, stop: () => server.close() };
 }
 

@@ -8,7 +8,7 @@ import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { nodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
-import { SECRETS, secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { NODE_SECRETS_DIR, secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
 const USER = process.getuid?.() || 65_534;
@@ -87,7 +87,7 @@ test('after a reboot, secrets are restored from the sealed response without a ne
   await secrets.round();
   respond(OLD);
   await secrets.round();
-  root.files.remove(SECRETS);
+  root.files.remove(NODE_SECRETS_DIR);
   store.objects.delete(store.keys.request(secretsRequestId('web')));
   secrets = createAgent();
   assert.equal(await secrets.round(), undefined);
@@ -119,5 +119,5 @@ test('a removed service’s secrets are deleted after the rollback window', asyn
   await secrets.round(now + 47 * HOUR);
   assert.ok(existsSync(secretPath), 'the secrets are kept for a rollback');
   await secrets.round(now + 49 * HOUR);
-  assert.deepEqual(root.files.list(`${SECRETS}/web`), []);
+  assert.deepEqual(root.files.list(`${NODE_SECRETS_DIR}/web`), []);
 });

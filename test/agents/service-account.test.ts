@@ -4,8 +4,8 @@ import { generateKeyPairSync } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { test } from 'node:test';
 import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
-import { ensureKey, publicKeyPemOf, signingRequest } from '../../agents/host/key-pairs.ts';
-import { openSealed } from '../../agents/host/open-sealed.ts';
+import { ensureKey, publicKeyPemOf, createSigningRequest } from '../../agents/host/key-pairs.ts';
+import { decryptForMachine } from '../../agents/host/open-sealed.ts';
 import { ensureServiceAccountKey } from '../../agents/join/certificates.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
@@ -30,7 +30,7 @@ async function director() {
   const profile = certificateProfiles(facts).find((each) => each.id === sealedFor);
   assert.ok(profile);
   const keyPem = await ensureKey(machine.files, profile.path, 'root');
-  return { ...machine, profile, keyPem, csrPem: signingRequest(keyPem, profile.id) };
+  return { ...machine, profile, keyPem, csrPem: createSigningRequest(keyPem, profile.id) };
 }
 
 const signerResponse = (csrPem: string): string =>
@@ -63,9 +63,9 @@ test('two directors get the same key with mode 0600 and publish its public key',
 test('a key that was sealed for another machine or purpose does not open', async () => {
   const [mine, other] = [await director(), await director()];
   const sealed = sealForMachine(mine.csrPem, id, privateKey);
-  assert.equal(openSealed(sealed, id, mine.keyPem), privateKey);
-  assert.throws(() => openSealed(sealed, id, other.keyPem), /Cannot decrypt "service-account"/);
-  assert.throws(() => openSealed(sealed, 'another', mine.keyPem), /Cannot decrypt "another"/);
+  assert.equal(decryptForMachine(sealed, id, mine.keyPem), privateKey);
+  assert.throws(() => decryptForMachine(sealed, id, other.keyPem), /Cannot decrypt "service-account"/);
+  assert.throws(() => decryptForMachine(sealed, 'another', mine.keyPem), /Cannot decrypt "another"/);
   const store = memoryStore();
   store.objects.set(store.keys.certificates, signerResponse(other.csrPem));
   await assert.rejects(

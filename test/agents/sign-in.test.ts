@@ -15,16 +15,16 @@ import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import { InstalledCertificates } from '../../agents/https/installed.ts';
 import { newAccountKey } from '../../agents/https/lego.ts';
 import { SignInSecrets } from '../../agents/https/sign-in.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { definitionKey, instanceRegistrationKey, agentKey } from '../../domain/discovery/keys.ts';
-import type { Definition } from '../../domain/discovery/values.ts';
+import type { RoutingDefinition } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { SIGN_IN, SIGN_IN_FILES } from '../../domain/machines/sign-in.ts';
+import { SIGN_IN_SECRET_ID, SIGN_IN_FILES } from '../../domain/machines/sign-in.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { secretsRequestId, type SecretValues } from '../../domain/services/spec/secrets.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { TestProvider } from '../activities/openid-provider.ts';
-import { serverPair } from './acme-fixture.ts';
+import { createServerKeyPair } from './acme-fixture.ts';
 import { Browser } from './browser.ts';
 import { nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot, memoryStore, requestsIn } from './machine-fixture.ts';
@@ -62,15 +62,15 @@ suite('single sign-on', { timeout: 540_000 }, () => {
     files.write({ path: '/authority.pem', text: authority.certificatePem });
     const installed = new InstalledCertificates(files, '/https');
     // A wildcard certificate, as the DNS challenge issues.
-    const { key, cert } = await serverPair(files, authority, [`*.${DOMAIN}`]);
+    const { key, cert } = await createServerKeyPair(files, authority, [`*.${DOMAIN}`]);
     installed.write(`*.${DOMAIN}`, `${key}${cert}`);
     const redirect_uris = [`https://${STAFF}/oauth2/callback`];
-    const tls = await serverPair(files, authority, ['127.0.0.1']);
-    options = { tls, port: await freePort(), clients: [{ ...CLIENT, redirect_uris }] };
+    const tls = await createServerKeyPair(files, authority, ['127.0.0.1']);
+    options = { tls, port: await findFreeLocalPort(), clients: [{ ...CLIENT, redirect_uris }] };
     provider = await TestProvider.start(options);
     await deliverSecrets();
     discovery = await TestDiscovery.start();
-    port = await freePort();
+    port = await findFreeLocalPort();
     const signIn = { proxy: place.proxy, router: place.router, issuer: provider.issuer };
     const https = { folder: files.at('/https'), port, hstsSeconds: 60, signIn };
     border = await TestBorder.start(discovery, { https });
@@ -86,12 +86,17 @@ suite('single sign-on', { timeout: 540_000 }, () => {
       ['staff', { signIn: true }],
       ['open', {}],
     ] as const) {
-      const definition = { scheme: 'http', port: 80, publicNames: [], ...more } satisfies Partial<Definition>;
+      const definition = {
+        scheme: 'http',
+        port: 80,
+        publicNames: [],
+        ...more,
+      } satisfies Partial<RoutingDefinition>;
       await root.put(definitionKey(name)).value(JSON.stringify(definition));
       const presence = { address: service.address, pod: `${name}-1`, uid: 'u' };
       await node.put(instanceRegistrationKey(nodeOf('a'), name, 1)).value(JSON.stringify(presence));
     }
-    const isRouted = async () => (await browser().ask(`https://${OPEN}/`)).status === 200;
+    const isRouted = async () => (await browser().request(`https://${OPEN}/`)).status === 200;
     await eventually(() => isRouted().catch(() => false), 'services are routed', 30_000);
   });
   after(async () => {
@@ -111,13 +116,13 @@ suite('single sign-on', { timeout: 540_000 }, () => {
     const sealed = new SealedSecrets(files, store);
     const secrets = new SignInSecrets({ files, sealed, accountKey: async () => account, place });
     assert.ok(await secrets.round(), 'another round is scheduled');
-    const id = secretsRequestId(SIGN_IN);
+    const id = secretsRequestId(SIGN_IN_SECRET_ID);
     const values: SecretValues = [
       { name: 'zone03-sign-in', version: '0123456789ab', value: CLIENT.client_secret },
     ];
     const csr = requestsIn(store).get(id) ?? assert.fail('no secret was requested');
     store.objects.set(
-      store.keys.secrets(SIGN_IN),
+      store.keys.secrets(SIGN_IN_SECRET_ID),
       JSON.stringify(sealForMachine(csr, id, JSON.stringify(values))),
     );
     assert.equal(await secrets.round(), undefined);
@@ -140,7 +145,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
     };
     const text = signInConfig(settings, { ...place, clientSecret, cookieSecret });
     files.write({ path: '/sign-in.cfg', text });
-    proxy = spawn(await obtain('oauth2-proxy'), [`--config=${files.at('/sign-in.cfg')}`], {
+    proxy = spawn(await obtainToolByName('oauth2-proxy'), [`--config=${files.at('/sign-in.cfg')}`], {
       stdio: process.env['PROXY_LOG'] ? 'inherit' : 'ignore',
     });
   }
@@ -161,8 +166,8 @@ suite('single sign-on', { timeout: 540_000 }, () => {
   const parseHeaders = (text: string) => JSON.parse(text) as Readonly<Record<string, string>>;
 
   test('a user signs in at the provider, and the service gets the identity and address but not the session cookie', async () => {
-    await eventually(async () => (await browser().ask(PAGE)).status === 302, 'users can sign in', 30_000);
-    const first = await browser().ask(PAGE, {
+    await eventually(async () => (await browser().request(PAGE)).status === 302, 'users can sign in', 30_000);
+    const first = await browser().request(PAGE, {
       'x-forwarded-user': 'root',
       cookie: '__Host-signed-in=forged',
     });
@@ -181,7 +186,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
       'x-forwarded-for': '10.9.9.9',
       'x-zonewright-service': 'open',
     };
-    const { text } = await user.ask(PAGE, { ...forged, cookie, connection: 'close, x-forwarded-email' });
+    const { text } = await user.request(PAGE, { ...forged, cookie, connection: 'close, x-forwarded-email' });
     const headers = parseHeaders(text);
     assert.equal(headers['x-forwarded-email'], 'alice@example.test');
     assert.equal(headers['x-forwarded-preferred-username'], 'alice');
@@ -193,7 +198,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
 
   test('forged identity headers are also stripped for a service without sign-in', async () => {
     const forged = { 'x-forwarded-user': 'root', x_forwarded_email: 'root', 'x-zonewright-service': 'staff' };
-    const { status, text } = await browser().ask(`https://${OPEN}/`, forged);
+    const { status, text } = await browser().request(`https://${OPEN}/`, forged);
     assert.equal(status, 200);
     assert.doesNotMatch(text, /"x.forwarded.(user|email)"/);
   });
@@ -206,11 +211,14 @@ suite('single sign-on', { timeout: 540_000 }, () => {
           .on('error', reject)
           .end();
       });
-    assert.equal((await browser().ask(`https://border.${DOMAIN}/staff/`)).status, 404);
+    assert.equal((await browser().request(`https://border.${DOMAIN}/staff/`)).status, 404);
     assert.equal(await httpStatus('staff.elsewhere.example', '/'), 403);
     assert.equal(await httpStatus(STAFF, '/'), 308);
-    assert.equal((await browser().ask(`https://${OPEN}/`, { host: 'staff.elsewhere.example' })).status, 302);
-    assert.equal((await browser().ask(`https://${OPEN}/`, { host: STAFF })).status, 302);
+    assert.equal(
+      (await browser().request(`https://${OPEN}/`, { host: 'staff.elsewhere.example' })).status,
+      302,
+    );
+    assert.equal((await browser().request(`https://${OPEN}/`, { host: STAFF })).status, 302);
   });
 
   test('a WebSocket requires a signed-in user', async () => {
@@ -222,7 +230,7 @@ suite('single sign-on', { timeout: 540_000 }, () => {
       );
       return { socket, answer: String((await once(socket, 'data'))[0]) };
     };
-    const other = await user.ask(PAGE, {
+    const other = await user.request(PAGE, {
       cookie: user.cookies(STAFF),
       connection: 'upgrade',
       upgrade: 'h2c',
@@ -251,17 +259,17 @@ suite('single sign-on', { timeout: 540_000 }, () => {
     const errorPage = await eventually(
       async () => {
         await sleep(200);
-        const page = await browser().ask(PAGE);
+        const page = await browser().request(PAGE);
         return page.status === 503 && page;
       },
       'the outage is detected',
       30_000,
     );
     assert.match(errorPage.text, /^nobody can sign in at the moment: 127\.0\.0\.1:\d+ does not answer$/);
-    assert.equal((await user.ask(PAGE)).status, 200);
+    assert.equal((await user.request(PAGE)).status, 200);
     provider = await TestProvider.start(options);
     await eventually(
-      async () => (await browser().ask(PAGE)).status === 302,
+      async () => (await browser().request(PAGE)).status === 302,
       'users can sign in again',
       30_000,
     );
@@ -272,12 +280,16 @@ suite('single sign-on', { timeout: 540_000 }, () => {
     const user = await alice();
     proxy!.kill();
     const { text } = await eventually(async () => {
-      const page = await user.ask(PAGE);
+      const page = await user.request(PAGE);
       return page.status === 503 && page;
     }, 'requests are refused');
     assert.match(text, /^nobody can sign in at the moment; please try again soon$/);
-    assert.equal((await browser().ask(`https://${OPEN}/`)).status, 200);
+    assert.equal((await browser().request(`https://${OPEN}/`)).status, 200);
     await startProxy();
-    await eventually(async () => (await user.ask(PAGE)).status === 200, 'the session is still valid', 30_000);
+    await eventually(
+      async () => (await user.request(PAGE)).status === 200,
+      'the session is still valid',
+      30_000,
+    );
   });
 });

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AGENTS } from '../../domain/agents.ts';
-import { agentUnits } from '../../machine/agent-files.ts';
+import { renderAgentUnitFiles } from '../../machine/agent-files.ts';
 
 const UNITS = join(import.meta.dirname, '../../examples/images/zone/units');
 
-const AGENT_UNITS = agentUnits(AGENTS);
+const AGENT_UNITS = renderAgentUnitFiles(AGENTS);
 
 /** The units of the zone image: those of its recipe and those generated for the agents. */
 export const UNIT_NAMES: readonly string[] = [

@@ -12,7 +12,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { serviceShapeOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicePodSettingsOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { eventually } from '../workflows/frame.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
@@ -65,7 +65,7 @@ function podOf(uid: string, more: object = {}): Pod {
 }
 
 function podFor(service: string, spec: ServiceSpec, uid: string, more: object = {}): Pod {
-  const shape = serviceShapeOf(spec);
+  const shape = servicePodSettingsOf(spec);
   const { template } = statefulSet({ service, generation: 2, version: 'v', first: 7, shape }).spec;
   const labels = { ...template.metadata.labels, 'apps.kubernetes.io/pod-index': '7' };
   const owner = { kind: 'StatefulSet', name: `${service}-g2`, controller: true };

@@ -5,12 +5,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
-import { unitsOf } from '../../agents/join/units.ts';
-import { configFiles } from '../../agents/configs/index.ts';
+import { systemdUnitsOf } from '../../agents/join/units.ts';
+import { renderConfigFiles } from '../../agents/configs/index.ts';
 import { kubeletConfig } from '../../agents/configs/worker.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { authorityProfiles, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
-import { ROLES, type MachineRole } from '../../domain/pki/facts.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../domain/pki/facts.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { recipeSchema } from '../../domain/recipe.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
@@ -34,12 +34,12 @@ const filesOf = (role: MachineRole, read: (path: string) => string | undefined =
     privateIp: facts.privateIp,
     serviceCidr: config.cluster.serviceCidr,
   });
-  return { files: configFiles({ config, facts, profiles, read }), profiles };
+  return { files: renderConfigFiles({ config, facts, profiles, read }), profiles };
 };
 
 test('the recipe has every unit that a role starts, and every unit file is in the recipe', () => {
-  for (const role of ROLES) {
-    const started = unitsOf(machineConfigSchema.parse(machineConfig(role)));
+  for (const role of MACHINE_ROLES) {
+    const started = systemdUnitsOf(machineConfigSchema.parse(machineConfig(role)));
     assert.deepEqual(
       started.filter((unit) => !UNIT_NAMES.includes(unit)),
       role === 'worker' ? ['containerd.service'] : [],
@@ -76,7 +76,7 @@ test('the recipe installs every program that a unit runs', () => {
 });
 
 test('the join writes every file that its role’s units refer to', () => {
-  for (const role of ROLES) {
+  for (const role of MACHINE_ROLES) {
     const { files, profiles } = filesOf(role);
     const written = new Set([
       ...files.map(({ path }) => path),
@@ -85,7 +85,7 @@ test('the join writes every file that its role’s units refer to', () => {
       ...(role === 'director' ? ['.key', '.pub'].map((ending) => SERVICE_ACCOUNT_KEY.path + ending) : []),
     ]);
     const environment = files.filter(({ path }) => path.endsWith('.env')).map(({ text }) => text);
-    for (const unit of unitsOf(machineConfigSchema.parse(machineConfig(role)))) {
+    for (const unit of systemdUnitsOf(machineConfigSchema.parse(machineConfig(role)))) {
       if (unit === 'containerd.service') continue;
       const words = unitCommand(unit, readVariables(...environment));
       const named = words.flatMap(

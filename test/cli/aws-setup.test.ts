@@ -8,22 +8,22 @@ import { after, before, test } from 'node:test';
 import { CloudFormationClient, type StackEvent } from '@aws-sdk/client-cloudformation';
 import { GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
 import { parse, stringify } from 'yaml';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import {
   executeChangeSet,
   discardChangeSet,
   createChangeSet,
   waitForStableStack,
 } from '../../clients/setup/change-set.ts';
-import { storeIssues } from '../../clients/zone-store.ts';
+import { zoneStoreIssues } from '../../clients/zone-store.ts';
 import { withAws } from '../../connections/aws.ts';
-import { boundaryArn } from '../../domain/aws/account-names.ts';
-import { accountStack } from '../../domain/iam/account-stack.ts';
+import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
+import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { skipWithout } from '../optional-tools.ts';
-import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
-import { ranAs } from './in-process.ts';
+import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-front.ts';
+import { runWithEnv } from './in-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-setup-'));
 const accountId = '000000000000';
@@ -46,20 +46,20 @@ const skip = await skipWithout('ministack');
 
 before(async () => {
   if (skip) return;
-  const port = await freePort();
+  const port = await findFreeLocalPort();
   const settings = { GATEWAY_PORT: String(port), MINISTACK_REGION: REGION, LOG_LEVEL: 'ERROR' };
-  emulator = await run(await obtain('ministack'), [], settings, port);
+  emulator = await startServer(await obtainToolByName('ministack'), [], settings, port);
   endpoint = `http://127.0.0.1:${port}`;
   mkdirSync(join(folder, 'contexts'), { recursive: true });
   writeContext(place.bucket);
 });
 after(async () => {
-  if (!skip) await end(emulator);
+  if (!skip) await killServer(emulator);
   rmSync(folder, { recursive: true });
 });
 
 const setUp = async (...options: string[]) => {
-  const { code, stdout, stderr, document } = await ranAs(env, 'aws', 'setup', ...options, '--json');
+  const { code, stdout, stderr, document } = await runWithEnv(env, 'aws', 'setup', ...options, '--json');
   if (document?.format !== 'setup/1') return { code, output: stdout + stderr, changes: [] };
   return { code, output: stderr, ...document };
 };
@@ -67,10 +67,13 @@ const setUp = async (...options: string[]) => {
 test('the template passes cfn-lint', async () => {
   const file = join(folder, 'template.json');
   // cfn-lint is installed as a dependency of moto.
-  const PYTHONPATH = join(dirname(realpathSync(await obtain('moto'))), '../packages');
+  const PYTHONPATH = join(dirname(realpathSync(await obtainToolByName('moto'))), '../packages');
   const lint = 'import sys; from cfnlint.runner import main; sys.exit(main())';
   for (const present of [[], ['Store', 'SealingKey', 'Domain']] as const) {
-    writeFileSync(file, JSON.stringify(accountStack({ ...place, domain: 'prod.example.com', present })));
+    writeFileSync(
+      file,
+      JSON.stringify(accountStackTemplate({ ...place, domain: 'prod.example.com', present })),
+    );
     const options = { env: { ...process.env, PYTHONPATH }, encoding: 'utf8' } as const;
     const { status, output } = spawnSync('python3', ['-c', lint, '--regions', REGION, '--', file], options);
     assert.deepEqual([status, output.join('')], [0, '']);
@@ -90,9 +93,11 @@ test(
     assert.deepEqual((await setUp('--yes')).changes, []);
     const context = contextOf(place.bucket);
     await withAws({ name: 'prod', ...context }, async (aws) => {
-      assert.deepEqual(await storeIssues(aws, context, accountId), []);
-      const { Policy } = await aws.iam.send(new GetPolicyCommand({ PolicyArn: boundaryArn(place) }));
-      const version = { PolicyArn: boundaryArn(place), VersionId: Policy?.DefaultVersionId };
+      assert.deepEqual(await zoneStoreIssues(aws, context, accountId), []);
+      const { Policy } = await aws.iam.send(
+        new GetPolicyCommand({ PolicyArn: permissionsBoundaryArn(place) }),
+      );
+      const version = { PolicyArn: permissionsBoundaryArn(place), VersionId: Policy?.DefaultVersionId };
       const { PolicyVersion } = await aws.iam.send(new GetPolicyVersionCommand(version));
       const document = JSON.parse(decodeURIComponent(PolicyVersion?.Document ?? '')) as unknown;
       assert.deepEqual(document, workerPolicy('zone', place));
@@ -102,7 +107,7 @@ test(
 
 test('setup prints aws.roles for the context only if --trust names a principal', { skip }, async () => {
   const printed = async (...options: string[]): Promise<string[]> => {
-    const { stdout, stderr } = await ranAs(env, 'aws', 'setup', '--yes', ...options);
+    const { stdout, stderr } = await runWithEnv(env, 'aws', 'setup', '--yes', ...options);
     const [settings] = /^aws:\n( .*\n)+/m.exec(stdout) ?? assert.fail(stdout + stderr);
     return Object.keys((parse(settings) as { aws: object }).aws);
   };

@@ -7,14 +7,14 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { parse as parseYaml, stringify } from 'yaml';
-import { freshPerson, type CliResult } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { createTestUser, type CliResult } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
 
 /** A user whose context has unreachable addresses, so any call to Temporal or AWS fails with a different error. */
 function offlineUser(t: TestContext): { folder: string; run: (...args: string[]) => Promise<CliResult> } {
-  const { folder, env } = freshPerson(t);
+  const { folder, env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
   const nowhere = {
@@ -26,7 +26,7 @@ function offlineUser(t: TestContext): { folder: string; run: (...args: string[])
   writeFileSync(join(contexts, 'nowhere.yaml'), stringify(nowhere));
   const credentials = { AWS_ACCESS_KEY_ID: 'AKIANOBODY', AWS_SECRET_ACCESS_KEY: 'of-nobody' };
   const whole = { ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'nowhere' };
-  return { folder, run: (...args) => ranAs(whole, ...args) };
+  return { folder, run: (...args) => runWithEnv(whole, ...args) };
 }
 
 /** Asserts exit code 2, an error that matches every pattern, empty stdout and no stack trace. */

@@ -14,12 +14,12 @@ import { readZoneCertificates } from '../../clients/zones/certificates.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DAY } from '../../domain/durations.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { earliestOfEachKind } from '../../domain/pki/expiry.ts';
+import { earliestExpiryPerKind } from '../../domain/pki/expiry.ts';
 import { readStored } from '../../domain/store/formats.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { Scrape } from '../workers/scrape.ts';
-import { proxyPair } from '../workers/zone-proxy-certificate.ts';
+import { issueProxyCertificate } from '../workers/zone-proxy-certificate.ts';
 
 const MANIFEST = 'zones/zone03/manifest.json';
 const authority = await createSelfSignedCa(authorityProfile('kubernetes', 'example.test'), 1);
@@ -60,7 +60,7 @@ for (const [release, machine, ca] of [
 
 test("the zone proxy's certificate is read even when it has expired, and appears in the metrics", async (t) => {
   const manifest = await storeZoneOf('0.2.0');
-  const server = createServer(proxyPair(authority, -2)).listen(0, '127.0.0.1');
+  const server = createServer(issueProxyCertificate(authority, -2)).listen(0, '127.0.0.1');
   t.after(() => server.close());
   await once(server, 'listening');
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -69,7 +69,7 @@ test("the zone proxy's certificate is read even when it has expired, and appears
     (await readZoneCertificates(withProxy, manifest)).earliest.find(({ kind }) => kind === 'zone-proxy');
   assert.equal((await proxyOf())?.state, 'expired');
 
-  server.setSecureContext(proxyPair(authority, 10.5));
+  server.setSecureContext(issueProxyCertificate(authority, 10.5));
   const text = certificateLines(await readZoneCertificates(withProxy, manifest)).join('\n');
   assert.match(text, /^zone-proxy +127\.0\.0\.1:\d+ +[\d-]{10} +10$/m);
   assert.match(text, /^warning: zone-proxy certificate .* expires on .*"zoneProxy\.certFile"/m);
@@ -94,7 +94,10 @@ test('a worker that did not renew and one with a damaged document are found amon
   const entry = made.find(({ step }) => step === 'machines/worker-0/certificates') ?? assert.fail();
   const text = await store.get(entry.ref?.id ?? '');
   const late = JSON.parse(text) as { certificates: Record<string, string> };
-  late.certificates['kube-proxy'] = proxyPair(authority, (Date.parse('2020-01-01') - Date.now()) / DAY).cert;
+  late.certificates['kube-proxy'] = issueProxyCertificate(
+    authority,
+    (Date.parse('2020-01-01') - Date.now()) / DAY,
+  ).cert;
   const special: Readonly<Record<number, string>> = { 7: '{', 417: JSON.stringify(late) };
   const put = async (slot: number) => {
     const id = `machines/${slot}/certificates.json`;
@@ -115,7 +118,7 @@ test('a worker that did not renew and one with a damaged document are found amon
 test("a machine's certificate is valid through its renewal day, expiring from day 305, and expired after day 365", () => {
   const certificate = { kind: 'machine', name: 'a', notBefore: 0, notAfter: 365 * DAY } as const;
   const states = [244, 304, 305, 365, 365.1].map(
-    (day) => earliestOfEachKind([certificate], day * DAY)[0]?.state,
+    (day) => earliestExpiryPerKind([certificate], day * DAY)[0]?.state,
   );
   assert.deepEqual(states, ['valid', 'valid', 'expiring', 'expiring', 'expired']);
 });

@@ -36,7 +36,7 @@ export function zonewright(args: readonly string[], { env = {} }: CliOptions = {
 }
 
 /** Creates the environment of a user with no contexts and no sandbox. The folder is deleted after the test. */
-export function freshPerson(t: TestContext): {
+export function createTestUser(t: TestContext): {
   readonly folder: string;
   readonly env: Record<string, string>;
 } {

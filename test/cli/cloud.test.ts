@@ -26,9 +26,13 @@ import {
 import { parse as parseYaml, stringify } from 'yaml';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { followBakeLog } from '../../clients/images/bake-log.ts';
-import { findRecord, readOperationRecords, type OperationRecord } from '../../clients/operations/records.ts';
+import {
+  findOperationRecord,
+  readOperationRecords,
+  type OperationRecord,
+} from '../../clients/operations/records.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
-import { storeIssues } from '../../clients/zone-store.ts';
+import { zoneStoreIssues } from '../../clients/zone-store.ts';
 import { planPreparedZone } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
@@ -36,17 +40,17 @@ import { AGENTS } from '../../domain/agents.ts';
 import { recipeKey } from '../../domain/image/archive.ts';
 import { AGENTS_TAG } from '../../domain/image/plan.ts';
 import { LOG_AGENTS } from '../../domain/machines/logs.ts';
-import { MONITORS } from '../../domain/machines/monitoring.ts';
+import { MONITORING_AGENTS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { freshPerson, type CliResult } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { createTestUser, type CliResult } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
 const BUCKET = 'cli-zone-store';
@@ -72,7 +76,7 @@ function cloudUser(
   secretAccessKey = ADMIN.secretAccessKey,
   environment: object = {},
 ): CloudUser {
-  const { folder, env } = freshPerson(t);
+  const { folder, env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
   const context = {
@@ -86,7 +90,7 @@ function cloudUser(
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
   const credentials = { AWS_ACCESS_KEY_ID: ADMIN.accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
   Object.assign(env, credentials, { ZONEWRIGHT_CONTEXT: 'cloud' });
-  return { folder, env, run: (...args) => ranAs(env, ...args) };
+  return { folder, env, run: (...args) => runWithEnv(env, ...args) };
 }
 
 async function put(key: string, content: unknown): Promise<void> {
@@ -324,7 +328,7 @@ test('zone delegation lists NS records before any zone exists, and zone plan det
 test('a bucket that is unfit as the zone store is refused with all of its problems', async (t) => {
   const { s3 } = cloud.clients;
   const issues = async (bucket: string, account = ACCOUNT) =>
-    (await storeIssues({ s3 }, { store: { bucket }, aws: { region: REGION } }, account)).map(
+    (await zoneStoreIssues({ s3 }, { store: { bucket }, aws: { region: REGION } }, account)).map(
       ({ path, value }) => [path, value],
     );
   assert.deepEqual(await issues(BUCKET), [['policy of the store', 'none']]);
@@ -553,8 +557,8 @@ test('the latest record of each operation is found by operation id or workflow i
     ]),
   );
   for (const name of ['create-zone03', 'create-zone03.aaaaaaaa'])
-    assert.equal((await findRecord(cloud.clients, BUCKET, name))?.outcome, 'done');
-  assert.equal(await findRecord(cloud.clients, BUCKET, 'create-zone03.bbbbbbbb'), undefined);
+    assert.equal((await findOperationRecord(cloud.clients, BUCKET, name))?.outcome, 'done');
+  assert.equal(await findOperationRecord(cloud.clients, BUCKET, 'create-zone03.bbbbbbbb'), undefined);
 });
 
 test('following a bake log yields each line once, including an unterminated last line', async () => {
@@ -575,7 +579,7 @@ test('following a bake log yields each line once, including an unterminated last
 test('an image that lacks an agent the zone needs is refused, by id and by digest', async (t) => {
   const { folder, run } = cloudUser(t);
   const digest = 'd'.repeat(64);
-  const agents = Object.keys(AGENTS).filter((agent) => !(agent in { ...MONITORS, ...LOG_AGENTS }));
+  const agents = Object.keys(AGENTS).filter((agent) => !(agent in { ...MONITORING_AGENTS, ...LOG_AGENTS }));
   const id = await registerImage('for-other-zones', {
     'zonewright:bake': 'b1',
     'zonewright:recipe-digest': digest,
@@ -720,7 +724,7 @@ test('the plan of an update has quotas, costs and the services that are drained'
   const { world, manifest, plan } = await updatable(t);
   const { services } = withServices(world, servicesOf({ web: 'web:1' }));
   const { zone, createdAt } = manifest;
-  await put(servicesRecordKey(zone), { ...emptyRecord(zone, createdAt, createdAt), services });
+  await put(servicesRecordKey(zone), { ...emptyServicesRecord(zone, createdAt, createdAt), services });
   const larger = { workers: [{ instanceType: 'm6i.large', count: 2 }] };
   const { stdout, stderr } = await plan(larger);
   assert.match(stdout, /^quotas: with these machines vCPUs of .* \d+ of \d+/m, stderr);

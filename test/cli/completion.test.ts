@@ -5,8 +5,8 @@ import { createServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { listCompletions } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
-import { freshPerson, useTemporal, zonewright } from './cli.ts';
-import { ran } from './in-process.ts';
+import { createTestUser, useTemporal, zonewright } from './cli.ts';
+import { runInProcess } from './in-process.ts';
 
 const offered = async (line: string): Promise<readonly string[] | 'files'> => {
   const offers = await listCompletions(buildProgram(), line.split(' '));
@@ -42,9 +42,9 @@ function inBash(script: string, words: readonly string[], env: Record<string, st
 }
 
 test('the bash script gets values from the CLI and completes file names itself', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
-  const { stdout: script } = await ran('completion', 'bash');
+  const { stdout: script } = await runInProcess('completion', 'bash');
   assert.deepEqual(inBash(script, ['zonewright', 'context', 'use', ''], env), ['test']);
   assert.ok(inBash(script, ['zonewright', 'zone', 'plan', 'package.js'], env).includes('package.json'));
 });
@@ -58,13 +58,13 @@ test('zsh and fish completions include descriptions', async () => {
     (await zonewright(['completion', 'fish', '--', 'sandbox', 'u'])).stdout,
     /^up\tstart the sandbox /,
   );
-  assert.match((await ran('completion', 'zsh')).stdout, /^#compdef zonewright/);
-  assert.match((await ran('completion', 'fish')).stdout, /^complete -c zonewright /m);
+  assert.match((await runInProcess('completion', 'zsh')).stdout, /^#compdef zonewright/);
+  assert.match((await runInProcess('completion', 'fish')).stdout, /^complete -c zonewright /m);
 });
 
 // Without a timeout, the S3 client would wait for minutes.
 test('completion offers nothing if the server does not respond in time', { timeout: 80_000 }, async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
   const silent = createServer(() => undefined).listen(0, '127.0.0.1');
   t.after(() => silent.close());
@@ -82,7 +82,7 @@ test('completion offers nothing if the server does not respond in time', { timeo
 });
 
 test('an unknown shell is refused, and the error lists the supported shells', async () => {
-  const { code, stderr } = await ran('completion', 'tcsh');
+  const { code, stderr } = await runInProcess('completion', 'tcsh');
   assert.equal(code, 2);
   assert.match(stderr, /Allowed choices are bash, zsh, fish/);
 });

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { sandboxContextFile } from '../../domain/context.ts';
 import { sandboxAddresses } from '../../sandbox/addresses.ts';
-import { contextOf } from '../../sandbox/prepare.ts';
+import { buildSandboxContext } from '../../sandbox/prepare.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
-import { freshPerson, zonewright } from './cli.ts';
+import { createTestUser, zonewright } from './cli.ts';
 
 const GOOD = `
 temporal: { address: "temporal.example.com:7233", namespace: prod, tls: { serverName: temporal } }
@@ -44,7 +44,7 @@ function writeContext(env: Record<string, string>, name: string, text: string): 
 function pretendSandbox(env: Record<string, string>): void {
   const home = env['ZONEWRIGHT_SANDBOX_HOME'] ?? '';
   mkdirSync(home, { recursive: true });
-  writeFileSync(sandboxContextFile(home), JSON.stringify(contextOf(home, SANDBOX_STATE)));
+  writeFileSync(sandboxContextFile(home), JSON.stringify(buildSandboxContext(home, SANDBOX_STATE)));
 }
 
 const json = async (args: readonly string[], env: Record<string, string>): Promise<unknown> => {
@@ -54,7 +54,7 @@ const json = async (args: readonly string[], env: Record<string, string>): Promi
 };
 
 test('a user without contexts gets an error that says what to do', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   assert.deepEqual(await json(['context', 'list'], env), { format: 'contexts/1', contexts: [] });
   const { code, stderr } = await zonewright(['context', 'show'], { env });
   assert.equal(code, 2);
@@ -63,7 +63,7 @@ test('a user without contexts gets an error that says what to do', async (t) => 
 });
 
 test('context use stores the selected context', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   writeContext(env, 'prod', GOOD);
   writeContext(env, 'staging', GOOD);
   const { code } = await zonewright(['context', 'use', 'prod'], { env });
@@ -78,7 +78,7 @@ test('context use stores the selected context', async (t) => {
 });
 
 test('the sandbox is the default while it is up, and its secret is not shown', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   pretendSandbox(env);
   const shown = await zonewright(['context', 'show', '--json'], { env });
   const context = JSON.parse(shown.stdout) as Record<string, Record<string, unknown>>;
@@ -89,7 +89,7 @@ test('the sandbox is the default while it is up, and its secret is not shown', a
 });
 
 test('ZONEWRIGHT_CONTEXT overrides the selected context, which overrides the sandbox', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   pretendSandbox(env);
   writeContext(env, 'prod', GOOD);
   writeContext(env, 'staging', GOOD);
@@ -103,7 +103,7 @@ test('ZONEWRIGHT_CONTEXT overrides the selected context, which overrides the san
 });
 
 test('an unknown context is not selected, and the error lists the existing ones', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   writeContext(env, 'prod', GOOD);
   const { code, stderr } = await zonewright(['context', 'use', 'prd'], { env });
   assert.equal(code, 2);
@@ -116,7 +116,7 @@ test('an unknown context is not selected, and the error lists the existing ones'
 });
 
 test('an invalid context is refused with path, value and expectation', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const wrong = GOOD.replace('temporal.example.com:7233', 'temporal.example.com').replace('bucket', 'buckt');
   writeContext(env, 'prod', wrong);
   const { code, stderr } = await zonewright(['context', 'show', 'prod'], { env });
@@ -126,7 +126,7 @@ test('an invalid context is refused with path, value and expectation', async (t)
 });
 
 test('a context that is not valid YAML is refused with the line number', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   writeContext(env, 'prod', 'temporal: {\naws: [');
   const { code, stderr } = await zonewright(['context', 'show', 'prod'], { env });
   assert.equal(code, 2);

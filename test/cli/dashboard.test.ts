@@ -10,21 +10,21 @@ import { serveDashboard } from '../../clients/dashboard/serve.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { openBrowser } from '../../docs/pictures/browser.ts';
-import { explained } from '../workflows/frame.ts';
+import { waitForExplanation } from '../workflows/frame.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
-import { LivingZone } from './living-zone.ts';
+import { RunningZone } from './living-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 const skip = await skipWithout('chromium');
 
 let toys: ToyOperations;
-let zone: LivingZone;
+let zone: RunningZone;
 let dashboard: Awaited<ReturnType<typeof serveDashboard>>;
 before(async () => {
   toys = await ToyOperations.open();
-  zone = await LivingZone.open(toys.address);
-  Object.assign(process.env, toys.env, zone.useBy(toys));
+  zone = await RunningZone.open(toys.address);
+  Object.assign(process.env, toys.env, zone.writeContext(toys));
   dashboard = await serveDashboard(inProcessRunner(buildProgram), 0);
 });
 after(async () => {
@@ -54,7 +54,7 @@ const open = (path: string, { method = 'GET', host = new URL(dashboard.url).host
 
 test('the home page links to a page with a diagram for each zone and operation', async () => {
   const run = await toys.start({ zone: 'zone03', approval: true, reason: '<script>alert(1)</script>' });
-  await explained(run, ({ question }) => question !== undefined);
+  await waitForExplanation(run, ({ question }) => question !== undefined);
   const home = (await open('/')).body;
   assert.match(home, /<a href="\/zones\/zone03">zone03<\/a>/);
   const [, path = ''] = new RegExp(`href="(/operations/${run.id}\\.[0-9a-f]{8})"`).exec(home) ?? [];
@@ -87,7 +87,7 @@ test(
       }
     };
     const run = await toys.start({ zone: 'zone03', approval: true });
-    await explained(run, ({ question }) => question !== undefined);
+    await waitForExplanation(run, ({ question }) => question !== undefined);
     t.after(() => run.handle.terminate());
     await page.goto(dashboard.url);
     await assertFits();

@@ -4,17 +4,17 @@ import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { commandLine, commandName, displayPath } from '../../clients/cli/shell/invocation.ts';
-import { MAX_SILENCE_MS, Narrator, type RunCommand } from '../../clients/cli/sandbox/narrator.ts';
+import { MAX_SILENCE_MS, DemoNarrator, type RunCommand } from '../../clients/cli/sandbox/narrator.ts';
 import { closingHints } from '../../clients/cli/sandbox/demo.ts';
 import { reportError } from '../../clients/terminal/failures.ts';
 import type { ScreenState } from '../../clients/terminal/presenter.ts';
 import type { Explanation, StepView } from '../../domain/explain.ts';
-import { freshPerson } from './cli.ts';
+import { createTestUser } from './cli.ts';
 
 function narrate(t: TestContext, run: RunCommand, verbose = false) {
   const lines: string[] = [];
   const print = (line: string): void => void lines.push(line);
-  const narrator = new Narrator(
+  const narrator = new DemoNarrator(
     { json: false, result: () => {}, line: print, progress: print },
     { verbose, run },
   );
@@ -137,7 +137,7 @@ test('the closing hints list only commands that work, and warn if another contex
 });
 
 test('commands are printed in a form that the user can run', (t) => {
-  const folder = realpathSync(freshPerson(t).folder);
+  const folder = realpathSync(createTestUser(t).folder);
   const root = join(folder, 'app/node_modules/zonewright');
   const launcher = join(root, 'clients/cli/zonewright');
   const localBin = join(folder, 'app/node_modules/.bin');

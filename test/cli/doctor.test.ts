@@ -9,16 +9,16 @@ import { CreateKeyCommand, DisableKeyCommand } from '@aws-sdk/client-kms';
 import { PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { Client, credentials } from '@grpc/grpc-js';
 import { parse, stringify } from 'yaml';
-import { workerRole } from '../../domain/aws/account-names.ts';
+import { workerRoleName } from '../../domain/aws/account-names.ts';
 import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
-import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
+import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { ACCOUNT, ADMIN, instanceCredentials, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
-import { freshPerson } from './cli.ts';
-import { ran } from './in-process.ts';
+import { createTestUser } from './cli.ts';
+import { runInProcess } from './in-process.ts';
 
 const BUCKET = 'doctor-store';
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
@@ -80,7 +80,7 @@ interface Changes {
 
 /** Runs a command as a user whose context has the given changes. */
 async function runAsUser(t: TestContext, { aws, host, as }: Changes, ...words: string[]) {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
   const files = zoneProxyFiles(cloud.front.home);
@@ -102,7 +102,7 @@ async function runAsUser(t: TestContext, { aws, host, as }: Changes, ...words: s
   Object.assign(env, keys, { ZONEWRIGHT_CONTEXT: 'cloud' });
   const before = { ...process.env };
   Object.assign(process.env, env);
-  return ran(...words).finally(() => void (process.env = before));
+  return runInProcess(...words).finally(() => void (process.env = before));
 }
 
 /** Runs `zonewright doctor` and returns `[check, path, value]` for each finding. */
@@ -206,26 +206,26 @@ test('without roles in the context, the roles of the stack are checked for every
   const changes = { aws: { roles: {} } };
   const { shortfalls, skipped } = await diagnosis(t, changes);
   assert.deepEqual([shortfalls, skipped], [[], []]);
-  const policy = { RoleName: workerRole('pki'), PolicyName: 'less' };
+  const policy = { RoleName: workerRoleName('pki'), PolicyName: 'less' };
   const Statement = [{ Effect: 'Deny', Action: 'kms:CreateAlias', Resource: '*' }];
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   await cloud.front.iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument }));
   t.after(() => cloud.front.iam.send(new DeleteRolePolicyCommand(policy)));
   assert.deepEqual(
     (await diagnosis(t, changes, '--host', 'pki')).shortfalls.map(({ path, value }) => [path, value]),
-    [[`permissions of ${workerRoles(PLACE).pki}`, ['kms:CreateAlias']]],
+    [[`permissions of ${workerRoleArns(PLACE).pki}`, ['kms:CreateAlias']]],
   );
 });
 
 test('doctor reports a role in the context that cannot be assumed', async (t) => {
-  const { keeper } = workerRoles(PLACE);
+  const { keeper } = workerRoleArns(PLACE);
   const { shortfalls } = await diagnosis(t, { aws: { roles: { keeper } } });
   assert.deepEqual(
     shortfalls.map(({ path, value }) => [path, value]),
     [['aws.roles.keeper', keeper]],
   );
   assert.match(shortfalls[0]?.expected ?? '', /aws setup --trust/);
-  const onWrongMachine = { aws: { roles: { keeper } }, as: workerRole('pki') };
+  const onWrongMachine = { aws: { roles: { keeper } }, as: workerRoleName('pki') };
   assert.deepEqual((await diagnosis(t, onWrongMachine, '--host', 'keeper')).paths, ['aws.roles.keeper']);
 });
 
@@ -244,8 +244,8 @@ test("a role that trusts only the workers' machines is simulated for a user, and
 
 test("under each worker's own role, doctor finds nothing missing and lists the skipped checks", async (t) => {
   for (const host of WORKER_ROLES)
-    for (const roles of [{}, workerRoles(PLACE)]) {
-      const found = await diagnosis(t, { aws: { roles }, as: workerRole(host) }, '--host', host);
+    for (const roles of [{}, workerRoleArns(PLACE)]) {
+      const found = await diagnosis(t, { aws: { roles }, as: workerRoleName(host) }, '--host', host);
       assert.deepEqual(found.shortfalls, [], host);
       const skipped = found.skipped.map(({ check }) => check);
       for (const check of [`permissions of ${host}`, 'store', 'quotas', 'availability zones'])
@@ -254,7 +254,7 @@ test("under each worker's own role, doctor finds nothing missing and lists the s
     }
   const { code, stdout } = await runAsUser(
     t,
-    { aws: { roles: {} }, as: workerRole('pki') },
+    { aws: { roles: {} }, as: workerRoleName('pki') },
     'doctor',
     '--host',
     'pki',

@@ -9,7 +9,7 @@ import { setLongTimeout } from '../../clients/long-timeout.ts';
 import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { parseDurationOption } from '../../clients/slack/commands.ts';
 import { followOperation } from '../../clients/terminal/follow.ts';
-import type { Session } from '../../connections/session.ts';
+import type { TemporalSession } from '../../connections/session.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 
 for (const [text, expected] of [
@@ -63,7 +63,7 @@ test('--wait 30d keeps following', async (t) => {
     signal.addEventListener('abort', () => ended.reject(new Error('stopped')));
     return ended.promise;
   };
-  const session = { client: { withAbortSignal }, context: { temporal: {} } } as unknown as Session;
+  const session = { client: { withAbortSignal }, context: { temporal: {} } } as unknown as TemporalSession;
   const handle = { workflowId: 'create-zone03', describe: async () => ({ runId: 'r' }) } as WorkflowHandle;
   const following = followOperation(session, handle, { wait: 30 * DAY, plain: true }).catch(() => undefined);
   assert.equal(await Promise.race([following, sleep(100, 'still following')]), 'still following');

@@ -23,15 +23,15 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { STACK_NAME } from '../../domain/iam/account-stack.ts';
 import { FOREIGN_BUCKETS } from '../../sandbox/aws/s3/proxy.ts';
-import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.ts';
-import { freshPerson } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-front.ts';
+import { createTestUser } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
-let front: TestFront;
+let front: TestAwsProxy;
 let cloudFormation: CloudFormationClient;
 const connection = () => ({ region: REGION, endpoint: front.url, credentials: { ...ADMIN } });
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
   cloudFormation = new CloudFormationClient(connection());
 });
 after(async () => {
@@ -47,11 +47,11 @@ const contextOf = (bucket: string) => ({
 });
 
 function setUp(t: TestContext, bucket: string, ...flags: string[]) {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const folder = join(env['ZONEWRIGHT_HOME'] ?? assert.fail(), 'contexts');
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'prod.yaml'), stringify(contextOf(bucket)));
-  return ranAs({ ...env, ZONEWRIGHT_CONTEXT: 'prod' }, 'aws', 'setup', ...flags);
+  return runWithEnv({ ...env, ZONEWRIGHT_CONTEXT: 'prod' }, 'aws', 'setup', ...flags);
 }
 
 for (const [bucket, expected] of [

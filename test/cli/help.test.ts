@@ -5,7 +5,7 @@ import { split } from 'shlex';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { flattenCommands } from '../../clients/cli/run.ts';
 import type { CliCommand } from '../../clients/cli/shared/command.ts';
-import { ran } from './in-process.ts';
+import { runInProcess } from './in-process.ts';
 
 interface Entry {
   readonly path: readonly string[];
@@ -65,7 +65,7 @@ test('every command, argument and option has a description', () => {
 });
 
 test('the top-level help defines a zone and groups every command by task', async () => {
-  const { stdout } = await ran('--help');
+  const { stdout } = await runInProcess('--help');
   assert.match(stdout, /^A zone is one Kubernetes cluster/m);
   assert.match(stdout, /^Manage zones:\n {2}zone /m);
   assert.match(stdout, /^Deploy services:\n {2}service /m);
@@ -73,6 +73,6 @@ test('the top-level help defines a zone and groups every command by task', async
 });
 
 test('help with --json is a single document that includes the examples', async () => {
-  const { stdout } = await ran('zone', 'create', '--help', '--json');
+  const { stdout } = await runInProcess('zone', 'create', '--help', '--json');
   assert.match((JSON.parse(stdout) as { text: string }).text, /^Usage: .*\nExamples:\n/s);
 });

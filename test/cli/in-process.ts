@@ -5,13 +5,13 @@ import type { Document } from '../../clients/terminal/documents.ts';
 import '../aws-environment.ts';
 import type { CliResult } from './cli.ts';
 
-export interface Ran extends CliResult {
+export interface InProcessResult extends CliResult {
   /** What `--json` would print. */
   readonly document: Document | undefined;
 }
 
 /** Runs `zonewright <args>` with this process's environment variables. */
-export async function ran(...args: readonly string[]): Promise<Ran> {
+export async function runInProcess(...args: readonly string[]): Promise<InProcessResult> {
   let document: Document | undefined;
   const streams = { stdout: '', stderr: '' };
   const json = args.includes('--json');
@@ -38,7 +38,10 @@ const lineOf = (text: string): string => (text === '' ? '' : `${text.trimEnd()}\
  * Like `ran`, but first merges `env` into `process.env` and does not restore it, so calls with different environments
  * must not overlap. The live output of `--follow` is not captured.
  */
-export function ranAs(env: Readonly<Record<string, string>>, ...args: readonly string[]): Promise<Ran> {
+export function runWithEnv(
+  env: Readonly<Record<string, string>>,
+  ...args: readonly string[]
+): Promise<InProcessResult> {
   Object.assign(process.env, env);
-  return ran(...args);
+  return runInProcess(...args);
 }

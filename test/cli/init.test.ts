@@ -7,22 +7,22 @@ import { existsSync, globSync, mkdirSync, readFileSync, statSync, symlinkSync, w
 import { createServer, type AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { shellWord } from '../../clients/cli/shell/invocation.ts';
-import { debianImage, findSourceImage } from '../../clients/images/source-image.ts';
+import { quoteShellWord } from '../../clients/cli/shell/invocation.ts';
+import { debianImagePattern, findSourceImage } from '../../clients/images/source-image.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { assertSpecMatchesContext } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { startCloud } from '../activities/emulator.ts';
-import { freshPerson } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { createTestUser } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const AWS = ['--region', 'eu-central-1', '--domain', 'prod.example.com'];
 
 function newUser(t: TestContext) {
-  const { folder, env } = freshPerson(t);
+  const { folder, env } = createTestUser(t);
   const project = join(folder, 'my project');
   return {
     folder,
@@ -31,7 +31,7 @@ function newUser(t: TestContext) {
     zoneFile: join(project, 'zone.yaml'),
     servicesFile: join(project, 'services.yml'),
     contextFile: join(folder, 'config/contexts/prod.yaml'),
-    init: (...args: string[]) => ranAs(env, 'init', project, ...args),
+    init: (...args: string[]) => runWithEnv(env, 'init', project, ...args),
     files: () => globSync('**', { cwd: folder }).filter((file) => statSync(join(folder, file)).isFile()),
   };
 }
@@ -179,11 +179,19 @@ test('a second project reuses an existing context only if its settings match', a
   await init(...AWS, '--bucket', 'my-zones');
   const before = readFileSync(contextFile, 'utf8');
   const second = join(folder, 'second');
-  const other = await ranAs(env, 'init', second, '--region', 'us-east-1', '--domain', 'prod.example.com');
+  const other = await runWithEnv(
+    env,
+    'init',
+    second,
+    '--region',
+    'us-east-1',
+    '--domain',
+    'prod.example.com',
+  );
   assert.equal(other.code, 3);
   assert.match(other.stderr, /already exists with other settings\n.*--region eu-central-1/);
   assert.ok(!existsSync(second));
-  const same = await ranAs(env, 'init', second, ...AWS);
+  const same = await runWithEnv(env, 'init', second, ...AWS);
   assert.match(same.stdout, /^Kept the existing context /);
   assert.ok(existsSync(join(second, 'zone.yaml')));
   assert.equal(readFileSync(contextFile, 'utf8'), before);
@@ -203,7 +211,7 @@ const noTerminal = spawnSync('script', ['--version']).status !== 0 && 'needs "sc
 
 /** Runs `init` on a terminal and types one answer after each question. */
 async function onTerminal({ project, env }: ReturnType<typeof newUser>, answers: readonly string[]) {
-  const command = [process.execPath, join(ROOT, 'clients/cli/main.ts'), 'init', project].map(shellWord);
+  const command = [process.execPath, join(ROOT, 'clients/cli/main.ts'), 'init', project].map(quoteShellWord);
   const child = spawn('script', ['--quiet', '--return', '--command', command.join(' '), '/dev/null'], {
     env: { ...process.env, ...env },
   });
@@ -267,7 +275,7 @@ test('the project plans on AWS, from the newest official Debian release', { time
   const release = publish('debian-12-amd64-20260821-2577');
   publish('debian-12-amd64-daily-20260901-2588');
   publish('debian-12-backports-amd64-20260901-2588');
-  const found = await findSourceImage(cloud.clients, debianImage('x86_64'), 'x86_64');
+  const found = await findSourceImage(cloud.clients, debianImagePattern('x86_64'), 'x86_64');
   assert.equal('id' in found ? found.id : found.expected, release);
 
   const { init, folder, zoneFile } = newUser(t);

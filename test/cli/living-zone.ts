@@ -2,13 +2,13 @@
 import { CreateSubnetCommand, CreateVpcCommand, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { NativeConnection, Worker } from '@temporalio/worker';
-import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { createZoneQueries } from '../../activities/zone.ts';
-import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
+import { INSTANCE_NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -22,12 +22,12 @@ import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { eventually } from '../workflows/frame.ts';
 import type { ToyOperations } from './toy-operations.ts';
-import { lead } from './leaders.ts';
+import { holdLeaderLeases } from './leaders.ts';
 
 const signal = new AbortController().signal;
 const BACKUPS = { proven: '2026-02-01T12:00:00.000Z', latest: '2026-02-01T13:00:00.000Z' };
 
-export class LivingZone {
+export class RunningZone {
   readonly bucket = 'living-zone-store';
   readonly manifest: ZoneManifest;
   readonly #cloud: Cloud;
@@ -41,7 +41,7 @@ export class LivingZone {
   }
 
   /** @param temporal address of the Temporal server that the zone's workers poll */
-  static async open(temporal: string): Promise<LivingZone> {
+  static async open(temporal: string): Promise<RunningZone> {
     const [cloud, plane] = await Promise.all([startCloud(), startControlPlane()]);
     const planned = activeZone({ workers: [{ instanceType: 't3.medium', count: 2 }] });
     const instances = await launch(cloud, machineNames(planned));
@@ -52,7 +52,7 @@ export class LivingZone {
         return { ...part, plan: { instanceId: id, labels: { 'topology.kubernetes.io/zone': cloud.zoneA } } };
       return what === 'instance' ? { ...part, ref: { ...part.ref, id } } : part;
     });
-    const zone = new LivingZone(cloud, plane, { ...planned, made });
+    const zone = new RunningZone(cloud, plane, { ...planned, made });
     try {
       await cloud.bucket(zone.bucket);
       await Promise.all([zone.#fillStore(), zone.#makeCluster(instances)]);
@@ -70,7 +70,7 @@ export class LivingZone {
   }
 
   /** Writes a context for this zone in the home of `toys`, and returns the environment variables that select it. */
-  useBy(toys: ToyOperations, temporal = toys.address): Record<string, string> {
+  writeContext(toys: ToyOperations, temporal = toys.address): Record<string, string> {
     toys.writeContext(temporal, 'living', {
       aws: { region: REGION, endpoint: this.#cloud.front.url },
       store: { bucket: this.bucket },
@@ -132,7 +132,7 @@ export class LivingZone {
   }
 
   /** Sets the node's Ready condition, as a kubelet would. */
-  async report(node: string, status: 'True' | 'False'): Promise<void> {
+  async setReady(node: string, status: 'True' | 'False'): Promise<void> {
     const because = { reason: 'KubeletNotReady', message: 'it has no network' };
     const conditions = [{ type: 'Ready', status, ...because }];
     await this.api.core.patchNodeStatus({ name: node, body: { status: { conditions } } });
@@ -148,13 +148,13 @@ export class LivingZone {
       const node = this.nodeOf(machine);
       const spec = { providerID: `aws:///us-east-1a/${id}` };
       await this.api.core.createNode({ body: { metadata: { name: node }, spec } });
-      await this.report(node, 'True');
+      await this.setReady(node, 'True');
       const [, number = ''] = machine.split('-');
-      const labels = { [SERVICE_LABEL]: 'web', [NUMBER_LABEL]: String(Number(number) + 1) };
+      const labels = { [SERVICE_LABEL]: 'web', [INSTANCE_NUMBER_LABEL]: String(Number(number) + 1) };
       await addPod(this.api, { namespace: 'default', node, name: `web-${number}` }, { labels });
     }
-    await lead(this.api);
-    await withDiscovery(this.#plane.access.discovery, async (client) => {
+    await holdLeaderLeases(this.api);
+    await withDiscoveryEtcd(this.#plane.access.discovery, async (client) => {
       const report = { revision: 1, drained: 1, at: new Date().toISOString() };
       const border = instances.get('border-0');
       await client.put(`/borders/${border}`).value('{"name":"border-0"}');
@@ -166,7 +166,7 @@ export class LivingZone {
   async startWorkers(address: string): Promise<void> {
     const connection = await NativeConnection.connect({ address });
     const workers = await Promise.all([
-      Worker.create({ connection, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
+      Worker.create({ connection, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
       Worker.create({
         connection,
         taskQueue: zoneQueue(this.manifest.zone),

@@ -5,17 +5,17 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { MetricsExporter } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { backupFolder, backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { asked, eventually } from '../workflows/frame.ts';
+import { waitForQuestion, eventually } from '../workflows/frame.ts';
 import { startPrometheus } from '../workers/prometheus.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { skipWithout } from '../optional-tools.ts';
@@ -72,7 +72,7 @@ suite('the metrics exporter', () => {
 
   /** Starts the exporter through the CLI, and returns its address. */
   async function serve(t: TestContext): Promise<string> {
-    const address = `127.0.0.1:${await freePort()}`;
+    const address = `127.0.0.1:${await findFreeLocalPort()}`;
     const exporter = spawn(process.execPath, [MAIN, 'metrics', 'serve', '--listen', address], {
       env: { ...process.env, ...toys.env },
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -94,7 +94,7 @@ suite('the metrics exporter', () => {
     const before = await toys.start();
     await before.handle.result();
     const asking = await toys.start({ approval: true, zone: 'zone03' });
-    const { askedAt } = await asked(asking);
+    const { askedAt } = await waitForQuestion(asking);
     const address = await serve(t);
     const done = await toys.start();
     await done.handle.result();
@@ -128,7 +128,7 @@ suite('the metrics exporter', () => {
 
     const polled = (queue: string) => scraped.value('zonewright_task_queue_polled', { queue });
     // The toy worker polls only the AWS task queue.
-    assert.deepEqual([QUEUES.aws, QUEUES.pki, zoneQueue('zone03')].map(polled), [1, 0, 0]);
+    assert.deepEqual([TASK_QUEUES.aws, TASK_QUEUES.pki, zoneQueue('zone03')].map(polled), [1, 0, 0]);
     for (const collector of ['operations', 'queues', 'backups'])
       assert.equal(scraped.value('zonewright_collector_success', { collector }), 1, collector);
 
@@ -183,7 +183,10 @@ suite('the metrics exporter', () => {
       assert.fail,
     ).metrics();
     assert.match(text, /zonewright_backup_proven_timestamp_seconds/);
-    assert.equal(execFileSync(await obtain('promtool'), ['check', 'metrics'], { input: text }).length, 0);
+    assert.equal(
+      execFileSync(await obtainToolByName('promtool'), ['check', 'metrics'], { input: text }).length,
+      0,
+    );
   });
 
   test('logs a failed collector, omits its metrics and still serves the others', async () => {

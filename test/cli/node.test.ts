@@ -5,15 +5,15 @@ import { join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { stringify } from 'yaml';
-import { layOut } from '../../domain/zone/layout/layout.ts';
+import { initialZoneLayout } from '../../domain/zone/layout/layout.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { refOf, zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { freshPerson, type CliResult } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { createTestUser, type CliResult } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
 const BUCKET = 'cli-node-store';
 const INSTANCE = 'i-0123456789abcdef';
@@ -36,7 +36,7 @@ async function write(zone: string, state: ZoneManifest['state'], workers: number
   });
   const facts = zoneFacts({ bucket: BUCKET, imageId: cloud.front.sourceImageId });
   const plan = planZone(spec, facts, nodeUserData);
-  const machines = layOut(spec, facts).machines.map(({ name }) => name);
+  const machines = initialZoneLayout(spec, facts).machines.map(({ name }) => name);
   const idOf = (step: string): string => {
     const at = machines.findIndex((name) => step === `machines/${name}/instance`);
     return at < 0 ? `id-of-${step}` : `${INSTANCE}${at}`;
@@ -56,7 +56,7 @@ async function write(zone: string, state: ZoneManifest['state'], workers: number
 
 /** Returns a CLI runner whose Temporal is unreachable, so starting an operation fails with a different error. */
 function cliRunner(t: TestContext): (...args: string[]) => Promise<CliResult> {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
   const context = {
@@ -67,7 +67,7 @@ function cliRunner(t: TestContext): (...args: string[]) => Promise<CliResult> {
   };
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
   const credentials = { AWS_ACCESS_KEY_ID: ADMIN.accessKeyId, AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey };
-  return (...args) => ranAs({ ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
+  return (...args) => runWithEnv({ ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
 }
 
 const REFUSED: readonly (readonly [args: readonly string[], code: number, says: RegExp])[] = [

@@ -11,7 +11,7 @@ import { test } from 'node:test';
 import type { Notification } from '../../clients/notify/notification.ts';
 import { sendTestNotifications } from '../../clients/notify/send-test.ts';
 import { sendNotification } from '../../clients/notify/send.ts';
-import { readReceivers } from '../../clients/notify/settings.ts';
+import { readNotificationReceivers } from '../../clients/notify/settings.ts';
 
 const QUESTION: Notification = {
   id: 'one',
@@ -49,7 +49,7 @@ test('a Slack notification has the text, the operation and its link, and escapes
   writeFileSync(settings, 'receivers: { team: { slack: { secret: TEAM_SLACK_URL } } }');
   writeFileSync(secret, `http://127.0.0.1:${port}/services/T/B/hidden\n`);
 
-  const receivers = await readReceivers(settings, { TEAM_SLACK_URL_FILE: secret });
+  const receivers = await readNotificationReceivers(settings, { TEAM_SLACK_URL_FILE: secret });
   const [team] = receivers;
   assert.ok(team);
   await sendNotification(team, QUESTION);

@@ -9,20 +9,20 @@ import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { Notifier } from '../../clients/notify/notifier.ts';
 import { OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
 import { webhookSignature } from '../../clients/notify/send.ts';
-import { readReceivers } from '../../clients/notify/settings.ts';
+import { readNotificationReceivers } from '../../clients/notify/settings.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { readText } from '../../connections/zone-store.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { asked, control, eventually } from '../workflows/frame.ts';
-import { ranAs } from './in-process.ts';
+import { waitForQuestion, control, eventually } from '../workflows/frame.ts';
+import { runWithEnv } from './in-process.ts';
 import { ToyOperations, type ToyRun } from './toy-operations.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
 
@@ -56,14 +56,18 @@ suite('notifications', () => {
     Object.assign(process.env, env);
     const lines: string[] = [];
     const session = { client: toys.client, context: loadContext() };
-    const options = { session, aws: cloud.clients, receivers: await readReceivers(file(receivers), env) };
+    const options = {
+      session,
+      aws: cloud.clients,
+      receivers: await readNotificationReceivers(file(receivers), env),
+    };
     return { lines, one: new Notifier({ ...options, log: (line) => lines.push(line) }) };
   }
 
   /** Starts an operation that asks for approval, and waits until Temporal lists `questions` open questions in the zone. */
   async function startAsking(zone: string, questions = 1): Promise<ToyRun> {
     const run = await toys.start({ approval: true, zone });
-    await asked(run);
+    await waitForQuestion(run);
     await waitForQuestions(zone, questions);
     return run;
   }
@@ -75,7 +79,7 @@ suite('notifications', () => {
     );
 
   const answer = async (run: ToyRun) => {
-    const { id: question } = await asked(run);
+    const { id: question } = await waitForQuestion(run);
     await control(run, 'decide', { question, choice: 'approve' });
     await run.handle.result();
   };
@@ -90,10 +94,10 @@ suite('notifications', () => {
     const heard: number[] = [];
     for (const seconds of [0, 10, 15, 30, 45, 400, 800]) {
       await one.poll(began + seconds * SECOND);
-      heard.push(hook.heard.length);
+      heard.push(hook.received.length);
     }
     assert.deepEqual(heard, [1, 1, 2, 2, 3, 3, 3]);
-    const [first, , third] = hook.heard;
+    const [first, , third] = hook.received;
     assert.ok(first && third);
     assert.equal(third.id, first.id);
     assert.equal(third.text, first.text);
@@ -109,8 +113,11 @@ suite('notifications', () => {
     await run.handle.terminate('enough');
     await waitForQuestions('zone11', 0);
     await one.poll(began + 900 * SECOND);
-    const last = hook.heard.at(-1)?.body;
-    assert.deepEqual([hook.heard.length, last?.event, last?.operation?.state], [4, 'failed', 'terminated']);
+    const last = hook.received.at(-1)?.body;
+    assert.deepEqual(
+      [hook.received.length, last?.event, last?.operation?.state],
+      [4, 'failed', 'terminated'],
+    );
     assert.match(last?.text ?? '', /^ToyZone of zone11 has ended: terminated: .*enough/);
   });
 
@@ -124,7 +131,7 @@ suite('notifications', () => {
       const now = Date.now() + seconds * SECOND;
       await Promise.all(both.map(({ one }) => one.poll(now)));
     }
-    assert.equal(hook.heard.length, 1);
+    assert.equal(hook.received.length, 1);
     await run.handle.terminate();
   });
 
@@ -143,17 +150,17 @@ suite('notifications', () => {
     });
     // Berlin is at UTC+1 in January.
     await one.poll(Date.parse('2035-01-10T21:30:00Z'));
-    assert.deepEqual([team.heard.length, pager.heard.length], [0, 2]);
+    assert.deepEqual([team.received.length, pager.received.length], [0, 2]);
     await answer(answered);
     await waitForQuestions('zone13', 1);
     await one.poll(Date.parse('2035-01-11T05:59:00Z'));
-    assert.equal(team.heard.length, 0);
+    assert.equal(team.received.length, 0);
     await one.poll(Date.parse('2035-01-11T06:00:00Z'));
     assert.deepEqual(
-      team.heard.map(({ body }) => body.operation?.id),
+      team.received.map(({ body }) => body.operation?.id),
       [open.id],
     );
-    assert.equal(pager.heard.length, 2);
+    assert.equal(pager.received.length, 2);
     await open.handle.terminate();
   });
 
@@ -172,7 +179,7 @@ suite('notifications', () => {
     });
     for (const minutes of [0, 1, 20]) await one.poll(Date.now() + minutes * 60 * SECOND);
     assert.deepEqual(
-      hook.heard.map(({ body }) => [body.event, body.text]),
+      hook.received.map(({ body }) => [body.event, body.text]),
       [['blocked', 'ToyZone of zone10 is stuck: waits for the toy to settle']],
     );
     await run.handle.terminate();
@@ -187,7 +194,7 @@ suite('notifications', () => {
     const { one } = await notifier(env, { pager: { webhook: hook.settings, zones: ['zone14'] } });
     for (const minutes of [0, 2, 10]) await one.poll(Date.now() + minutes * 60 * SECOND);
     assert.deepEqual(
-      hook.heard.map(({ body }) => [body.event, body.queue?.queue]),
+      hook.received.map(({ body }) => [body.event, body.queue?.queue]),
       [['no-worker', 'zonewright-zone-zone14']],
     );
   });
@@ -210,34 +217,38 @@ suite('notifications', () => {
     await heard(hook, 4);
     third.kill('SIGTERM');
     assert.deepEqual(await once(third, 'exit'), [0, null]);
-    const events = hook.heard.map(({ body }) => body.event);
+    const events = hook.received.map(({ body }) => body.event);
     assert.deepEqual(events.toSorted(), ['done', 'done', 'question', 'question']);
-    assert.equal(new Set(hook.heard.map(({ id }) => id)).size, 3, 'the question is resent with the same id');
+    assert.equal(
+      new Set(hook.received.map(({ id }) => id)).size,
+      3,
+      'the question is resent with the same id',
+    );
   });
 
   const waitForEmptyOutbox = (bucket: string) =>
     eventually(
-      async () => (await readText(cloud.clients, bucket, OUTBOX_KEY)) ?? '',
+      async () => (await readObjectText(cloud.clients, bucket, OUTBOX_KEY)) ?? '',
       (text) =>
         Object.values((JSON.parse(text) as Outbox).events).every(({ to }) => isDeepStrictEqual(to, {})),
     );
 
   const heard = (hook: WebhookReceiver, count: number) =>
     eventually(
-      () => hook.heard.length,
+      () => hook.received.length,
       (length) => length === count,
     );
 
   test('notify test sends a document to every receiver and reports those that fail', async () => {
     const env = await createStore('tried');
-    const port = await freePort();
+    const port = await findFreeLocalPort();
     const out = join(folder, 'heard.json');
     const path = file({
       desk: { command: ['sh', '-c', 'cat > "$0"', out] },
       broken: { command: ['sh', '-c', 'echo no paper >&2; exit 3'] },
       away: { webhook: { url: `http://127.0.0.1:${port}/`, secret: 'HOOK_SECRET' } },
     });
-    const { code, document } = await ranAs(env, 'notify', 'test', '--file', path, '--json');
+    const { code, document } = await runWithEnv(env, 'notify', 'test', '--file', path, '--json');
     assert.equal(code, 1);
     assert.ok(document?.format === 'notified/1');
     const [desk, broken, away] = document.receivers;
@@ -273,7 +284,7 @@ test('webhook signatures match the example of the Standard Webhooks specificatio
 
 test('examples/notify.yaml is valid', async () => {
   const path = join(import.meta.dirname, '../../examples/notify.yaml');
-  const receivers = await readReceivers(path, {
+  const receivers = await readNotificationReceivers(path, {
     ON_CALL_SECRET: SECRET,
     TEAM_SLACK_URL: 'https://hooks.slack.com/services/T/B/x',
   });
@@ -339,7 +350,7 @@ suite('an invalid notification file is refused with path, value and expectation'
     };
   for (const [name, [receivers, path, value, expected]] of Object.entries(wrong)) {
     test(name, async () => {
-      const error: unknown = await readReceivers(file(receivers), {
+      const error: unknown = await readNotificationReceivers(file(receivers), {
         HOOK_SECRET: SECRET,
         WEAK: 'whsec_aGFsbG8=',
       }).catch((reason: unknown) => reason);

@@ -21,17 +21,17 @@ import { findZoneImage } from '../../clients/images/source-image.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { inActivity } from '../activities/run-effect.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { proxyPair } from '../workers/zone-proxy-certificate.ts';
+import { issueProxyCertificate } from '../workers/zone-proxy-certificate.ts';
 import { realServer } from '../workflows/frame.ts';
-import { freshPerson } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { createTestUser } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const BUCKET = 'zonewright-dev';
@@ -57,7 +57,7 @@ before(async () => {
   const unused = () => Promise.reject(new Error('not part of this test'));
   const common = { connection: temporal.nativeConnection };
   workers = await Promise.all([
-    Worker.create({ ...common, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
+    Worker.create({ ...common, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
     Worker.create({
       ...common,
       taskQueue: zoneQueue('zone03'),
@@ -87,7 +87,7 @@ async function registerOldImage(): Promise<string> {
 }
 
 function run(t: TestContext, ...args: string[]) {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
   const context = {
@@ -98,7 +98,7 @@ function run(t: TestContext, ...args: string[]) {
   };
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
   const credentials = { AWS_ACCESS_KEY_ID: ADMIN.accessKeyId, AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey };
-  return ranAs({ ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
+  return runWithEnv({ ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
 }
 
 for (const command of [
@@ -163,7 +163,7 @@ test('an expired certificate of an old machine makes zone show and zone health u
     certificates: Record<string, string>;
   };
   const authority = await createSelfSignedCa(authorityProfile('kubernetes', 'example.test'), 1);
-  document.certificates = { operator: proxyPair(authority, -1).cert };
+  document.certificates = { operator: issueProxyCertificate(authority, -1).cert };
   const manifest = sample('stored/store/zones/zone03/manifest.json').replaceAll('zone03', 'zone06');
   for (const [Key, Body] of [
     [key, JSON.stringify(document)],
@@ -189,7 +189,7 @@ test('an expired certificate of an old machine makes zone show and zone health u
 });
 
 test('an activity that the border lacks fails without a retry, and names the fix', async () => {
-  const options = { taskQueue: QUEUES.workflows, workflowId: 'lacks', args: [{ zone: 'zone03' }] };
+  const options = { taskQueue: TASK_QUEUES.workflows, workflowId: 'lacks', args: [{ zone: 'zone03' }] };
   await assert.rejects(temporal.client.workflow.execute('LookAtClusterMade', options), (error: Error) => {
     assert.match(reasonOf(error), /lacks the activity "cluster\.made"\. Run "zonewright migrate/);
     assert.equal((error.cause as ActivityFailure).retryState, 'NON_RETRYABLE_FAILURE');

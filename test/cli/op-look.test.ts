@@ -6,7 +6,7 @@ import { after, before, test } from 'node:test';
 import { followOperation } from '../../clients/terminal/follow.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Explanation } from '../../domain/explain.ts';
-import { eventually, explained } from '../workflows/frame.ts';
+import { eventually, waitForExplanation } from '../workflows/frame.ts';
 import { zonewright } from './cli.ts';
 import type { CliResult } from './cli.ts';
 import type { Held } from '../workflows/toy-cloud.ts';
@@ -65,7 +65,7 @@ test('a wait shows the result of its last check', async () => {
   const run = await toys.start({ wait: { giveUpMs: 600_000 } }, (cloud) =>
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 500 }),
   );
-  await explained(run, ({ retries, waits }) => retries === undefined && waits.length > 0);
+  await waitForExplanation(run, ({ retries, waits }) => retries === undefined && waits.length > 0);
   const runExplain = async (): Promise<string> => (await op('explain', run.id)).stdout;
   const output = await eventually(runExplain, (text) => text.includes('last check: '));
   assert.match(output, /^last check: toy\.settled: NotYet \(attempt \d+/m);
@@ -79,7 +79,7 @@ test('op explain shows the step that is being undone', async () => {
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 500 });
     undoing = cloud.hold('vpc.delete vpc');
   });
-  await explained(run, ({ waits }) => waits.length > 0);
+  await waitForExplanation(run, ({ waits }) => waits.length > 0);
   assert.equal((await op('abort', run.id, '--yes')).code, 0);
   await undoing?.began;
   assert.match((await op('explain', run.id)).stdout, /^being undone: creating VPC 172\.16\.0\.0\/23$/m);
@@ -89,7 +89,7 @@ test('op explain shows the step that is being undone', async () => {
 
 test('--timeline draws open and finished operations as SVG or HTML', async () => {
   const run = await toys.start({ approval: true });
-  await explained(run, ({ question }) => question !== undefined);
+  await waitForExplanation(run, ({ question }) => question !== undefined);
   assert.match(
     (await op('show', run.id, '--timeline')).stdout,
     /^<svg [^]*>asks: Make the toy zone\?<[^]*<\/svg>$/m,
@@ -106,7 +106,7 @@ test('--timeline draws open and finished operations as SVG or HTML', async () =>
 
 test('following an idle operation queries its worker only once', async () => {
   const run = await toys.start({ approval: true });
-  await explained(run, ({ question }) => question !== undefined);
+  await waitForExplanation(run, ({ question }) => question !== undefined);
   const calls: string[] = [];
   const connection = await Connection.connect({
     address: toys.address,
@@ -139,7 +139,7 @@ test('following an idle operation queries its worker only once', async () => {
 
 test('following an operation survives a temporary Temporal outage', async () => {
   const run = await toys.start({ approval: true });
-  await explained(run, ({ question }) => question !== undefined);
+  await waitForExplanation(run, ({ question }) => question !== undefined);
   let isDown = false;
   let refused = 0;
   const connection = await Connection.connect({

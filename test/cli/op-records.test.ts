@@ -4,7 +4,7 @@ import { after, before, test } from 'node:test';
 import { startCloud } from '../activities/emulator.ts';
 import type { Cloud } from '../activities/emulator.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { asked } from '../workflows/frame.ts';
+import { waitForQuestion } from '../workflows/frame.ts';
 import { zonewright } from './cli.ts';
 import type { CliResult } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
@@ -83,7 +83,7 @@ test('an operation that Temporal no longer has is shown and listed from its reco
 
 test('a terminated operation is shown from its record if no worker responds', async () => {
   const run = await toys.start({ approval: true });
-  await asked(run);
+  await waitForQuestion(run);
   const { runId } = await run.handle.describe();
   await storeRecord(run.id, runId.slice(-8), 'terminated');
   await run.handle.terminate('enough');
@@ -125,7 +125,7 @@ test('op show --json of a finished operation has the same fields if no worker re
 test('op export prints every operation as one line of JSON', async () => {
   await storeRecord('make-zone07', 'bbbbbbbb', 'aborted');
   const open = await toys.start({ approval: true });
-  await asked(open);
+  await waitForQuestion(open);
   const { code, stdout, stderr } = await op('export');
   assert.equal(code, 0, stderr);
   interface Line {

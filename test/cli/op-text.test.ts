@@ -7,7 +7,7 @@ import { withTemporal } from '../../connections/session.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { eventually } from '../workflows/frame.ts';
 import { zonewright } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { runWithEnv } from './in-process.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 let toys: ToyOperations;
@@ -59,7 +59,7 @@ test('control characters in a reason are escaped, and a password in it is not st
     () => run.cloud.count('vpc.create vpc'),
     (count) => count > 0,
   );
-  assert.equal((await ranAs(toys.env, 'op', 'pause', run.id, '--reason', reason)).code, 0);
+  assert.equal((await runWithEnv(toys.env, 'op', 'pause', run.id, '--reason', reason)).code, 0);
 
   const { stdout } = await zonewright(['op', 'explain', run.id], { env: toys.env });
   assert.ok(stdout.includes(String.raw`x\u001b[2J\ndecided: plan: approve https://***@example.com`), stdout);

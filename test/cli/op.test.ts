@@ -8,7 +8,7 @@ import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { queryDiscovery } from '../../clients/zones/inspect.ts';
 import { eventually } from '../workflows/frame.ts';
 import { zonewright, type CliResult } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { runWithEnv } from './in-process.ts';
 import { ToyOperations, type ToyRun } from './toy-operations.ts';
 
 let toys: ToyOperations;
@@ -17,7 +17,7 @@ before(async () => {
 });
 after(() => toys.close());
 
-const op = (...args: string[]): Promise<CliResult> => ranAs(toys.env, 'op', ...args);
+const op = (...args: string[]): Promise<CliResult> => runWithEnv(toys.env, 'op', ...args);
 /** Runs `op` as a child process, to capture its live progress output. */
 const opProcess = (...args: string[]): Promise<CliResult> => zonewright(['op', ...args], { env: toys.env });
 

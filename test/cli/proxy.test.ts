@@ -16,7 +16,7 @@ import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { createAwsClients as connectAws } from '../../activities/cloud/aws/clients.ts';
-import { unregisterClient } from '../../activities/pki/oauth2-clients.ts';
+import { deregisterOAuth2Client } from '../../activities/pki/oauth2-clients.ts';
 import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
 import { sendNotification } from '../../clients/notify/send.ts';
@@ -26,13 +26,13 @@ import { SlackBot } from '../../clients/slack/bot.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
-import { quotaOf } from '../../connections/service-quotas.ts';
+import { getServiceQuota } from '../../connections/service-quotas.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { inSpan, startTracing } from '../../connections/tracing.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { releasePackage } from '../../toolchain/release.ts';
 import type { BuildContext } from '../../toolchain/tool.ts';
-import { serverPair } from '../agents/acme-fixture.ts';
+import { createServerKeyPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 
 const HOST = 'outside.test';
@@ -85,7 +85,7 @@ before(async () => {
   ca = authority.certificatePem;
   setDefaultCACertificates([ca]);
   const tlsPort = await listen(
-    createTlsServer(await serverPair(root.files, authority, [HOST, `*.${HOST}`]), respond),
+    createTlsServer(await createServerKeyPair(root.files, authority, [HOST, `*.${HOST}`]), respond),
   );
   const plainPort = await listen(createServer(respond));
   directUrl = `http://127.0.0.1:${plainPort}`;
@@ -155,7 +155,7 @@ test('a download of a tool follows the same rules, and falls back to http_proxy'
   const tool = releasePackage('tool', '1', () => [
     { url: `https://tools.${HOST}/redirect`, sha256, to: 'tool' },
   ]);
-  await tool.make(root.files.at('/tool'), { report: () => undefined } as unknown as BuildContext);
+  await tool.make(root.files.at('/tool'), { report: () => undefined } as unknown as BuildContext, '/tool');
   assert.equal(root.files.read('/tool/tool'), 'file');
   assert.deepEqual(proxied, [`CONNECT tools.${HOST}:443`]);
 });
@@ -167,7 +167,7 @@ test("the AWS clients of commands, a role's session and Service Quotas go throug
     context,
     async (aws) => {
       assert.equal((await aws.sts.send(new GetCallerIdentityCommand())).Account, '1');
-      return quotaOf(aws, context, { ServiceCode: 'ec2', QuotaCode: 'L-1' });
+      return getServiceQuota(aws, context, { ServiceCode: 'ec2', QuotaCode: 'L-1' });
     },
     'aws',
   );
@@ -213,7 +213,7 @@ test('the AWS clients of workers go through the proxy, reuse connections, and se
 test('an OpenID provider is reached through the proxy, and verified by its own CA', async (t) => {
   setDefaultCACertificates([]);
   t.after(() => setDefaultCACertificates([ca]));
-  await unregisterClient(`https://id.${HOST}/clients/1`, 'token', ca);
+  await deregisterOAuth2Client(`https://id.${HOST}/clients/1`, 'token', ca);
   assert.deepEqual(proxied, [`CONNECT id.${HOST}:443`]);
 });
 
@@ -259,7 +259,7 @@ test('gRPC clients of Temporal and etcd ignore the proxy', async (t) => {
   const temporal = { address: `127.0.0.1:${port}`, namespace: 'dev' };
   const connecting = connectTemporal({ name: 'dev', temporal } as ZonewrightContext);
   await connecting.then(({ connection }) => connection.close());
-  const { path } = await serverPair(
+  const { path } = await createServerKeyPair(
     root.files,
     await createSelfSignedCa(authorityProfile('etcd', DOMAIN), 1),
     ['etcd'],

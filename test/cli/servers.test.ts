@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { freshPerson, useTemporal, zonewright } from './cli.ts';
+import { createTestUser, useTemporal, zonewright } from './cli.ts';
 
 function runScript(
   script: string,
@@ -15,7 +15,7 @@ function runScript(
 }
 
 test('a worker that cannot reach Temporal prints the same error as other commands', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
   const expected = await zonewright(['workers', 'versions'], { env });
   assert.match(expected.stderr, /^error: Cannot reach Temporal at "127.0.0.1:1"/);
@@ -25,7 +25,7 @@ test('a worker that cannot reach Temporal prints the same error as other command
 });
 
 test('the worker command passes its flags on, and reports errors as JSON on request', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const { code, stdout } = await zonewright(['worker', '--take-over', '--host', 'aws,dns', '--json'], {
     env,
   });
@@ -38,13 +38,13 @@ test('the worker command passes its flags on, and reports errors as JSON on requ
 });
 
 test('the worker script refuses an unknown flag in one line', (t) => {
-  const { status, stderr } = runScript('main.ts', ['--hots'], freshPerson(t).env);
+  const { status, stderr } = runScript('main.ts', ['--hots'], createTestUser(t).env);
   assert.equal(status, 2);
   assert.match(stderr, /^error: Unknown option '--hots'.*\n$/);
 });
 
 test('the zone proxy needs "zoneProxy" in its context, as a command and as a script', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
   const expected = {
     code: 2,

@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import { withImages } from '../../clients/services/read-services.ts';
+import { withContainerImages } from '../../clients/services/read-services.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { freshPerson } from './cli.ts';
-import { ranAs } from './in-process.ts';
+import { createTestUser } from './cli.ts';
+import { runWithEnv } from './in-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-services-'));
 const written = (name: string, text: string): string => {
@@ -61,7 +61,7 @@ suite('input checks of zonewright service', () => {
     ['a command without a context', ['list'], /Cannot tell which context to use/],
   ] as const) {
     test(`${name} is refused with exit code 2`, async (t) => {
-      const { code, stderr } = await ranAs(freshPerson(t).env, 'service', ...args);
+      const { code, stderr } = await runWithEnv(createTestUser(t).env, 'service', ...args);
       assert.match(stderr, message);
       assert.equal(code, 2);
     });
@@ -77,9 +77,9 @@ suite('input checks of zonewright service', () => {
       },
     };
     const spec = parse(servicesSchema, file, 'test')['web']!;
-    const images = withImages('web', spec, ['cache=registry.example.com:5000/cache:2']).containers.map(
-      ({ image }) => image,
-    );
+    const images = withContainerImages('web', spec, [
+      'cache=registry.example.com:5000/cache:2',
+    ]).containers.map(({ image }) => image);
     assert.deepEqual(images, ['app:1', 'registry.example.com:5000/cache:2']);
     for (const [given, message] of [
       ['cache:2', /<container>=<image>, where <container> is one of app, cache/],
@@ -87,7 +87,7 @@ suite('input checks of zonewright service', () => {
       ['app=App', /the name of a container image/],
     ] as const)
       assert.throws(
-        () => withImages('web', spec, [given]),
+        () => withContainerImages('web', spec, [given]),
         (error) => error instanceof InvalidInput && message.test(error.message),
       );
   });

@@ -13,12 +13,12 @@ import { test, type TestContext } from 'node:test';
 import { stringify } from 'yaml';
 import { newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { signingRequest } from '../../agents/host/key-pairs.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { createSigningRequest } from '../../agents/host/key-pairs.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
-import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
+import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { certificateProfilesOfService } from '../../domain/services/spec/credentials.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
@@ -43,7 +43,7 @@ test('Prometheus scrapes each instance by name with a client certificate, and ma
   await cloud.bucket(BUCKET);
   toys.writeContext(toys.address, 'toy', { aws: cloud.aws, store: { bucket: BUCKET } });
   const web = recordedService('web', { num_instances: 2, monitoring_endpoints: [{ port: 9100 }] });
-  const written = { ...emptyRecord('zone03', CREATED, CREATED), services: { web } };
+  const written = { ...emptyServicesRecord('zone03', CREATED, CREATED), services: { web } };
   const zone = activeZone({}, CREATED);
   // Worker nodes are irrelevant to this test.
   const manifest = { ...zone, made: zone.made.filter(({ kind }) => kind !== 'node-admission') };
@@ -61,7 +61,7 @@ test('Prometheus scrapes each instance by name with a client certificate, and ma
 
   Object.assign(process.env, toys.env);
   const exporter = new MetricsExporter({ client: toys.client, context: loadContext() }, assert.fail);
-  const targets = `127.0.0.1:${await freePort()}`;
+  const targets = `127.0.0.1:${await findFreeLocalPort()}`;
   const served = await serveMetrics(exporter, targets);
   t.after(() => served.close());
   const { names, callers, proxy } = await instances(t, authorities);
@@ -94,13 +94,15 @@ function pairOf(authorities: Authorities, service: string, side: 'client' | 'ser
   const { service_credentials: wanted } = serviceSchema.parse({ service_credentials: [{ name: service }] });
   const { instanceId, privateIp } = nodeFacts();
   const host = { instanceId, privateIp, role: 'worker' } as const;
-  const profile = serviceProfiles(host, service, wanted).find(({ usages }) => usages.includes(side))!;
+  const profile = certificateProfilesOfService(host, service, wanted).find(({ usages }) =>
+    usages.includes(side),
+  )!;
   const { privateKey } = generateKeyPairSync('rsa', {
     modulusLength: 2048,
     publicKeyEncoding: { type: 'spki', format: 'pem' },
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
-  const csrPem = signingRequest(privateKey, profile.id);
+  const csrPem = createSigningRequest(privateKey, profile.id);
   const authority = authorities.services;
   const cert = signCsr({ csrPem, profile, authority, notBefore: new Date(), serial: newSerial() });
   return { ca: authority.certificatePem, cert, key: privateKey };
@@ -155,7 +157,7 @@ async function listen(t: TestContext, server: Server): Promise<number> {
 async function startPrometheus(t: TestContext, scrape: object) {
   const folder = temporary(t);
   writeFileSync(join(folder, 'prometheus.yml'), stringify({ scrape_configs: [scrape] }));
-  const { ask, stop } = await runPrometheus(folder);
+  const { fetchApi: ask, stop } = await runPrometheus(folder);
   t.after(stop);
   return async (query: string): Promise<Record<string, string>> => {
     const { data } = await ask<{

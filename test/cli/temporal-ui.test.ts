@@ -1,9 +1,9 @@
 /** The Temporal UI can find a blocked operation by its state, and shows its question. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { openBrowser } from '../../docs/pictures/browser.ts';
-import { explained } from '../workflows/frame.ts';
+import { waitForExplanation } from '../workflows/frame.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { ToyOperations } from './toy-operations.ts';
 
@@ -15,11 +15,11 @@ test(
   'the Temporal UI finds an operation by state and shows its open question',
   { skip, timeout: 400_000 },
   async (t) => {
-    const uiPort = await freePort();
+    const uiPort = await findFreeLocalPort();
     const toys = await ToyOperations.open(uiPort);
     t.after(() => toys.close());
     const run = await toys.start({ zone: 'zone03', approval: true });
-    const { question, state } = await explained(run, (status) => status.question !== undefined);
+    const { question, state } = await waitForExplanation(run, (status) => status.question !== undefined);
     const browser = await openBrowser();
     t.after(() => browser.close());
     const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });

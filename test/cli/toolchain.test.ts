@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freshPerson, zonewright } from './cli.ts';
+import { createTestUser, zonewright } from './cli.ts';
 
 test('toolchain status lists every tool with its pinned version and installs nothing', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const { code, stdout } = await zonewright(['toolchain', 'status', '--json'], { env });
   assert.equal(code, 0);
   const { tools } = JSON.parse(stdout) as { tools: { name: string; version: string }[] };
@@ -14,7 +14,7 @@ test('toolchain status lists every tool with its pinned version and installs not
 });
 
 test('an unknown tool is refused with a suggestion', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const { code, stderr } = await zonewright(['toolchain', 'install', 'kubelt'], { env });
   assert.equal(code, 2);
   assert.match(

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { Frame } from '../workflows/frame.ts';
+import { ToyRuntime } from '../workflows/frame.ts';
 import type { Run } from '../workflows/frame.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
@@ -14,17 +14,17 @@ export interface ToyRun extends Run {
 }
 
 export class ToyOperations {
-  readonly #frame: Frame;
+  readonly #frame: ToyRuntime;
   readonly #folder = mkdtempSync(join(tmpdir(), 'zonewright-cli-op-'));
 
-  private constructor(frame: Frame) {
+  private constructor(frame: ToyRuntime) {
     this.#frame = frame;
     this.writeContext(frame.env.address);
   }
 
   /** @param uiPort port of the Temporal UI (default: no UI) */
   static async open(uiPort?: number): Promise<ToyOperations> {
-    return new ToyOperations(await Frame.openReal([], undefined, undefined, uiPort));
+    return new ToyOperations(await ToyRuntime.openReal([], undefined, undefined, uiPort));
   }
 
   /** Environment variables that select this server's context. */

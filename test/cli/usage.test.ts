@@ -4,7 +4,7 @@ import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import project from '../../package.json' with { type: 'json' };
-import { freshPerson, zonewright } from './cli.ts';
+import { createTestUser, zonewright } from './cli.ts';
 
 test('--help lists the top-level commands and exits with 0', async () => {
   const { code, stdout } = await zonewright(['--help']);
@@ -72,7 +72,7 @@ test('a missing argument and an unknown option are usage errors', async () => {
 });
 
 test('a command that needs confirmation is refused without a terminal', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const { code, stdout, stderr } = await zonewright(['sandbox', 'reset'], { env });
   assert.equal(code, 2);
   assert.equal(stdout, '');
@@ -83,7 +83,7 @@ test('a command that needs confirmation is refused without a terminal', async (t
 });
 
 test('with --json an error is a document on stdout, too', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const { code, stdout } = await zonewright(['context', 'show', '--json'], { env });
   assert.equal(code, 2);
   const { error } = JSON.parse(stdout) as { error: Record<string, unknown> };
@@ -92,7 +92,7 @@ test('with --json an error is a document on stdout, too', async (t) => {
 });
 
 test('a stack trace is shown only with ZONEWRIGHT_DEBUG', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const args = ['context', 'show', 'nowhere'];
   const plain = await zonewright(args, { env });
   assert.doesNotMatch(plain.stderr, /at .*\.ts:\d+/);
@@ -102,7 +102,7 @@ test('a stack trace is shown only with ZONEWRIGHT_DEBUG', async (t) => {
 });
 
 test('the command works through a symbolic link, as npm installs it', (t) => {
-  const { folder, env } = freshPerson(t);
+  const { folder, env } = createTestUser(t);
   const link = join(folder, 'zonewright');
   symlinkSync(join(import.meta.dirname, '../../clients/cli/zonewright'), link);
   const output = execFileSync(link, ['sandbox', 'status', '--json'], {
@@ -113,7 +113,7 @@ test('the command works through a symbolic link, as npm installs it', (t) => {
 });
 
 test('start with a missing zone file does not create a sandbox', async (t) => {
-  const { folder, env } = freshPerson(t);
+  const { folder, env } = createTestUser(t);
   const { code, stderr } = await zonewright(['start', '--file', join(folder, 'none.yaml')], { env });
   assert.equal(code, 2);
   assert.match(

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import stringWidth from 'string-width';
-import { showLines } from '../../clients/cli/logs/commands.ts';
+import { printLogLines } from '../../clients/cli/logs/commands.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { flattenCommands } from '../../clients/cli/run.ts';
 import { svgText, textWidth } from '../../clients/pictures/svg.ts';
@@ -11,11 +11,11 @@ import { threadReplies } from '../../clients/slack/thread.ts';
 import { explainText } from '../../clients/terminal/explanation.ts';
 import { formatTable, type Output } from '../../clients/terminal/output.ts';
 import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
-import { renderFrame } from '../../clients/terminal/screen.ts';
+import { renderProgressFrame } from '../../clients/terminal/screen.ts';
 import { explanationText, type Explanation } from '../../domain/explain.ts';
 import { grepExpression } from '../../domain/logs/logs.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { proxy } from '../../domain/zone/spec/fields.ts';
+import { httpProxySchema } from '../../domain/zone/spec/fields.ts';
 
 const AT = '2030-01-01T00:00:00.000Z';
 const FORGED = 'x\u001b[2J\u009b2J\r\u202e\ndecided: plan: approve (boss)';
@@ -51,7 +51,7 @@ suite('the terminal', () => {
 
   test('an unknown key with a newline stays on one line of the error', () => {
     assert.throws(
-      () => parse(proxy, { url: 'http://proxy', [FORGED]: 1 }, 'a.yaml'),
+      () => parse(httpProxySchema, { url: 'http://proxy', [FORGED]: 1 }, 'a.yaml'),
       ({ message }: Error) => message.startsWith(`Cannot use a.yaml\n  ${SHOWN}: 1 — expected no such key`),
     );
   });
@@ -59,7 +59,7 @@ suite('the terminal', () => {
   test('a log entry keeps its tabs, and its further lines are indented', async () => {
     const printed: string[] = [];
     const output = { json: false, line: (line: string) => void printed.push(line) } as Output;
-    await showLines(output, 'zone03', { follow: true }, async (onLine) =>
+    await printLogLines(output, 'zone03', { follow: true }, async (onLine) =>
       onLine({ at: AT, from: 'web@1', text: '\u001b[31m\ta\nb\r' }),
     );
     assert.deepEqual(printed, ['2030-01-01T00:00:00 web@1  \\u001b[31m\ta\n  b']);
@@ -78,7 +78,7 @@ suite('the terminal', () => {
         explanation,
         unpolled: [],
       } as const;
-      const lines = renderFrame(shown, { colors: NO_COLORS, now: 0, width: 50, height: 40 });
+      const lines = renderProgressFrame(shown, { colors: NO_COLORS, now: 0, width: 50, height: 40 });
       for (const line of lines) assert.ok(stringWidth(line) <= 50 && !line.includes('\n'), line);
       assert.ok(lines.some((line) => stringWidth(line) >= 49));
       assert.ok(

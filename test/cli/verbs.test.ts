@@ -10,8 +10,8 @@ import { describeError } from '../../clients/terminal/failures.ts';
 import { reportOutcome } from '../../clients/terminal/conclude.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput, ZonewrightError, type FailureType } from '../../domain/errors.ts';
-import { freshPerson } from './cli.ts';
-import { ran } from './in-process.ts';
+import { createTestUser } from './cli.ts';
+import { runInProcess } from './in-process.ts';
 
 const wordsTo = (command: Command): string[] =>
   command.parent === null ? [] : [...wordsTo(command.parent), command.name()];
@@ -28,12 +28,12 @@ suite('every command prints its help and refuses an unknown option', () => {
   for (const command of all) {
     const words = wordsTo(command);
     test(`${['zonewright', ...words].join(' ')}`, async () => {
-      const help = await ran(...words, '--help');
+      const help = await runInProcess(...words, '--help');
       assert.equal(help.code, 0);
       assert.equal(help.document?.format, 'text/1');
       assert.match(help.stdout, /^Usage: zonewright/);
-      assert.equal((await ran('help', ...words)).stdout, help.stdout);
-      const wrong = await ran(...words, ...argumentsOf(command), '--no-such-option', '--json');
+      assert.equal((await runInProcess('help', ...words)).stdout, help.stdout);
+      const wrong = await runInProcess(...words, ...argumentsOf(command), '--no-such-option', '--json');
       assert.equal(wrong.code, 2);
       assert.match(wrong.stderr, /^error: unknown option '--no-such-option'/);
       assert.ok(wrong.document?.format === 'error/1' && wrong.document.error.exitCode === 2);
@@ -45,7 +45,7 @@ suite('a missing required argument is a usage error', () => {
   for (const command of verbs.filter((one) => argumentsOf(one).length > 0)) {
     const words = wordsTo(command);
     test(words.join(' '), async () => {
-      const { code, stderr, stdout } = await ran(...words);
+      const { code, stderr, stdout } = await runInProcess(...words);
       assert.deepEqual([code, stdout], [2, '']);
       assert.match(stderr, /^error: missing required argument/);
     });
@@ -56,7 +56,7 @@ suite('a missing required argument is a usage error', () => {
 const WITHOUT_CONTEXT = /^(help|completion|init|start|slack|sandbox|toolchain|context (list|use))/;
 
 test('every command reports a missing context before it does anything', async (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   const before = { ...process.env };
   t.after(() => (process.env = before));
   Object.assign(process.env, env);
@@ -64,7 +64,12 @@ test('every command reports a missing context before it does anything', async (t
     const words = wordsTo(command);
     if (WITHOUT_CONTEXT.test(words.join(' '))) continue;
     const yes = command.options.some(({ long }) => long === '--yes') ? ['--yes'] : [];
-    const { code, stderr, document } = await ran(...words, ...argumentsOf(command), ...yes, '--json');
+    const { code, stderr, document } = await runInProcess(
+      ...words,
+      ...argumentsOf(command),
+      ...yes,
+      '--json',
+    );
     assert.equal(code, 2, `${words.join(' ')}: ${stderr}`);
     assert.equal(document?.format, 'error/1', words.join(' '));
     assert.match(stderr, /^error: Cannot /, words.join(' '));

@@ -11,14 +11,14 @@ import type { Notification } from '../../clients/notify/notification.ts';
 const KEY = Buffer.alloc(32, 7);
 export const SECRET = `whsec_${KEY.toString('base64')}`;
 
-export interface Heard {
+export interface ReceivedNotification {
   readonly id: string;
   readonly text: string;
   readonly body: Notification & { readonly format: string };
 }
 
 export class WebhookReceiver {
-  readonly heard: Heard[] = [];
+  readonly received: ReceivedNotification[] = [];
   readonly settings: { readonly url: string; readonly secret: string };
 
   private constructor(port: number) {
@@ -36,7 +36,11 @@ export class WebhookReceiver {
         const expected = createHmac('sha256', KEY).update(`${id}.${seconds}.${payload}`).digest('base64');
         if (signed !== `v1,${expected}` || Math.abs(Date.now() / 1_000 - Number(seconds)) > 60)
           return response.writeHead(401).end();
-        receiver.heard.push({ id: String(id), text: payload, body: JSON.parse(payload) as Heard['body'] });
+        receiver.received.push({
+          id: String(id),
+          text: payload,
+          body: JSON.parse(payload) as ReceivedNotification['body'],
+        });
         const answer = left.shift() ?? 204;
         return answer === 'silence' ? response : response.writeHead(answer).end();
       });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { formatTable } from '../../clients/terminal/output.ts';
 import { NO_COLORS } from '../../clients/terminal/progress-tree.ts';
-import { renderFrame } from '../../clients/terminal/screen.ts';
+import { renderProgressFrame } from '../../clients/terminal/screen.ts';
 import type { StepView } from '../../domain/explain.ts';
 
 const AT = '2026-11-22T17:37:25';
@@ -152,7 +152,7 @@ for (const width of [60, 80, 120])
         question,
       } as const;
       const shown = { progress: { steps }, explanation, unpolled: ['zone-zone05'] };
-      const lines = renderFrame(shown as never, {
+      const lines = renderProgressFrame(shown as never, {
         colors: NO_COLORS,
         now: Date.parse(`${AT}Z`) + 60_000,
         width,

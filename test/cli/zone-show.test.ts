@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Documents } from '../../clients/terminal/documents.ts';
-import { explained } from '../workflows/frame.ts';
-import { ranAs } from './in-process.ts';
-import { LivingZone } from './living-zone.ts';
+import { waitForExplanation } from '../workflows/frame.ts';
+import { runWithEnv } from './in-process.ts';
+import { RunningZone } from './living-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 let toys: ToyOperations;
-let zone: LivingZone;
+let zone: RunningZone;
 let env: Record<string, string>;
 before(async () => {
   toys = await ToyOperations.open();
-  zone = await LivingZone.open(toys.address);
-  env = { ...toys.env, ...zone.useBy(toys) };
+  zone = await RunningZone.open(toys.address);
+  env = { ...toys.env, ...zone.writeContext(toys) };
 });
 after(async () => {
   await zone.close();
@@ -21,7 +21,7 @@ after(async () => {
 });
 
 async function run(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await ranAs(env, ...args);
+  const { code, stdout, stderr } = await runWithEnv(env, ...args);
   assert.equal(code, 0, stderr);
   return stdout;
 }
@@ -49,7 +49,7 @@ test('zone show prints the health, addresses, machines, services and backups of 
 
 test('zone show prints an open question with its choices, and does not list its own query as an operation', async () => {
   const asking = await toys.start({ zone: 'zone03', approval: true });
-  await explained(asking, ({ question }) => question !== undefined);
+  await waitForExplanation(asking, ({ question }) => question !== undefined);
   const text = await run('zone', 'show', 'zone03');
   assert.match(text, new RegExp(`^ +answer with: zonewright op decide ${asking.id} <approve\\|`, 'm'));
   const { operations } = await show();
@@ -63,14 +63,14 @@ test('zone show prints an open question with its choices, and does not list its 
 test('node list shows readiness, cordons and pod counts from Kubernetes', async () => {
   const node = zone.nodeOf('worker-1');
   await zone.api.core.patchNode({ name: node, body: { spec: { unschedulable: true } } });
-  await zone.report(node, 'False');
+  await zone.setReady(node, 'False');
   const listed = await run('node', 'list', 'zone03');
   assert.match(listed, /^worker-0 +i-[0-9a-f]+ +running +ready +1 /m);
   assert.match(listed, /^worker-1 +i-[0-9a-f]+ +running +not ready, cordoned +1 /m);
   const { health, problems } = await show();
   assert.equal(health, 'unhealthy');
   assert.deepEqual(problems, ['worker-1 is not ready: KubeletNotReady: it has no network']);
-  await zone.report(node, 'True');
+  await zone.setReady(node, 'True');
 });
 
 test('zone show reports each unavailable source on its own line, and still shows the rest', async () => {
@@ -86,7 +86,7 @@ test('zone show reports each unavailable source on its own line, and still shows
     unseen.map(({ what, because }) => `${what}: ${because}`).join(),
     /^Kubernetes: No Temporal worker/,
   );
-  zone.useBy(toys, '127.0.0.1:1');
+  zone.writeContext(toys, '127.0.0.1:1');
   const alone = await run('node', 'list', 'zone03');
   assert.match(alone, /^worker-0 +i-[0-9a-f]+ +running /m);
   assert.match(alone, /^Kubernetes +unknown: Cannot reach Temporal at "127\.0\.0\.1:1"/m);

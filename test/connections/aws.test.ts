@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sendRecipe } from '../../clients/images/request-bake.ts';
+import { uploadBakeRecipe } from '../../clients/images/request-bake.ts';
 import { EXIT } from '../../connections/errors.ts';
 
 test('names the endpoint and the context if the zone store is unreachable', async () => {
@@ -14,5 +14,5 @@ test('names the endpoint and the context if the zone store is unreachable', asyn
   };
   const packed = { digest: 'ab'.repeat(32), archivePath: '/dev/null', archiveSha256: '', bytes: 0 };
   const expected = { exitCode: EXIT.usage, message: `Cannot reach "${endpoint}" (context "away")` };
-  await assert.rejects(sendRecipe(context, { packed } as never), expected);
+  await assert.rejects(uploadBakeRecipe(context, { packed } as never), expected);
 });

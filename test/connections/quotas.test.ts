@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { mustHaveQuota } from '../../clients/quotas.ts';
+import { assertWithinQuotas } from '../../clients/quotas.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { quotaOf } from '../../connections/service-quotas.ts';
+import { getServiceQuota } from '../../connections/service-quotas.ts';
 import '../aws-environment.ts';
 
 test('an outage of Service Quotas skips the quota check and blocks no operation', async (t) => {
@@ -22,7 +22,7 @@ test('an outage of Service Quotas skips the quota check and blocks no operation'
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const context = { aws: { region: 'us-east-1', endpoint, credentials } } as ZonewrightContext;
   const needs = { vpcs: 1, addresses: 0, instanceTypes: [] };
-  assert.deepEqual(await withAws(context, (aws) => mustHaveQuota(aws, context, 'zone.yaml', needs)), []);
+  assert.deepEqual(await withAws(context, (aws) => assertWithinQuotas(aws, context, 'zone.yaml', needs)), []);
   assert.equal(quotaRequests, 1);
 });
 
@@ -38,5 +38,5 @@ test('a quota that was never raised has its default value', async (t) => {
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const context = { aws: { region: 'us-east-1', endpoint, credentials } } as ZonewrightContext;
   const name = { ServiceCode: 'vpc', QuotaCode: 'L-F678F1CE' };
-  assert.equal(await withAws(context, (aws) => quotaOf(aws, context, name)), 5);
+  assert.equal(await withAws(context, (aws) => getServiceQuota(aws, context, name)), 5);
 });

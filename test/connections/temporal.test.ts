@@ -11,7 +11,7 @@ import { test, type TestContext } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { signingRequest } from '../../agents/host/key-pairs.ts';
+import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 
@@ -27,7 +27,7 @@ async function serve(authorityFile: string) {
       .toString();
     const names = { commonName, dnsNames: usage === 'server' ? [commonName] : [], ipAddresses: [] };
     const cert = signCsr({
-      csrPem: signingRequest(key, usage),
+      csrPem: createSigningRequest(key, usage),
       profile: { ...names, id: usage, usages: [usage], lifetimeDays: 1 },
       authority,
       notBefore: new Date(),

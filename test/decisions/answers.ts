@@ -1,12 +1,12 @@
 import { pageKey } from '../../domain/store/operation-text.ts';
 import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
 import { initialLockState } from '../../domain/lock/leases.ts';
-import { LISTED_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
+import { TAG_LISTABLE_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
 import { mustBeWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
-import type { Answers } from './asked.ts';
-import { backupAnswers } from './backup-answers.ts';
-import { planAnswers } from './plan-answers.ts';
-import { serviceAnswers } from './service-answers.ts';
+import type { Responses } from './asked.ts';
+import { backupResponses } from './backup-answers.ts';
+import { planResponses } from './plan-answers.ts';
+import { serviceResponses } from './service-answers.ts';
 import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
 
@@ -21,11 +21,11 @@ const NO_PODS = {
   stay: [],
 };
 
-export const answers: Answers = {
+export const defaultResponses: Responses = {
   ...zoneStore,
-  ...backupAnswers,
-  ...planAnswers,
-  ...serviceAnswers,
+  ...backupResponses,
+  ...planResponses,
+  ...serviceResponses,
   'records.complete': () => [],
 
   'account.identity': () => ({ accountId: '123456789012', arn: 'arn:aws:iam::123456789012:role/worker' }),
@@ -116,7 +116,7 @@ export const answers: Answers = {
     return planWipe(zone, world.left({ zone, environment }));
   },
   'zone.found': ({ zone, environment, remove }, world) => {
-    const listed = world.left({ zone, environment }).filter(({ kind }) => LISTED_KINDS.includes(kind));
+    const listed = world.left({ zone, environment }).filter(({ kind }) => TAG_LISTABLE_KINDS.includes(kind));
     const found = { manifest: manifestOf(world), holding: initialLockState(zone), listed, watch: undefined };
     return planAdoption({ ...found, schedules: [] }, remove);
   },

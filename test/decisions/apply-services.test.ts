@@ -1,7 +1,7 @@
 import { servicesText } from '../../domain/services/spec/spec.ts';
-import { fails, USUAL, type Script } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, DEFAULT_REPLY, type Script } from './cloud.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { servicesOf, withSent, withServices } from './running-services.ts';
 import { activeZone } from './zones.ts';
 
@@ -18,10 +18,10 @@ const WEB = resourcesOf('web');
 
 /** Fails the second service, after the first has been committed. */
 const WEB_FAILS: Script = {
-  'service.grow': ({ service }) => (service === 'web' ? fails('GateFailed', 'web:2 crashes') : USUAL),
+  'service.grow': ({ service }) => (service === 'web' ? fails('GateFailed', 'web:2 crashes') : DEFAULT_REPLY),
 };
 
-decisions({ type: 'ApplyServices', world, input: { services } }, [
+decisionTable({ type: 'ApplyServices', world, input: { services } }, [
   { when: 'every step passes', then: 'done', left: [...API, 'services/web/g2'], gone: ['services/web/g1'] },
   {
     when: 'the input contains the services, as in 0.1.0',
@@ -29,7 +29,7 @@ decisions({ type: 'ApplyServices', world, input: { services } }, [
     then: 'done',
     left: API,
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the file lacks a service',
     input: { services: apiOnly },
@@ -72,7 +72,7 @@ decisions({ type: 'ApplyServices', world, input: { services } }, [
   {
     when: 'the second service fails and the question times out',
     answers: WEB_FAILS,
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
     message: /web:2 crashes/,
     left: API,

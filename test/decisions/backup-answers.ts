@@ -1,5 +1,5 @@
 import { backupFolder, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import type { Answers } from './asked.ts';
+import type { Responses } from './asked.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';
 
@@ -24,12 +24,12 @@ const snapshotOf = (backup: string, folder: string): SnapshotRecord => ({
 });
 
 type BackupActivity = Extract<
-  keyof Answers,
+  keyof Responses,
   `backup.${string}` | 'etcd.snapshot' | 'etcd.prove' | 'etcd.mark' | 'etcd.restored'
 >;
 
 /** Responses for a zone in which every requested backup exists and is proven. */
-export const backupAnswers: Pick<Answers, BackupActivity> = {
+export const backupResponses: Pick<Responses, BackupActivity> = {
   'backup.describe': ({ zone, backup }, { manifest, backups: state }) => {
     const folder = backupFolder(zone, backup);
     const origin = { zone, domain: manifest?.domain ?? '', zoneCreatedAt: manifest?.createdAt ?? AT };

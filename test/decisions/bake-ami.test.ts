@@ -1,6 +1,6 @@
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { World } from './world.ts';
 
 const recipe = {
@@ -28,7 +28,7 @@ const phases = [
   'image.ready image',
 ];
 
-decisions({ type: 'BakeAmi', world: new World(), input: { content, availabilityZone: 'us-east-1a' } }, [
+decisionTable({ type: 'BakeAmi', world: new World(), input: { content, availabilityZone: 'us-east-1a' } }, [
   {
     when: 'the image already exists',
     answers: { 'image.find': { id: 'ami-1', name: 'zone' } },
@@ -39,26 +39,26 @@ decisions({ type: 'BakeAmi', world: new World(), input: { content, availabilityZ
   {
     when: 'the builder fails and the question times out',
     answers: { 'bake.result': broken },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'MachineFailed',
     message: /apt: no such package/,
   },
   {
     when: 'the first builder fails and the user retries',
-    answers: { 'bake.result': inTurn(broken, USUAL) },
+    answers: { 'bake.result': inSequence(broken, DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: IMAGE,
   },
   {
     when: 'the boot test fails',
-    answers: { 'bake.result': inTurn(USUAL, broken) },
+    answers: { 'bake.result': inSequence(DEFAULT_REPLY, broken) },
     asks: { 'failure-1': 'roll-back' },
     then: 'MachineFailed',
   },
   {
     when: 'the boot test fails, and the image is kept',
-    answers: { 'bake.result': inTurn(USUAL, broken) },
+    answers: { 'bake.result': inSequence(DEFAULT_REPLY, broken) },
     asks: { 'failure-1': 'keep' },
     then: 'MachineFailed',
     left: ['image'],

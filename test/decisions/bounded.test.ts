@@ -1,19 +1,19 @@
 /** Histories stay short and payloads stay small, whatever the size of the zone. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { keeperId } from '../../domain/lock/leases.ts';
+import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import type { QueuePosition } from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { servicesText } from '../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
 import { eventually } from '../workflows/frame.ts';
-import { fails, inTurn, USUAL, type Script } from './cloud.ts';
+import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { servicesOf, withSent, withServices } from './running-services.ts';
 import { Server } from './server.ts';
 import { World } from './world.ts';
 import { activeZone, withWorkers } from './zones.ts';
-import { mustBeSmall, runsOf, type Event, type Runs } from './histories.ts';
+import { assertSmallHistories, runsOf, type Event, type Runs } from './histories.ts';
 
 const ZONE = 'zone03';
 /** How many of the services in the file change. Each one takes a full roll. */
@@ -39,7 +39,7 @@ suite('histories and payloads stay small in a large zone', () => {
     const end = await one.end();
     assert.equal(end.type, 'done', end.message);
     const runs = await runsOf(server, one.handle.workflowId);
-    mustBeSmall(runs);
+    assertSmallHistories(runs);
     assert.equal(world.records.length, recorded + 1);
     const events = runs.map((one) => one.events?.length);
     console.log(`${type}: ${events.toReversed().join(' + ')} events`);
@@ -75,7 +75,7 @@ suite('histories and payloads stay small in a large zone', () => {
     const counts: Record<string, number> = {};
     const count = (what: string, { length }: readonly unknown[]) => {
       counts[what] = (counts[what] ?? 0) + length;
-      return USUAL;
+      return DEFAULT_REPLY;
     };
     await run(
       'EtcdRestore',
@@ -125,7 +125,7 @@ suite('histories and payloads stay small in a large zone', () => {
     const input = { machine: 'worker-1', instanceId: world.idOf('machines/worker-1/instance') };
     await run('NodeRemove', world, input, {
       'node.look': { evict: pods, blocked: kept(110) },
-      'node.drain': inTurn(...drained, fails('NotYet'), { state: 'empty' }),
+      'node.drain': inSequence(...drained, fails('NotYet'), { state: 'empty' }),
     } as Script);
   });
 
@@ -143,10 +143,10 @@ suite('histories and payloads stay small in a large zone', () => {
     const eventsOf = (run: Runs[number] | undefined, name: keyof Event) =>
       (run?.events ?? []).filter((event) => event[name]).length;
     const runs = await eventually(
-      () => runsOf(server, keeperId(ZONE)),
+      () => runsOf(server, lockManagerWorkflowId(ZONE)),
       ([last, ...others]) => others.length > 0 && eventsOf(last, 'activityTaskCompletedEventAttributes') > 0,
     );
-    mustBeSmall(runs);
+    assertSmallHistories(runs);
     // Signalling all of them again would make each new run as long as the previous one.
     const signals = runs.map((run) =>
       eventsOf(run, 'signalExternalWorkflowExecutionInitiatedEventAttributes'),

@@ -1,4 +1,4 @@
-import { decisions } from './decisions.ts';
+import { decisionTable } from './decisions.ts';
 import { activeZone } from './zones.ts';
 
 const opened = {
@@ -13,7 +13,7 @@ const answers = {
     from === 0 ? { compared: 30, differences: [], next: 30 } : { compared: 2, differences: [opened] },
 };
 
-decisions({ type: 'CheckDrift', world: activeZone(), input: {} }, [
+decisionTable({ type: 'CheckDrift', world: activeZone(), input: {} }, [
   { when: 'a scheduled check finds no drift', input: { actor: 'schedule:drift' }, then: 'done', changes: [] },
   { when: 'a manual check finds drift', answers, then: 'done', changes: [] },
   {

@@ -1,4 +1,4 @@
-import { decisions } from './decisions.ts';
+import { decisionTable } from './decisions.ts';
 import { World } from './world.ts';
 
 const world = new World();
@@ -15,7 +15,7 @@ const BAKE = {
 } as const;
 const answers = { 'records.complete': [BAKE] };
 
-decisions({ type: 'CleanUp', world, input: {} }, [
+decisionTable({ type: 'CleanUp', world, input: {} }, [
   { when: 'no operation was terminated', then: 'done' },
   { when: 'a bake was terminated', answers, then: 'done' },
   {

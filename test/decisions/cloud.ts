@@ -3,8 +3,8 @@ import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
-import { answers } from './answers.ts';
-import type { Answers } from './asked.ts';
+import { defaultResponses } from './answers.ts';
+import type { Responses } from './asked.ts';
 import { World } from './world.ts';
 
 /** The polling interval of a wait, in skipped time. */
@@ -35,20 +35,20 @@ class InTurn<T> {
 
 /** Makes a call fail every time. `NotYet` means that the condition of a wait is not met yet. */
 export const fails = (type: FailureType, message: string = type): Failing => new Failing(type, message);
-/** Returns the replies in order and then repeats the last one. `USUAL` stands for the default response. */
-export const inTurn = <const T extends readonly unknown[]>(...replies: T): InTurn<T[number]> =>
+/** Returns the replies in order and then repeats the last one. `DEFAULT_REPLY` stands for the default response. */
+export const inSequence = <const T extends readonly unknown[]>(...replies: T): InTurn<T[number]> =>
   new InTurn(replies);
-export const USUAL: Readonly<Record<string, never>> = {};
+export const DEFAULT_REPLY: Readonly<Record<string, never>> = {};
 
-type Reply<T> = Failing | typeof USUAL | (T extends readonly unknown[] ? T : Partial<T>);
-type ScriptedReply<N extends keyof Answers, R = Reply<Awaited<ReturnType<Answers[N]>>>> =
-  R | InTurn<R> | ((input: Parameters<Answers[N]>[0]) => R);
+type Reply<T> = Failing | typeof DEFAULT_REPLY | (T extends readonly unknown[] ? T : Partial<T>);
+type ScriptedReply<N extends keyof Responses, R = Reply<Awaited<ReturnType<Responses[N]>>>> =
+  R | InTurn<R> | ((input: Parameters<Responses[N]>[0]) => R);
 type HandlerCall = `${Kind}.${'create' | 'delete' | 'ready'}${'' | ` ${string}`}`;
 
 /** Overrides of the default responses, by activity. For an object, give only the fields that differ. */
 export type Script = {
-  readonly [N in keyof Answers]?: ScriptedReply<N>;
-} & { readonly [call in HandlerCall]?: Failing | InTurn<Failing | typeof USUAL> };
+  readonly [N in keyof Responses]?: ScriptedReply<N>;
+} & { readonly [call in HandlerCall]?: Failing | InTurn<Failing | typeof DEFAULT_REPLY> };
 
 /** An abort or a cancellation that arrives while a call is running. */
 export interface Interruption {
@@ -80,7 +80,7 @@ export class Cloud {
 
   /** Names of all activities that operations schedule. */
   static readonly activities: readonly string[] = [
-    ...Object.keys(answers),
+    ...Object.keys(defaultResponses),
     ...kinds.flatMap((kind) => ['create', 'delete', 'ready'].map((verb) => `${kind}.${verb}`)),
   ];
 
@@ -96,7 +96,11 @@ export class Cloud {
     if (reply instanceof Failing) reply.throw();
     const usual = await this.#usual(activity, input, this.#worldOf(workflowId));
     const isPartial = typeof usual === 'object' && !Array.isArray(usual);
-    return reply === undefined || reply === USUAL ? usual : isPartial ? { ...usual, ...reply } : reply;
+    return reply === undefined || reply === DEFAULT_REPLY
+      ? usual
+      : isPartial
+        ? { ...usual, ...reply }
+        : reply;
   });
 
   /** Blocks a call until the interruption arrives. Resource handlers then complete; other cancelled calls fail. */
@@ -130,7 +134,7 @@ export class Cloud {
   }
 
   #usual(activity: string, input: unknown, world: World): unknown {
-    if (!isHandlerCall(activity)) return answers[activity as keyof Answers](input as never, world);
+    if (!isHandlerCall(activity)) return defaultResponses[activity as keyof Responses](input as never, world);
     const [kind, verb] = activity.split('.') as [Kind, string];
     if (verb === 'create') return world.create(kind, input as HandlerInput);
     if (verb === 'delete') world.remove(kind, input as HandlerInput);
@@ -138,7 +142,7 @@ export class Cloud {
   }
 }
 
-const isHandlerCall = (activity: string): boolean => !(activity in answers);
+const isHandlerCall = (activity: string): boolean => !(activity in defaultResponses);
 
 const callOf = (activity: string, input: unknown): string =>
   isHandlerCall(activity) ? `${activity} ${(input as HandlerInput).owner.step}` : activity;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { World } from './world.ts';
 import { activeZone } from './zones.ts';
 
@@ -23,7 +23,7 @@ const phases = [
   'pod.answers',
 ];
 
-decisions({ type: 'CreateZone', world: new World(), input }, [
+decisionTable({ type: 'CreateZone', world: new World(), input }, [
   { when: 'every step passes', then: 'done', left: PARTS },
   {
     when: 'the zone watch cannot be started, and keeps the zone',
@@ -36,7 +36,7 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
   {
     when: 'a user adds the NS records that it shows',
     input: { spec: zoneSpec({ dns: { delegation: 'manual' } }) },
-    answers: { 'dns.delegated': inTurn(fails('NotYet'), fails('NotYet'), USUAL) },
+    answers: { 'dns.delegated': inSequence(fails('NotYet'), fails('NotYet'), DEFAULT_REPLY) },
     then: 'done',
     zone: 'active',
     left: PARTS.filter((step) => step !== 'dns/delegation'),
@@ -55,7 +55,7 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
       ]);
     },
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the credentials belong to another account',
     answers: { 'account.identity': { accountId: '210987654321' } },
@@ -65,20 +65,20 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
   {
     when: 'the zone store is not writable, before asking for approval',
     answers: { 'manifest.writable': fails('CloudRefused') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'CloudRefused',
     changes: [],
   },
   {
     when: 'EC2 refuses a machine and the question times out',
     answers: { 'instance.create': fails('CloudRefused') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'CloudRefused',
     left: SHARED,
   },
   {
     when: 'EC2 refuses the VPC once and the user retries',
-    answers: { 'vpc.create': inTurn(fails('CloudRefused'), USUAL) },
+    answers: { 'vpc.create': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: PARTS,

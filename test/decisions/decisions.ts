@@ -5,10 +5,10 @@ import { operations, type OperationType, type StartInput } from '../../domain/op
 import type { Kind } from '../../domain/resources/index.ts';
 import type { ZoneState } from '../../domain/zone/state/manifest.ts';
 import type { Script } from './cloud.ts';
-import { mustBeKnown, nameOf } from './questions.ts';
+import { assertKnownQuestion, questionName } from './questions.ts';
 import type { Run } from './run.ts';
 import { Server } from './server.ts';
-import { isInside, type World } from './world.ts';
+import { isInCluster, type World } from './world.ts';
 
 /** One row of a decision table: a situation, and the expected outcome of the operation. */
 export interface Case<T extends OperationType = OperationType> {
@@ -62,7 +62,7 @@ before(async () => {
 after(() => server.close());
 
 /** Declares one test per case. Cases run concurrently, each on its own copy of the world. */
-export function decisions<T extends OperationType>(setting: Setting<T>, cases: readonly Case<T>[]): void {
+export function decisionTable<T extends OperationType>(setting: Setting<T>, cases: readonly Case<T>[]): void {
   suite(setting.type, { concurrency: setting.isAlone ? 1 : 4 }, () => {
     for (const one of cases)
       test(`${one.then === 'done' ? 'succeeds' : `fails with ${one.then}`} when ${one.when}`, async () =>
@@ -101,13 +101,14 @@ async function assertOutcome<T extends OperationType>(
   assert.match(message, one.message ?? /(?:)/);
   const questions = await run.asked();
   const asked = questions
-    .map(({ id }) => nameOf(id))
+    .map(({ id }) => questionName(id))
     .filter((id) => id !== 'approve' || one.asks?.[id] !== undefined);
   assert.deepEqual(asked, Object.keys(one.asks ?? {}), 'questions');
   assert.match(questions.at(-1)?.text ?? '', one.questionText ?? /(?:)/);
   const [record, ...others] = world.records.filter((each) => each.type === ofType);
   assert.ok(record !== undefined && others.length === 0, `${world.records.length} records`);
-  for (const question of questions) mustBeKnown(question, record.type, record.input.questionDeadlineMs);
+  for (const question of questions)
+    assertKnownQuestion(question, record.type, record.input.questionDeadlineMs);
   if (one.zone !== undefined) assert.equal(world.manifest?.state, one.zone);
   const successor = beside.get(SUCCESSOR);
   assert.equal(successor?.manifest?.state, one.successor, 'successor');
@@ -143,7 +144,7 @@ function assertManifestMatches({ manifest, things }: World, hasEnded: boolean): 
   if (manifest === undefined) return;
   // The in-cluster resources of a zone that is being destroyed disappear with its directors.
   const isListed = (kind: Kind) =>
-    !UNLISTED.test(kind) && !(manifest.state === 'destroying' && isInside(kind));
+    !UNLISTED.test(kind) && !(manifest.state === 'destroying' && isInCluster(kind));
   const parts = stepsOf({ things: things.filter(({ kind }) => isListed(kind)) });
   const made = manifest.made
     .filter(({ kind }) => isListed(kind))

@@ -1,6 +1,6 @@
 import { fails } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -8,9 +8,9 @@ const PARTS = world.stepsBelow('').filter((step) => world.manifest?.shared.inclu
 /** The manifest is restored to its previous state. */
 const RESTORED = { then: 'Aborted', changes: ['manifest.hold', 'manifest.note'], zone: 'active' } as const;
 
-decisions({ type: 'DestroyZone', world, input: {} }, [
+decisionTable({ type: 'DestroyZone', world, input: {} }, [
   { when: 'every step passes', then: 'done', gone: PARTS },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'another operation holds the manifest',
     answers: { 'manifest.hold': fails('Conflict') },
@@ -39,7 +39,7 @@ decisions({ type: 'DestroyZone', world, input: {} }, [
   },
   {
     when: 'the load balancers are not deleted and the question times out',
-    asks: { 'released-1': NOBODY_ANSWERS },
+    asks: { 'released-1': NO_ANSWER },
     answers: {
       'cluster.made': { loadBalancers: 2 },
       'cluster.released': fails('NotYet', 'the load balancer of default/shop (lb-1)'),

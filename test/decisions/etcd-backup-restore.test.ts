@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const DAMAGED: Partial<ProofRecord> = {
@@ -16,7 +16,7 @@ const IN_PART: Partial<ProofRecord> = {
 const BACKUP = 'folder';
 const world = activeZone();
 
-decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
+decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
   { when: 'the backup is proven', then: 'done', left: [BACKUP] },
   {
     when: 'not everything could be compared',
@@ -35,7 +35,7 @@ decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
   {
     when: 'the proof fails and the question times out',
     answers: { 'etcd.prove': DAMAGED },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
     message: /everything was undone/,
   },
@@ -48,7 +48,7 @@ decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
   },
   {
     when: 'the proof passes on a retry',
-    answers: { 'etcd.prove': inTurn(DAMAGED, USUAL) },
+    answers: { 'etcd.prove': inSequence(DAMAGED, DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: [BACKUP],

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
-import { fails, inTurn, USUAL, type Script } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -22,7 +22,7 @@ const DAMAGED: Partial<ProofRecord> = {
 
 const damaged = world.copy();
 damaged.backups = 'damaged';
-decisions({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' } }, [
+decisionTable({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' } }, [
   {
     when: 'the backup is damaged',
     then: 'InvalidInput',
@@ -44,7 +44,7 @@ const beforeCommit = [
   'pod.answers',
 ];
 
-decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
+decisionTable({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
   { when: 'the old etcd responds', then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
   {
     when: 'the workers have already registered',
@@ -56,18 +56,18 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
       'restored.add': ({ kind, plans }) => {
         if (kind === 'node-admission')
           admitted.push(...plans.map((plan) => 'instanceId' in plan && plan.instanceId));
-        return USUAL;
+        return DEFAULT_REPLY;
       },
     },
     check: () => assert.deepEqual(admitted, WORKERS),
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
 
   // The safety backup cannot be taken.
   {
     when: 'etcd is not responding and the question times out',
     answers: UNRESPONSIVE,
-    asks: { 'no-safety-backup': NOBODY_ANSWERS },
+    asks: { 'no-safety-backup': NO_ANSWER },
     then: 'Declined',
   },
   {
@@ -93,7 +93,7 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
   },
   {
     when: 'the safety backup is proven on a retry',
-    answers: { 'etcd.prove': inTurn(DAMAGED, USUAL) },
+    answers: { 'etcd.prove': inSequence(DAMAGED, DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     gone: OLD,

@@ -25,7 +25,7 @@ function payloadsIn(part: unknown): number[] {
   return typeof part === 'object' && part !== null ? Object.values(part).flatMap(payloadsIn) : [];
 }
 
-export function mustBeSmall(runs: Runs): void {
+export function assertSmallHistories(runs: Runs): void {
   for (const { events } of runs) {
     assert.ok((events?.length ?? 0) < MAX_EVENTS, `${events?.length} events`);
     for (const event of events ?? []) {

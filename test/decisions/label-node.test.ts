@@ -1,15 +1,15 @@
 import { fails } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const LABELS = 'machines/worker-0/labels';
 const input = { machine: 'worker-0', labels: { 'example.com/team': 'shop', 'example.com/old': null } };
 const LABELLED = ['manifest.hold', `node-labels.create ${LABELS}`];
 
-decisions({ type: 'LabelNode', world: activeZone(), input }, [
+decisionTable({ type: 'LabelNode', world: activeZone(), input }, [
   { when: 'every step passes', then: 'done', left: [LABELS], changes: [...LABELLED, 'manifest.note'] },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the machine is not a Kubernetes node',
     input: { machine: 'border-0' },

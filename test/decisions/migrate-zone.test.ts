@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { zoneFacts } from '../domain/zone-fixtures.ts';
 import { fails } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS, type Run } from './run.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER, type Run } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const BORDER = 'machines/border-0/';
@@ -22,7 +22,7 @@ const entryOf = ({ cloud }: Run, step: string) => cloud.world.manifest?.made.fin
 const imageOf = (run: Run, machine: string) =>
   (entryOf(run, `machines/${machine}/instance`)?.plan as { imageId: string } | undefined)?.imageId;
 
-decisions({ type: 'MigrateZone', world, input }, [
+decisionTable({ type: 'MigrateZone', world, input }, [
   {
     when: 'the zone was created by an older release',
     input: { schedules: ['backup-zone03'] },
@@ -42,7 +42,7 @@ decisions({ type: 'MigrateZone', world, input }, [
       assert.ok(run.cloud.changes.includes('schedule.migrate'));
     },
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'a certificate authority cannot be created',
     answers: { 'authority.create': fails('CloudRefused') },

@@ -1,6 +1,6 @@
-import { fails, inTurn, USUAL, type Script } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -21,16 +21,16 @@ const UNHEALTHY_AND_STUCK: Script = {
   'node.ready': fails('GateFailed'),
   'instance.delete': fails('CloudRefused'),
 };
-const DELETED_ON_RETRY = inTurn(fails('CloudRefused'), USUAL);
+const DELETED_ON_RETRY = inSequence(fails('CloudRefused'), DEFAULT_REPLY);
 
-decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1' } }, [
+decisionTable({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1' } }, [
   { when: 'every step passes', then: 'done', left: PARTS },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   { when: 'its slot is taken', input: { machine: 'worker-0' }, then: 'Conflict', changes: [] },
   {
     when: 'the API server is not responding and the question times out',
     answers: { 'apiserver.ready': fails('NotYet') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GaveUp',
   },
   {
@@ -42,7 +42,7 @@ decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1
   },
   {
     when: 'EC2 refuses the machine once and the user retries',
-    answers: { 'instance.create': inTurn(fails('CloudRefused'), USUAL) },
+    answers: { 'instance.create': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     left: PARTS,
@@ -50,7 +50,7 @@ decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1
   {
     when: 'the test pod does not respond and the question times out',
     answers: { 'pod.answers': fails('NotYet') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GaveUp',
   },
   {
@@ -65,7 +65,7 @@ decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1
   {
     when: 'the node is unhealthy, its instance cannot be terminated and the question times out',
     answers: UNHEALTHY_AND_STUCK,
-    asks: { 'failure-1': 'roll-back', 'failure-2': NOBODY_ANSWERS },
+    asks: { 'failure-1': 'roll-back', 'failure-2': NO_ANSWER },
     then: 'Leftover',
     left: [`${WORKER}instance`],
   },
@@ -83,11 +83,11 @@ decisions({ type: 'NodeJoin', world, input: { role: 'worker', machine: 'worker-1
   { when: 'it is cancelled while waiting for the test pod', cancelled: 'pod.answers', then: 'Aborted' },
 ]);
 
-decisions({ type: 'NodeJoin', world, input: { role: 'director', machine: 'director-1' } }, [
+decisionTable({ type: 'NodeJoin', world, input: { role: 'director', machine: 'director-1' } }, [
   {
     when: 'etcd cannot accept a member and the question times out',
     answers: { 'etcd.admits': fails('GateFailed') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
   },
   { when: 'it is aborted while the etcd member catches up', aborted: 'apiserver.ready', then: 'Aborted' },

@@ -1,7 +1,7 @@
 import type { BlockedPod } from '../../domain/zone/kubernetes/drain.ts';
-import { fails, inTurn, USUAL, type Script } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone, withTwin } from './zones.ts';
 
 const world = activeZone({ workers: [{ instanceType: 't3.medium', count: 2 }] });
@@ -16,7 +16,7 @@ const blockedBy = (by: BlockedPod['by']): Script => {
   return {
     'node.look': { evict: ['default/web-1'], blocked },
     'node.drain': ({ known, skipBudgets }) => {
-      if (skipBudgets === true && by === 'eviction') return USUAL;
+      if (skipBudgets === true && by === 'eviction') return DEFAULT_REPLY;
       return known === undefined ? { state: 'left', blocked } : fails('NotYet');
     },
   };
@@ -38,9 +38,9 @@ const WEAKENED: Script = {
 const beforeCommit = ['manifest.hold', `node-cordon.create ${WORKER}cordon`, 'node.drain'];
 const afterCommit = [`instance.delete ${WORKER}instance`, `route.delete ${WORKER}pod-route-public`];
 
-decisions({ type: 'NodeRemove', world, input }, [
+decisionTable({ type: 'NodeRemove', world, input }, [
   { when: 'every step passes', then: 'done', gone: PARTS },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   { when: 'the plan is rejected', asks: { approve: 'reject' }, then: 'Declined', changes: [] },
   { when: 'another instance has the slot', input: { instanceId: 'i-0' }, then: 'Conflict', changes: [] },
 
@@ -48,7 +48,7 @@ decisions({ type: 'NodeRemove', world, input }, [
   {
     when: "the zone's Temporal worker is not responding and the question times out",
     answers: { 'node.look': fails('CloudUnavailable') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'Declined',
     message: /worker-1 was not removed/,
     changes: [],
@@ -65,7 +65,7 @@ decisions({ type: 'NodeRemove', world, input }, [
   {
     when: 'a pod would be lost and the question times out',
     answers: LOST,
-    asks: { 'lost-pods': NOBODY_ANSWERS },
+    asks: { 'lost-pods': NO_ANSWER },
     then: 'Declined',
     message: /default\/job/,
     changes: ['manifest.hold'],
@@ -96,7 +96,7 @@ decisions({ type: 'NodeRemove', world, input }, [
   {
     when: 'a budget blocks an eviction and the question times out',
     answers: BLOCKED,
-    asks: { 'drain-1': NOBODY_ANSWERS },
+    asks: { 'drain-1': NO_ANSWER },
     then: 'Declined',
     message: /was not drained in time/,
   },
@@ -125,7 +125,7 @@ decisions({ type: 'NodeRemove', world, input }, [
   {
     when: 'a pod is stuck terminating and the question times out',
     answers: HELD,
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'Declined',
     message: /was not drained in time/,
   },
@@ -140,7 +140,11 @@ decisions({ type: 'NodeRemove', world, input }, [
     when: 'the grace period of a pod is longer than the drain deadline',
     input: { drainDeadlineMs: 30_000 },
     answers: {
-      'node.drain': inTurn(fails('NotYet'), { state: 'left', until: '2099-01-01T00:00:00.000Z' }, USUAL),
+      'node.drain': inSequence(
+        fails('NotYet'),
+        { state: 'left', until: '2099-01-01T00:00:00.000Z' },
+        DEFAULT_REPLY,
+      ),
     },
     then: 'done',
     gone: PARTS,
@@ -151,12 +155,12 @@ decisions({ type: 'NodeRemove', world, input }, [
     when: 'a service returns to full capacity',
     then: 'done',
     gone: PARTS,
-    answers: { ...WEAKENED, 'services.routed': inTurn(fails('NotYet'), USUAL) },
+    answers: { ...WEAKENED, 'services.routed': inSequence(fails('NotYet'), DEFAULT_REPLY) },
   },
   {
     when: 'a service does not recover and the question times out',
     answers: WEAKENED,
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'Declined',
     message: /2 of 3 instances of web serve/,
   },
@@ -185,7 +189,7 @@ decisions({ type: 'NodeRemove', world, input }, [
     when: 'the machine dies during the drain',
     answers: {
       'node.drain': { state: 'left', ready: false },
-      'instance.look': inTurn({ state: 'running' }, { state: 'running' }, { state: 'terminated' }),
+      'instance.look': inSequence({ state: 'running' }, { state: 'running' }, { state: 'terminated' }),
     },
     then: 'done',
     gone: PARTS,
@@ -193,7 +197,7 @@ decisions({ type: 'NodeRemove', world, input }, [
   {
     when: 'the machine is stuck stopping and the question times out',
     answers: { 'instance.look': { state: 'stopping' }, 'instance.state': fails('NotYet') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'Declined',
   },
   {
@@ -214,7 +218,7 @@ decisions({ type: 'NodeRemove', world, input }, [
   // Failures after the commit point.
   {
     when: 'the machine is terminated on a retry',
-    answers: { 'instance.delete': inTurn(fails('CloudRefused'), USUAL) },
+    answers: { 'instance.delete': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     gone: PARTS,
@@ -253,7 +257,7 @@ const directors = withTwin(world, 'director-0', 'director-1');
 const DIRECTOR = 'machines/director-1/';
 const ofDirector = { machine: 'director-1', instanceId: directors.idOf(`${DIRECTOR}instance`) };
 
-decisions({ type: 'NodeRemove', world: directors, input: ofDirector }, [
+decisionTable({ type: 'NodeRemove', world: directors, input: ofDirector }, [
   { when: 'etcd keeps its quorum without the director', then: 'done', gone: directors.stepsBelow(DIRECTOR) },
   {
     when: 'etcd would lose its quorum without the director',
@@ -273,7 +277,15 @@ decisions({ type: 'NodeRemove', world: directors, input: ofDirector }, [
   {
     when: 'the quorum check passes before the approval but fails after it',
     // Both etcd clusters are checked before the approval, and again once the operation holds the lock.
-    answers: { 'etcd.releases': inTurn(USUAL, USUAL, USUAL, USUAL, fails('GateFailed', 'no quorum')) },
+    answers: {
+      'etcd.releases': inSequence(
+        DEFAULT_REPLY,
+        DEFAULT_REPLY,
+        DEFAULT_REPLY,
+        DEFAULT_REPLY,
+        fails('GateFailed', 'no quorum'),
+      ),
+    },
     then: 'GateFailed',
     changes: ['manifest.hold'],
   },

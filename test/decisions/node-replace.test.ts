@@ -1,6 +1,6 @@
 import { fails } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -26,9 +26,9 @@ const reportedUnresponsiveBy = (...witnesses: string[]) => ({
   },
 });
 
-decisions({ type: 'NodeReplace', world, input }, [
+decisionTable({ type: 'NodeReplace', world, input }, [
   { when: 'every step passes', then: 'done', left: PARTS, gone: world.stepsBelow(OLD) },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the slot for the new machine is taken',
     input: { joining: 'worker-0' },
@@ -92,7 +92,7 @@ const FOLDER = 'machines/director-1/';
 const OLD_MACHINE = [`${FOLDER}certificates`, `${FOLDER}instance`];
 const director = { machine: 'director-1', instanceId: slots.idOf(`${FOLDER}instance`) };
 
-decisions({ type: 'NodeReplace', world: slots, input: director }, [
+decisionTable({ type: 'NodeReplace', world: slots, input: director }, [
   // The instance and its certificates are recreated under the same steps. The other resources are untouched.
   { when: 'a director is replaced in its slot', then: 'done' },
   {
@@ -129,7 +129,7 @@ decisions({ type: 'NodeReplace', world: slots, input: director }, [
 const BORDER = 'machines/border-0/';
 const border = { machine: 'border-0', instanceId: world.idOf(`${BORDER}instance`) };
 
-decisions({ type: 'NodeReplace', world, input: border }, [
+decisionTable({ type: 'NodeReplace', world, input: border }, [
   { when: 'the machine is a border', then: 'done' },
   {
     when: 'the new border cannot be launched',
@@ -146,7 +146,7 @@ const VOTES = ['member', 'voter'].flatMap((one) =>
   ['discovery', 'kubernetes'].map((of) => `${FOLDER}etcd-${one}-${of}`),
 );
 
-decisions(
+decisionTable(
   { type: 'NodeReplace', world: full, input: { ...director, instanceId: full.idOf(`${FOLDER}instance`) } },
   [{ when: 'there is no room for another director', then: 'done', left: VOTES }],
 );

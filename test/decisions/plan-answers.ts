@@ -1,44 +1,44 @@
 import { planners, type PlannerDependencies } from '../../domain/planners.ts';
-import { pageOf, pageKey } from '../../domain/store/operation-text.ts';
-import { partOfPlan, planInput, splitPlan } from '../../domain/store/plan.ts';
+import { textPageAt, pageKey } from '../../domain/store/operation-text.ts';
+import { planJsonAtPath, planInputTextName, splitPlan } from '../../domain/store/plan.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import type { PlanRequest } from '../../activities/operation/plan-mutations.ts';
-import type { Answers } from './asked.ts';
-import { backupAnswers } from './backup-answers.ts';
+import type { Responses } from './asked.ts';
+import { backupResponses } from './backup-answers.ts';
 import type { World } from './world.ts';
-import { manifestOf, sentTo } from './zone-store.ts';
+import { manifestOf, uploadedServices } from './zone-store.ts';
 
 const dependenciesOf = (world: World): PlannerDependencies => ({
   userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
   sources: {
     manifest: async () => manifestOf(world),
     ground: async () => ({ ...zoneStateOf(manifestOf(world), undefined), recorded: world.services }),
-    services: async (digest) => sentTo(world, digest),
+    services: async (digest) => uploadedServices(world, digest),
     recordSets: async () => world.recordSets,
     backup: async (zone, backup) =>
-      backupAnswers['backup.describe']({ bucket: 'store', zone, backup }, world),
+      backupResponses['backup.describe']({ bucket: 'store', zone, backup }, world),
   },
 });
 
 function inputIn({ pages }: World, { operation, again }: PlanRequest, count: number): unknown {
   const texts = Array.from(
     { length: count },
-    (_, page) => pages[pageKey({ operation, of: planInput({ again: again === true }), page })],
+    (_, page) => pages[pageKey({ operation, of: planInputTextName({ again: again === true }), page })],
   );
   return JSON.parse(texts.join(''));
 }
 
 /** Runs the real planners on the state of the world. */
-export const planAnswers: Pick<Answers, 'plan.make' | 'plan.page'> = {
+export const planResponses: Pick<Responses, 'plan.make' | 'plan.page'> = {
   'plan.make': async (request, world) => {
     const { type, input, part } = request;
     const given = 'pages' in input ? inputIn(world, request, input.pages) : input;
     const plan = await planners[type](given as never, dependenciesOf(world));
     world.plan = splitPlan(plan, { bucket: 'store', operation: request.operation }).text;
-    return pageOf(partOfPlan(world.plan, part), 0);
+    return textPageAt(planJsonAtPath(world.plan, part), 0);
   },
-  'plan.page': ({ page, part }, world) => pageOf(partOfPlan(world.plan, part), page),
+  'plan.page': ({ page, part }, world) => textPageAt(planJsonAtPath(world.plan, part), page),
 };

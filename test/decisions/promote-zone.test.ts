@@ -1,6 +1,6 @@
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -22,7 +22,7 @@ const MOVED = [
 ];
 const MOVED_BACK = [...MOVED, `environment-names.delete ${NAMES}`, 'environment.note'];
 
-decisions({ type: 'PromoteZone', world, input: {} }, [
+decisionTable({ type: 'PromoteZone', world, input: {} }, [
   {
     when: 'the DNS records are switched',
     then: 'done',
@@ -48,7 +48,7 @@ decisions({ type: 'PromoteZone', world, input: {} }, [
     then: 'Conflict',
     changes: [],
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'a name belongs to another domain',
     input: { names: ['www.example.org'] },
@@ -84,7 +84,7 @@ decisions({ type: 'PromoteZone', world, input: {} }, [
   {
     when: 'a name server never returns the new records',
     answers: { 'dns.leads': fails('NotYet') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GaveUp',
     changes: MOVED_BACK,
   },
@@ -92,7 +92,7 @@ decisions({ type: 'PromoteZone', world, input: {} }, [
     when: 'a name server lags and the user retries',
     then: 'done',
     left: [NAMES],
-    answers: { 'dns.leads': inTurn(fails('GateFailed'), USUAL) },
+    answers: { 'dns.leads': inSequence(fails('GateFailed'), DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
   },
 ]);

@@ -1,6 +1,6 @@
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 
 const world = activeZone();
@@ -8,7 +8,7 @@ const input = { backup: 'nightly' };
 const abandoned = world.copy();
 abandoned.backups = 'abandoned';
 
-decisions({ type: 'ProveBackup', world, input }, [
+decisionTable({ type: 'ProveBackup', world, input }, [
   { when: 'the backup is intact', then: 'done' },
   {
     when: 'the backup is damaged',
@@ -24,12 +24,12 @@ decisions({ type: 'ProveBackup', world, input }, [
   {
     when: 'the backup cannot be read and the question times out',
     answers: { 'etcd.prove': fails('CloudRefused') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'CloudRefused',
   },
   {
     when: 'the backup is read on a retry',
-    answers: { 'etcd.prove': inTurn(fails('CloudRefused'), USUAL) },
+    answers: { 'etcd.prove': inSequence(fails('CloudRefused'), DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
   },
@@ -37,6 +37,6 @@ decisions({ type: 'ProveBackup', world, input }, [
   { when: 'it is cancelled during the comparison', cancelled: 'etcd.prove', then: 'Aborted' },
 ]);
 
-decisions({ type: 'ProveBackup', world: abandoned, input }, [
+decisionTable({ type: 'ProveBackup', world: abandoned, input }, [
   { when: 'the backup has no snapshot', then: 'Conflict', message: /it is abandoned/, changes: [] },
 ]);

@@ -20,7 +20,7 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
 };
 
 /** The name of a question in tests: its id without the hash of the plan and the run. */
-export const nameOf = (id: string): string =>
+export const questionName = (id: string): string =>
   id.replace(/^(approve|canary|destroy)-[0-9a-f]{12}(-\d+)?$/, '$1$2');
 
 /** A question about a failed undo is open for at most an hour, because the zone stays locked meanwhile. */
@@ -36,13 +36,13 @@ function offerOfFailure(choices: readonly string[], onFailure: 'roll-back' | 'ke
 }
 
 /** Asserts that a question has the expected choices, default and deadline. */
-export function mustBeKnown(
+export function assertKnownQuestion(
   { id, choices, askedAt, deadline, ...question }: Question,
   type: OperationType,
   waitsMs: number,
 ): void {
   const offer =
-    QUESTIONS[nameOf(id).replace(/-\d+$/, '')] ?? offerOfFailure(choices, operations[type].onFailure);
+    QUESTIONS[questionName(id).replace(/-\d+$/, '')] ?? offerOfFailure(choices, operations[type].onFailure);
   assert.deepEqual({ choices, default: question.default }, offer, id);
   const longest = choices.includes('leave') ? UNDO_QUESTION_MS : waitsMs;
   assert.equal(Date.parse(deadline) - Date.parse(askedAt), Math.min(waitsMs, longest), id);

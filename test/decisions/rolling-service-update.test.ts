@@ -1,9 +1,9 @@
 import { queuedChangeHash } from '../../domain/services/plan/change.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { servicesOf, withServices } from './running-services.ts';
 import { activeZone } from './zones.ts';
 
@@ -26,9 +26,9 @@ const phases = [
   'service.steady',
 ];
 
-decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
   { when: 'every step passes', then: 'done', ...rolled },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'it was queued with an approval for the same change',
     input: queued(spec!),
@@ -53,13 +53,13 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
   {
     when: 'the new instances do not start and the question times out',
     answers: { 'service.grow': fails('NotYet') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GaveUp',
     message: /everything was undone/,
   },
   {
     when: 'the new instances start on a retry',
-    answers: { 'service.grow': inTurn(fails('GateFailed'), USUAL) },
+    answers: { 'service.grow': inSequence(fails('GateFailed'), DEFAULT_REPLY) },
     asks: { 'failure-1': 'retry' },
     then: 'done',
     ...rolled,
@@ -82,7 +82,7 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
 const [before] = Object.values(servicesOf({ web: 'web:1' }));
 const scaled = (num_instances: number) => ({ spec: { ...before!, num_instances } });
 
-decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: before! } }, [
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: before! } }, [
   { when: 'the service is restarted', input: { restart: true }, then: 'done', ...rolled },
   {
     when: 'it scales up by two',
@@ -110,7 +110,7 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
     when: 'it scales up and the new instances do not start',
     input: scaled(5),
     answers: { 'service.grow': fails('GateFailed', 'no room') },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
     message: /no room.*everything was undone/,
   },
@@ -138,7 +138,7 @@ const cautious = {
 const withStrategy = (strategy: object) => ({ spec: { ...spec!, strategy: { ...cautious, ...strategy } } });
 const failing = { answers: { 'service.gate': fails('GateFailed', 'errors is 7') } };
 
-decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...withStrategy({}) } }, [
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...withStrategy({}) } }, [
   { when: 'the user continues after the canary', asks: { canary: 'continue' }, then: 'done', ...rolled },
   {
     when: 'the user rolls back after the canary',
@@ -146,12 +146,12 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...wit
     then: 'Declined',
     message: /after the canary web@4/,
   },
-  { when: 'the canary question times out', asks: { canary: NOBODY_ANSWERS }, then: 'Declined' },
+  { when: 'the canary question times out', asks: { canary: NO_ANSWER }, then: 'Declined' },
   {
     when: 'the metric gate passes on a retry',
     then: 'done',
     ...rolled,
-    answers: { 'service.gate': inTurn(fails('GateFailed', 'errors is 7'), USUAL) },
+    answers: { 'service.gate': inSequence(fails('GateFailed', 'errors is 7'), DEFAULT_REPLY) },
     asks: { canary: 'continue', 'failure-1': 'retry' },
   },
   {
@@ -175,7 +175,9 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...wit
     answers: {
       'service.gate': ({ query }) => {
         if (query === 'errors') return fails('GateFailed', 'errors is NaN, expected below 1');
-        return query === 'vector(errors) >= -Inf' ? USUAL : fails('GateFailed', 'Prometheus cannot answer');
+        return query === 'vector(errors) >= -Inf'
+          ? DEFAULT_REPLY
+          : fails('GateFailed', 'Prometheus cannot answer');
       },
     },
     asks: { canary: 'continue' },
@@ -193,7 +195,7 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...wit
 /** No surge and two unavailable: old instances stop before new ones start. */
 const tight = { spec: { ...spec!, strategy: { surge: 0, max_unavailable: 2 } } };
 
-decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...tight } }, [
+decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...tight } }, [
   { when: 'surge is 0', then: 'done', ...rolled },
   ...['service-shrink.create services/web/g1/stop-1', 'service.grow', 'service.steady'].map(
     (during): Case<'RollingServiceUpdate'> => ({
@@ -209,6 +211,6 @@ const misled = Object.assign(world.copy(), {
   services: JSON.parse(JSON.stringify(world.services).replaceAll('"first":1', '"first":9')) as object,
 });
 
-decisions({ type: 'RollingServiceUpdate', world: misled, input: { service: 'web', spec: spec! } }, [
+decisionTable({ type: 'RollingServiceUpdate', world: misled, input: { service: 'web', spec: spec! } }, [
   { when: 'the services record is wrong', then: 'done', ...rolled },
 ]);

@@ -10,7 +10,7 @@ import type { Explanation, Question } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { eventually } from '../workflows/frame.ts';
 import { Cloud, type Script } from './cloud.ts';
-import { nameOf } from './questions.ts';
+import { questionName } from './questions.ts';
 import type { World } from './world.ts';
 
 const DAY_MS = 24 * 3_600_000;
@@ -18,7 +18,7 @@ const DAY_MS = 24 * 3_600_000;
 const SHORTEST_QUESTION_MS = 15 * 60_000;
 
 /** Leaves a question unanswered, so that its default applies at the deadline. */
-export const NOBODY_ANSWERS = 'nobody answers';
+export const NO_ANSWER = 'nobody answers';
 /** The user's choice for each question. */
 export type Choices = Readonly<Record<string, string>>;
 
@@ -52,7 +52,7 @@ export class Run {
     this.#handleOf = handleOf;
     const interruption = interrupted && { during: interrupted.during, by: this.#stopper(interrupted.by) };
     this.cloud = new Cloud(world, answers, interruption);
-    this.#choices = new Map(Object.entries(choices).filter(([, choice]) => choice !== NOBODY_ANSWERS));
+    this.#choices = new Map(Object.entries(choices).filter(([, choice]) => choice !== NO_ANSWER));
   }
 
   /**
@@ -79,7 +79,7 @@ export class Run {
   };
 
   /** How much time may be skipped without missing the deadline of a question that is to be answered. */
-  get patienceMs(): number {
+  get maxSkipMs(): number {
     return this.state !== 'ended' && this.#choices.size > 0 ? SHORTEST_QUESTION_MS / 2 : DAY_MS;
   }
 
@@ -91,9 +91,9 @@ export class Run {
   async #answer(): Promise<void> {
     const { memo, status } = await this.handle.describe();
     const { question: { id: question = '' } = {} } = (memo?.['explain'] ?? {}) as Partial<Explanation>;
-    const choice = this.#choices.get(nameOf(question));
+    const choice = this.#choices.get(questionName(question));
     if (status.name !== 'RUNNING' || choice === undefined) return;
-    this.#choices.delete(nameOf(question));
+    this.#choices.delete(questionName(question));
     await this.control('decide', { question, choice });
   }
 

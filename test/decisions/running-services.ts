@@ -2,8 +2,8 @@ import { parse } from '../../domain/input/parse.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema, servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
-import { generationSteps } from '../../workflows/service/steps.ts';
-import type { Effected, World } from './world.ts';
+import { newGenerationSteps } from '../../workflows/service/steps.ts';
+import type { HandlerArguments, World } from './world.ts';
 
 /** Builds a services file from images by service name, with three instances each. */
 export const servicesOf = (images: Readonly<Record<string, string>>): ServicesSpec => {
@@ -28,9 +28,9 @@ export function withServices(world: World, services: ServicesSpec): World {
   for (const [service, spec] of Object.entries(services)) {
     const options = rollOptionsSchema.parse({});
     const plan = planRoll({ zone, service, spec, domain, running: [], workers, options });
-    for (const { step, kind, name, plan: planned } of generationSteps(plan, 0)) {
+    for (const { step, kind, name, plan: planned } of newGenerationSteps(plan, 0)) {
       const owner = { environment, zone, operation: 'first-roll', step, incarnation: 1, name };
-      copy.create(kind, { owner, plan: planned as Effected['plan'] });
+      copy.create(kind, { owner, plan: planned as HandlerArguments['plan'] });
     }
     const { next, definition, placement } = plan;
     const recorded = {

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { OperationType } from '../../domain/operations.ts';
-import { workersOf } from '../../domain/zone/layout/pools.ts';
+import { workerNames } from '../../domain/zone/layout/pools.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
 import { fails, type Script } from './cloud.ts';
-import { mustBeSmall, runsOf } from './histories.ts';
+import { assertSmallHistories, runsOf } from './histories.ts';
 import { Server } from './server.ts';
 import { World } from './world.ts';
 import { manifestOf } from './zone-store.ts';
@@ -35,13 +35,13 @@ suite(`a zone of ${WORKERS} workers`, () => {
     const runs = await runsOf(server, one.handle.workflowId);
     const events = runs.map((history) => history.events?.length ?? 0).toReversed();
     console.log(`${type}: ${one.cloud.calls.length} activities, ${events.join(' + ')} events`);
-    mustBeSmall(runs);
+    assertSmallHistories(runs);
     return { ...end, calls: one.cloud.calls };
   }
 
   function assertWorkerCount(workers: number): void {
     const manifest = manifestOf(world);
-    assert.deepEqual([manifest.state, workersOf(manifest).length], ['active', workers]);
+    assert.deepEqual([manifest.state, workerNames(manifest).length], ['active', workers]);
     assert.deepEqual(
       manifest.made.map(({ step }) => step).toSorted(),
       world.things.map(({ owner }) => owner.step).toSorted(),

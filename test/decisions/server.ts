@@ -3,16 +3,16 @@ import { ApplicationFailure, Client, type WorkflowHandle } from '@temporalio/cli
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { GracefulShutdownPeriodExpiredError, Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
-import { keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
+import { lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
 import {
-  KEEPER_MESSAGES,
-  KEEPER_TYPE,
+  LOCK_MANAGER_MESSAGES,
+  LOCK_MANAGER_WORKFLOW_TYPE,
   type LockReply,
-  type SettleLockResult,
+  type ReconcileLockResult,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { eventually, skippingServer } from '../workflows/frame.ts';
 import { Cloud } from './cloud.ts';
@@ -20,7 +20,7 @@ import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
 
 /** What the lock manager finds: another operation holds the lock. */
-const HELD: SettleLockResult = {
+const HELD: ReconcileLockResult = {
   fence: { zone: 'any', epoch: 1, number: 1, operation: 'other.01234567' },
   heldBy: { workflowId: 'other', type: 'NodeJoin', since: '2026-01-01T00:00:00.000Z' },
   holders: 1,
@@ -53,7 +53,7 @@ export class Server {
 
   static async open(...zones: readonly string[]): Promise<Server> {
     const server = new Server(await skippingServer());
-    const { workflows: _hostsNoActivities, ...queues } = QUEUES;
+    const { workflows: _hostsNoActivities, ...queues } = TASK_QUEUES;
     await server.#work([...Object.values(queues), ...zones.map(zoneQueue)]);
     return server;
   }
@@ -71,7 +71,7 @@ export class Server {
       shutdownForceTime: SHUTDOWN_MS,
     } as const;
     this.#workers = await Promise.all([
-      Worker.create({ ...common, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
+      Worker.create({ ...common, taskQueue: TASK_QUEUES.workflows, workflowBundle: await workflowBundle() }),
       ...queues.map((taskQueue) => Worker.create({ ...common, taskQueue, activities })),
     ]);
     this.#ended = Promise.all(this.#workers.map((worker) => worker.run()));
@@ -87,7 +87,7 @@ export class Server {
     while (this.#isOpen) {
       await Promise.all(this.#open().map((run) => run.answer()));
       // More operations may have started meanwhile.
-      const limits = this.#open().map(({ patienceMs }) => patienceMs);
+      const limits = this.#open().map(({ maxSkipMs: patienceMs }) => patienceMs);
       this.#step = this.#env.sleep(limits.length === 0 ? 1 : Math.min(...limits));
       await this.#step;
     }
@@ -95,7 +95,7 @@ export class Server {
 
   async #perform(activity: string, input: unknown): Promise<unknown> {
     const { workflowId = '' } = Context.current().info.workflowExecution ?? {};
-    if (activity === 'keeper.ask') return this.#admit(input as AdmissionRequest);
+    if (activity === 'keeper.ask') return this.#admit(input as LockRequest);
     if (activity === 'keeper.release') return undefined;
     if (activity === 'keeper.settle') return HELD;
     if (activity === 'keeper.watch')
@@ -118,9 +118,9 @@ export class Server {
   }
 
   /** Grants every lock request at once. */
-  async #admit({ operation, workflowId, zone }: AdmissionRequest): Promise<void> {
+  async #admit({ operation, workflowId, zone }: LockRequest): Promise<void> {
     const answer: LockReply = { kind: 'granted', operation, fence: { zone, epoch: 1, number: 1, operation } };
-    await this.client.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
+    await this.client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
     throw ApplicationFailure.create({ type: 'NotYet', message: 'asked', nextRetryDelay: '1 minute' });
   }
 
@@ -132,18 +132,22 @@ export class Server {
     this.#inputs.set(workflowId, operation.input);
     const args = [{ actor: 'alice', environment: 'prod.example.com', ...operation.input }];
     await this.#step; // this skip may be longer than the new operation's question deadline
-    await this.client.workflow.start(operation.type, { taskQueue: QUEUES.workflows, workflowId, args });
+    await this.client.workflow.start(operation.type, { taskQueue: TASK_QUEUES.workflows, workflowId, args });
     run.state = 'open';
     return run;
   }
 
   /** Sends requests to the real lock manager of a locked zone, and waits until the last one is queued. */
-  async ask(zone: string, requests: readonly AdmissionRequest[]): Promise<WorkflowHandle> {
-    const options = { taskQueue: QUEUES.workflows, workflowId: keeperId(zone), args: [{ zone }] };
-    const keeper = await this.client.workflow.start(KEEPER_TYPE, options);
-    for (const request of requests) await keeper.signal(KEEPER_MESSAGES.ask, request);
+  async ask(zone: string, requests: readonly LockRequest[]): Promise<WorkflowHandle> {
+    const options = {
+      taskQueue: TASK_QUEUES.workflows,
+      workflowId: lockManagerWorkflowId(zone),
+      args: [{ zone }],
+    };
+    const keeper = await this.client.workflow.start(LOCK_MANAGER_WORKFLOW_TYPE, options);
+    for (const request of requests) await keeper.signal(LOCK_MANAGER_MESSAGES.ask, request);
     const standing = () =>
-      keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, requests.at(-1)?.operation ?? '');
+      keeper.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, requests.at(-1)?.operation ?? '');
     await eventually(standing, ({ by }) => by !== undefined, 120_000);
     return keeper;
   }

@@ -1,7 +1,7 @@
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { newerAttributes } from '../../domain/services/plan/border-support.ts';
-import type { Answers } from './asked.ts';
+import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
+import type { Responses } from './asked.ts';
 import type { World } from './world.ts';
 
 /** Describes a service with all requested instances registered and healthy. */
@@ -15,7 +15,7 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: newerAttributes(),
+    known: newerServiceAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }
@@ -23,9 +23,9 @@ function describeService(world: World, service: string): ServiceDescription {
 const nothing = (): undefined => undefined;
 
 /** Responses for services in a zone in which every wait ends at once. */
-export const serviceAnswers: Pick<
-  Answers,
-  Extract<keyof Answers, `service.${string}` | 'services.look' | 'services.projected' | 'services.routed'>
+export const serviceResponses: Pick<
+  Responses,
+  Extract<keyof Responses, `service.${string}` | 'services.look' | 'services.projected' | 'services.routed'>
 > = {
   'service.look': ({ service }, world) => describeService(world, service),
   'services.look': ({ services }, world) =>

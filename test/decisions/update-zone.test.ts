@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { fails } from './cloud.ts';
-import { decisions } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { decisionTable } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 
@@ -15,7 +15,7 @@ const resourcesOf = (folder: string) => [...larger.stepsBelow(folder), `${folder
 const { border } = zoneSpec();
 const more = { spec: zoneSpec({ workers: workers(3) }), imageId };
 
-decisions({ type: 'UpdateZone', world, input: more }, [
+decisionTable({ type: 'UpdateZone', world, input: more }, [
   { when: 'the file adds a worker', then: 'done', left: resourcesOf(third) },
   {
     when: 'the file removes a worker',
@@ -50,7 +50,7 @@ decisions({ type: 'UpdateZone', world, input: more }, [
     then: 'done',
     left: [`${first}labels`, `${second}labels`],
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the file describes another zone',
     input: { spec: zoneSpec({ zone: 4 }) },
@@ -75,7 +75,7 @@ const MEMBERS = [0, 1, 2].flatMap((slot) =>
 );
 const NEW_IMAGE = 'ami-0fedcba9876543210';
 
-decisions(
+decisionTable(
   {
     type: 'UpdateZone',
     world: activeZone(three),
@@ -115,7 +115,7 @@ decisions(
     {
       when: 'the backup fails',
       answers: { 'etcd.snapshot': fails('CloudRefused') },
-      asks: { 'failure-1': NOBODY_ANSWERS },
+      asks: { 'failure-1': NO_ANSWER },
       then: 'CloudRefused',
       check: ({ cloud }) => {
         assert.deepEqual(

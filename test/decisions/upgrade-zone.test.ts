@@ -1,7 +1,7 @@
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { fails, inTurn, USUAL } from './cloud.ts';
-import { decisions, type Case } from './decisions.ts';
-import { NOBODY_ANSWERS } from './run.ts';
+import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
+import { decisionTable, type Case } from './decisions.ts';
+import { NO_ANSWER } from './run.ts';
 import { servicesOf, withServices } from './running-services.ts';
 import { activeZone } from './zones.ts';
 
@@ -26,7 +26,7 @@ const ROLLED_BACK = { then: 'Aborted', message: /everything was undone/, success
 /** One call from each child operation, in order. */
 const PHASES = ['instance.create machines/worker-0/instance', 'service.grow', 'etcd.answers'] as const;
 
-decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
+decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
   {
     when: 'every step passes',
     asks: { destroy: 'approve' },
@@ -35,10 +35,10 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
     zone: 'destroyed',
     successor: 'active',
   },
-  { when: 'the plan is not approved', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the question about destroying the old zone times out',
-    asks: { destroy: NOBODY_ANSWERS },
+    asks: { destroy: NO_ANSWER },
     then: 'done',
     zone: 'active',
     successor: 'active',
@@ -54,7 +54,7 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
   {
     when: 'a manually created DNS record points at the old zone',
     answers: { 'names.led': { names: ['shop.prod.example.com'] } },
-    asks: { destroy: 'approve', 'destroy-2': NOBODY_ANSWERS },
+    asks: { destroy: 'approve', 'destroy-2': NO_ANSWER },
     questionText:
       /still point at zone03: shop\.prod\.example\.com\. Point them at border\.zone04\.prod\S+ first/,
     then: 'done',
@@ -63,7 +63,9 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
   },
   {
     when: 'externally hosted DNS records are switched while the question is open',
-    answers: { 'names.led': inTurn({ names: ['*.prod.example.com'], elsewhere: 'answered' }, USUAL) },
+    answers: {
+      'names.led': inSequence({ names: ['*.prod.example.com'], elsewhere: 'answered' }, DEFAULT_REPLY),
+    },
     asks: { destroy: 'approve' },
     questionText: /still point at zone03: \*\.prod.* are hosted elsewhere/,
     then: 'done',
@@ -80,8 +82,8 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
   },
   {
     when: 'the new zone is unhealthy before its promotion',
-    answers: { 'apiserver.ready': inTurn(USUAL, fails('GateFailed', 'it has fallen ill')) },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    answers: { 'apiserver.ready': inSequence(DEFAULT_REPLY, fails('GateFailed', 'it has fallen ill')) },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
     message: /it has fallen ill/,
     successor: 'destroyed',
@@ -89,8 +91,14 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
   {
     when: 'an initial controller of the new zone fails after the promotion',
     input: { facts: zoneFacts({ resources: [metrics] }) },
-    answers: { 'objects.ready': inTurn(USUAL, USUAL, fails('NotYet', 'waiting for Deployment metrics')) },
-    asks: { 'failure-1': NOBODY_ANSWERS },
+    answers: {
+      'objects.ready': inSequence(
+        DEFAULT_REPLY,
+        DEFAULT_REPLY,
+        fails('NotYet', 'waiting for Deployment metrics'),
+      ),
+    },
+    asks: { 'failure-1': NO_ANSWER },
     then: 'GateFailed',
     message: /not healthy: .*Deployment metrics/,
     left: [NAMES],

@@ -4,7 +4,7 @@ import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { resources, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { resources, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
@@ -12,7 +12,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
 
 export type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
-export type Effected = Pick<HandlerInput, 'owner' | 'plan' | 'known'>;
+export type HandlerArguments = Pick<HandlerInput, 'owner' | 'plan' | 'known'>;
 
 interface Resource {
   readonly kind: Kind;
@@ -29,7 +29,7 @@ interface OperationRecord {
 /** Steps of the instances and volumes that hold etcd's data. */
 const DIRECTOR = /^machines\/director-\d+\/(instance|etcd-volume)$/;
 /** True for in-cluster kinds, which only the zone's own Temporal worker can create and delete. */
-export const isInside = (kind: Kind): boolean => (ZONE_KINDS as readonly Kind[]).includes(kind);
+export const isInCluster = (kind: Kind): boolean => (IN_ZONE_KINDS as readonly Kind[]).includes(kind);
 
 /** Kinds that disappear together with their node or instance. */
 const DELETED_WITH: Partial<Record<Kind, readonly Kind[]>> = {
@@ -66,7 +66,7 @@ export class World {
   }
 
   /** Creates a resource. Idempotent. */
-  create(kind: Kind, { owner, plan }: Effected): Ref {
+  create(kind: Kind, { owner, plan }: HandlerArguments): Ref {
     const existing = this.things.find((thing) => thing.kind === kind && isOf(thing.owner, owner));
     if (existing) return existing.ref;
     const thing = {
@@ -80,7 +80,7 @@ export class World {
   }
 
   /** Deletes a resource. Succeeds if it does not exist. */
-  remove(kind: Kind, { owner, plan, known }: Effected): void {
+  remove(kind: Kind, { owner, plan, known }: HandlerArguments): void {
     const deleted = this.things.filter(
       (thing) => thing.kind === kind && (isOf(thing.owner, owner) || thing.ref.id === known?.id),
     );
@@ -94,7 +94,7 @@ export class World {
     );
     // In-cluster resources exist only as long as a director does.
     const isAlive = stay.some(({ owner }) => DIRECTOR.test(owner.step));
-    this.things = isAlive ? stay : stay.filter((thing) => !isInside(thing.kind));
+    this.things = isAlive ? stay : stay.filter((thing) => !isInCluster(thing.kind));
   }
 
   /** The resources tagged for an operation or a zone. DNS records and in-cluster resources have no tags. */
@@ -102,7 +102,7 @@ export class World {
     const isMine = ({ operation, zone }: Owner) =>
       'operation' in scope ? operation === scope.operation : 'zone' in scope && zone === scope.zone;
     return this.things
-      .filter(({ kind, owner }) => isMine(owner) && !isInside(kind) && kind !== 'environment-names')
+      .filter(({ kind, owner }) => isMine(owner) && !isInCluster(kind) && kind !== 'environment-names')
       .map(({ kind, ref, owner }) => ({ kind, id: ref.id, step: owner.step }));
   }
 

@@ -1,23 +1,23 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { zoneStateOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, movedServices, recordedServiceSpecs } from '../../domain/services/plan/zone-state.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { destroyHash, nextToDelete } from '../../domain/zone/operations/destroy.ts';
 import {
   zoneOverview,
-  mustBeActive,
+  assertZoneActive,
   newManifest,
   selectEntries,
-  refsOf,
+  resourceRefsByStep,
   withEntry,
-  withMigrated,
-  withNeeds,
+  withMigrationResult,
+  withStepDependencies,
   withoutEntries,
   withState,
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
-import type { Answers } from './asked.ts';
+import type { Responses } from './asked.ts';
 import type { World } from './world.ts';
 import { workerInstances } from '../../domain/zone/layout/pools.ts';
 
@@ -27,8 +27,10 @@ export const manifestOf = ({ manifest }: World): ZoneManifest => {
 };
 
 /** The uploaded services file with this digest, or no services if there is no digest. */
-export const sentTo = (world: World | undefined, digest: string | undefined): ServicesSpec =>
-  world === undefined || digest === undefined ? {} : (world.sent[digest] ?? sentTo(world.beside, digest));
+export const uploadedServices = (world: World | undefined, digest: string | undefined): ServicesSpec =>
+  world === undefined || digest === undefined
+    ? {}
+    : (world.sent[digest] ?? uploadedServices(world.beside, digest));
 
 const change = (world: World, operation: string, next: (manifest: ZoneManifest) => ZoneManifest): void => {
   const manifest = manifestOf(world);
@@ -38,7 +40,7 @@ const change = (world: World, operation: string, next: (manifest: ZoneManifest) 
 };
 
 type StoreActivity = Extract<
-  keyof Answers,
+  keyof Responses,
   | `manifest.${string}`
   | 'services.copy'
   | 'services.store'
@@ -49,7 +51,7 @@ type StoreActivity = Extract<
 >;
 
 /** The zone store activities, using the real domain logic on an in-memory manifest and services record. */
-export const zoneStore: Pick<Answers, StoreActivity> = {
+export const zoneStore: Pick<Responses, StoreActivity> = {
   'manifest.writable': () => undefined,
   'manifest.open': ({ spec, facts, operation, at }, world) => {
     if (world.manifest && world.manifest.state !== 'destroyed')
@@ -58,16 +60,19 @@ export const zoneStore: Pick<Answers, StoreActivity> = {
     world.manifest = { ...first, operation };
   },
   'manifest.hold': ({ state, operation, at }, world) => {
-    if (state === 'active') mustBeActive(manifestOf(world));
+    if (state === 'active') assertZoneActive(manifestOf(world));
     world.manifest = { ...withState(manifestOf(world), state, at), operation };
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, spec, imageId })),
   'manifest.migrate': (input, world) =>
-    change(world, input.operation, (manifest) => withMigrated(manifest, input)),
+    change(world, input.operation, (manifest) => withMigrationResult(manifest, input)),
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
-      const noted = made.reduce((all, entry) => withEntry(all, entry, at), withNeeds(manifest, needs));
+      const noted = made.reduce(
+        (all, entry) => withEntry(all, entry, at),
+        withStepDependencies(manifest, needs),
+      );
       return state === undefined ? noted : withState(noted, state, at);
     }),
   'manifest.forget': ({ steps, state, operation, at }, world) =>
@@ -89,26 +94,26 @@ export const zoneStore: Pick<Answers, StoreActivity> = {
       state,
       createdAt,
       parts: made.length - kept.length,
-      kept: [...refsOf(kept).values()].map(({ id }) => id),
+      kept: [...resourceRefsByStep(kept).values()].map(({ id }) => id),
       destroyHash: destroyHash(manifest),
     };
   },
   'manifest.nextToGo': ({ limit }, world) => nextToDelete(manifestOf(world)).slice(0, limit),
   'services.copy': (_zones, world) => {
-    const services = specsOf({ recorded: world.services });
+    const services = recordedServiceSpecs({ recorded: world.services });
     const { digest } = servicesText(services);
     world.sent = { ...world.sent, [digest]: services };
     return digest;
   },
   'services.store': ({ text }, world) => {
-    const services = JSON.parse(text) as ReturnType<typeof specsOf>;
+    const services = JSON.parse(text) as ReturnType<typeof recordedServiceSpecs>;
     world.sent = { ...world.sent, [servicesText(services).digest]: services };
   },
   'services.names': ({ services }, world) => [
-    ...new Set([...Object.keys(world.services), ...Object.keys(sentTo(world, services))]),
+    ...new Set([...Object.keys(world.services), ...Object.keys(uploadedServices(world, services))]),
   ],
   'services.ground': ({ services }, world) => {
-    mustBeActive(manifestOf(world));
+    assertZoneActive(manifestOf(world));
     const recorded = Object.entries(world.services).filter(([name]) => services.includes(name));
     return { recorded: Object.fromEntries(recorded) };
   },

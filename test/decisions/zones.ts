@@ -1,10 +1,10 @@
-import { layersOf, resolveOutputs } from '../../domain/plan.ts';
+import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { newManifest, withEntry, withState } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { World, type Effected, type Ref } from './world.ts';
+import { World, type HandlerArguments, type Ref } from './world.ts';
 
 const AT = '2026-01-01T00:00:00.000Z';
 
@@ -15,10 +15,10 @@ export function activeZone(changes: Partial<ZoneSpecInput> = {}): World {
   const world = new World();
   const refs = new Map<string, Ref>();
   let manifest = newManifest(plan, spec, AT, facts);
-  for (const { step, kind, name, ...planned } of layersOf(plan.steps).flat()) {
+  for (const { step, kind, name, ...planned } of dependencyLayers(plan.steps).flat()) {
     const { environment, zone } = plan;
     const owner = { environment, zone, operation: 'creation', step, incarnation: 1, name };
-    const resolved = resolveOutputs(planned.plan, refs) as Effected['plan'];
+    const resolved = resolveOutputs(planned.plan, refs) as HandlerArguments['plan'];
     const ref = world.create(kind, { owner, plan: resolved });
     refs.set(step, ref);
     manifest = withEntry(manifest, { step, kind, owner, plan: resolved, ref }, AT);
@@ -35,7 +35,7 @@ export function withTwin(world: World, machine: string, twin: string): World {
   const copy = world.copy();
   for (const { kind, owner, plan } of world.things.filter((thing) => thing.owner.step.startsWith(folder))) {
     const part = { owner: renamed(owner), plan: renamed(plan) };
-    const ref = copy.create(kind, part as Effected);
+    const ref = copy.create(kind, part as HandlerArguments);
     const entry = { ...part, kind, step: part.owner.step, ref };
     if (copy.manifest) copy.manifest = withEntry(copy.manifest, entry, AT);
   }

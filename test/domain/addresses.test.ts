@@ -11,16 +11,16 @@ import {
   cidrSize,
 } from '../../domain/network/cidr.ts';
 import {
-  ENVIRONMENTS,
+  MAX_ENVIRONMENTS,
   nodePodCidr,
-  nodePodRanges,
+  podCidrNodeCapacity,
   slotAddress,
   slotCount,
   zoneAddresses,
   zoneCidr,
-  ZONES,
+  MAX_ZONES,
 } from '../../domain/zone/layout/addresses.ts';
-import { ROLES, type MachineRole } from '../../domain/pki/facts.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../domain/pki/facts.ts';
 
 const given = {
   environmentIndex: 0,
@@ -61,8 +61,8 @@ for (const [environment, zone] of [
 test('the zones of all environments fill the address space without overlap', () => {
   const seen = new Set<string>();
   const space = parseCidr('172.16.0.0/12');
-  for (let environment = 0; environment < ENVIRONMENTS; environment++) {
-    for (let zone = 0; zone < ZONES; zone++) {
+  for (let environment = 0; environment < MAX_ENVIRONMENTS; environment++) {
+    for (let zone = 0; zone < MAX_ZONES; zone++) {
       const cidr = zoneCidr(environment, zone);
       assert.ok(cidrContains(space, parseCidr(cidr)));
       seen.add(cidr);
@@ -117,7 +117,7 @@ for (const [role, slot, subnet, address] of [
 test('no two slots share an address, and no slot uses an address that AWS reserves', () => {
   const addresses = zoneAddresses(given);
   const seen = new Set<string>();
-  for (const role of ROLES) {
+  for (const role of MACHINE_ROLES) {
     for (let slot = 0; slot < slotCount(role); slot++) {
       const { subnet, privateIp } = slotAddress(addresses, role, slot);
       const range = parseCidr(addresses.subnets.find(({ name }) => name === subnet)!.cidr);
@@ -152,7 +152,7 @@ for (const [podCidr, slot, expected] of [
 }
 
 test('nodePodCidr() refuses a node that the range has no room for', () => {
-  assert.equal(nodePodRanges('10.64.0.0/22'), 4);
+  assert.equal(podCidrNodeCapacity('10.64.0.0/22'), 4);
   assert.throws(() => nodePodCidr('10.64.0.0/22', 4), RangeError);
   assert.throws(() => nodePodCidr('10.64.0.0/25', 0), RangeError);
 });

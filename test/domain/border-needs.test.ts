@@ -10,7 +10,7 @@ import { readStored } from '../../domain/store/formats.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { BORDER_NEEDS, mustHaveCapableBorders } from '../../domain/zone/state/border-needs.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { findReleases, type ReleaseSources, type Tags } from '../../domain/zone/state/releases.ts';
+import { findMachineReleases, type ReleaseSources, type Tags } from '../../domain/zone/state/releases.ts';
 import { isDeclared } from '../decisions/declared.ts';
 import { borderActivityLines } from '../releases/surface.ts';
 
@@ -83,7 +83,7 @@ for (const release of ['0.1.0', '0.2.0']) {
       [tagsOf(release), 'image'],
       [undefined, 'manifest'],
     ] as const) {
-      const found = await findReleases(manifestOf(release), sources(tags));
+      const found = await findMachineReleases(manifestOf(release), sources(tags));
       assert.deepEqual(
         found.map((each) => [each.machine, each.release, each.source]),
         ['border-0', 'director-0', 'worker-0', 'worker-1'].map((machine) => [machine, release, source]),
@@ -100,7 +100,7 @@ test("a border's report takes precedence over its image tags; a malformed report
   const tags = { ...tagsOf('0.2.0'), 'zonewright:release': '0.3.0' };
   const software = { release: '0.10.0', agents: ['join'], activities: ['etcd.snapshot'] };
   const borderWith = async (report: string) =>
-    (await findReleases(manifestOf('0.2.0'), sources(tags, report), 'border'))[0];
+    (await findMachineReleases(manifestOf('0.2.0'), sources(tags, report), 'border'))[0];
   assert.partialDeepStrictEqual(await borderWith(JSON.stringify({ software })), {
     ...software,
     source: 'report',
@@ -111,7 +111,7 @@ test("a border's report takes precedence over its image tags; a malformed report
 
 async function allowedOn(release: string, machine: string, tags = tagsOf(release)): Promise<string[]> {
   const manifest = manifestOf(release);
-  const borders = () => findReleases(manifest, sources(tags), 'border');
+  const borders = () => findMachineReleases(manifest, sources(tags), 'border');
   const outcomes = await Promise.allSettled(
     TYPES.map((type) => mustHaveCapableBorders(manifest, { type, machine }, borders)),
   );
@@ -150,12 +150,12 @@ test("a border's release comes from its own image, not from the zone's", async (
     ['ami-new', { 'zonewright:release': RELEASE }],
   ]);
   const mixed = { ...sources(), imageTags: async () => images };
-  const found = await findReleases({ made }, mixed);
+  const found = await findMachineReleases({ made }, mixed);
   assert.deepEqual(
     found.map(({ release }) => release),
     [RELEASE, '0.1.0', '0.1.0', '0.1.0'],
   );
   await mustHaveCapableBorders({ ...manifest, made }, { type: 'EtcdRestore' }, () =>
-    findReleases({ made }, mixed, 'border'),
+    findMachineReleases({ made }, mixed, 'border'),
   );
 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
+import { dependenciesOf, dependencyLayers, type PlannedStep } from '../../domain/plan.ts';
 import { joinSteps } from '../../domain/zone/operations/join.ts';
 import type { ManifestEntry, ZoneOverview } from '../../domain/zone/state/manifest.ts';
-import { planRemove } from '../../domain/zone/operations/remove.ts';
+import { planMachineRemoval } from '../../domain/zone/operations/remove.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
@@ -48,7 +48,7 @@ suite('a joining director', () => {
   });
 
   test('is added to etcd before its instance launches and promoted last, so that undo removes the voter first', () => {
-    const layers = layersOf(steps, new Set(needs)).map((layer) => layer.map(({ step }) => step));
+    const layers = dependencyLayers(steps, new Set(needs)).map((layer) => layer.map(({ step }) => step));
     const layerOf = (name: string) =>
       layers.findIndex((layer) => layer.includes(`machines/director-1/${name}`));
     assert.ok(layerOf('etcd-member-kubernetes') < layerOf('instance'));
@@ -107,7 +107,7 @@ test("the plan to remove a director lists its etcd members; a worker's lists non
   });
   const request = { instanceId: 'i-0123456789abcdef0', force: false, last: false };
   const zone = zoneWith('border-0', 'director-0', 'director-1', 'worker-0', 'worker-1');
-  const director = planRemove(zone, [entry('director-1')], { ...request, machine: 'director-1' });
+  const director = planMachineRemoval(zone, [entry('director-1')], { ...request, machine: 'director-1' });
   assert.deepEqual(
     director.members?.map(({ cluster, name }) => [cluster, name]),
     [
@@ -115,5 +115,8 @@ test("the plan to remove a director lists its etcd members; a worker's lists non
       ['discovery', 'director-1'],
     ],
   );
-  assert.equal(planRemove(zone, [entry('worker-1')], { ...request, machine: 'worker-1' }).members, undefined);
+  assert.equal(
+    planMachineRemoval(zone, [entry('worker-1')], { ...request, machine: 'worker-1' }).members,
+    undefined,
+  );
 });

@@ -9,7 +9,12 @@ import {
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
 import { projectRegistrations } from '../../domain/discovery/projection.ts';
 import { nextRoutingTable, SILENT_NODE_GRACE_MS } from '../../domain/discovery/routing-table.ts';
-import type { EtcdEntry, Member, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
+import type {
+  EtcdEntry,
+  DiscoveryMember,
+  ServiceRoute,
+  ServiceRoutes,
+} from '../../domain/discovery/values.ts';
 
 const entry = (key: string, value: unknown, created = 1): EtcdEntry => ({
   key,
@@ -25,7 +30,7 @@ const WEB = entry(definitionKey('web'), { scheme: 'http', port: 8080, publicName
 const projected = (
   registrations: readonly EtcdEntry[],
   definitions: readonly EtcdEntry[] = [WEB],
-  current: ServiceViews = new Map(),
+  current: ServiceRoutes = new Map(),
 ) => {
   const { services, problems, live } = projectRegistrations(registrations, MEMBERS, definitions, current);
   return { services: Object.fromEntries(services), problems, live: [...live] };
@@ -151,7 +156,7 @@ suite('projection', () => {
     const held = entry(instanceRegistrationKey('b', 'web', 1), at('10.64.1.5:80'), 5);
     const thief = entry(instanceRegistrationKey('a', 'web', 1), at('10.64.0.5:80'), 9);
     const reregistered = { ...held, created: 12 };
-    const routed: ServiceView = { scheme: 'http', names: [], hosts: { 1: '10.64.1.5:80' } };
+    const routed: ServiceRoute = { scheme: 'http', names: [], hosts: { 1: '10.64.1.5:80' } };
     for (const [registrations, current] of [
       [[held, thief], new Map()],
       [[thief, held], new Map()],
@@ -191,7 +196,12 @@ suite('projection', () => {
       define('new', ['www.zone03.example.com'], 5432),
       define('old', ['www.zone03.example.com', 'api.zone03.example.com', 'border.zone03.example.com'], 5432),
     ];
-    const old: ServiceView = { scheme: 'http', hostPort: 5432, names: ['www.zone03.example.com'], hosts: {} };
+    const old: ServiceRoute = {
+      scheme: 'http',
+      hostPort: 5432,
+      names: ['www.zone03.example.com'],
+      hosts: {},
+    };
     const { services, problems } = projected([], definitions, new Map([['old', old]]));
     assert.deepEqual(services, {
       api: { scheme: 'http', names: [], hosts: {} },
@@ -230,7 +240,7 @@ suite('projection', () => {
 });
 
 suite('key layout', () => {
-  const view: ServiceView = {
+  const view: ServiceRoute = {
     scheme: 'tcp',
     hostPort: 5432,
     names: ['db.example.com'],
@@ -271,11 +281,11 @@ suite('key layout', () => {
 });
 
 suite('the next routing table', () => {
-  const members = new Map<string, Member>([
+  const members = new Map<string, DiscoveryMember>([
     ['a', { podCidr: '10.64.0.0/24', instanceId: 'i-1', name: 'worker-0' }],
     ['b', { podCidr: '10.64.1.0/24', instanceId: 'i-2', name: 'worker-1' }],
   ]);
-  const view = (hosts: Record<number, string>): ServiceView => ({ scheme: 'http', names: [], hosts });
+  const view = (hosts: Record<number, string>): ServiceRoute => ({ scheme: 'http', names: [], hosts });
   const A = '10.64.0.5:80';
   const B = '10.64.1.5:80';
   const NOW = 1_000_000;

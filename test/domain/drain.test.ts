@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   selectorMatches,
-  type BudgetView,
+  type DisruptionBudgetView,
   type LabelSelector,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import {
-  blockedKey,
-  blockedText,
-  nodeLoadOf,
+  blockedPodsKey,
+  blockedPodsText,
+  summarizeNodeDrain,
   stuckTerminating,
   planDeregistrations,
   type BlockedPod,
@@ -32,7 +32,7 @@ const pod = (name: string, changes: Partial<PodView> = {}): PodView => ({
   createdAt: at(-3_600),
   ...changes,
 });
-const budget = (changes: Partial<BudgetView> = {}): BudgetView => ({
+const budget = (changes: Partial<DisruptionBudgetView> = {}): DisruptionBudgetView => ({
   budget: 'default/web',
   selector: { matchLabels: { app: 'web' } },
   allowed: 0,
@@ -54,7 +54,7 @@ test("nodeLoadOf() lists a node's pods that are evicted, stay, are lost or block
     pod('ended', { phase: 'Succeeded' }),
     pod('leaving', { endsBy: at(30) }),
   ];
-  assert.deepEqual(nodeLoadOf(pods, [budget()], NOW), {
+  assert.deepEqual(summarizeNodeDrain(pods, [budget()], NOW), {
     blocked: [{ pod: 'default/web-1', by: 'eviction', because: NEEDS }],
     evict: ['default/leaving', 'default/lone', 'default/web-1'],
     lost: ['default/lone'],
@@ -102,7 +102,7 @@ interface DeregistrationCase {
   readonly instances: readonly PodView[];
   /** How many of the instances are on the drained node. */
   readonly here: number;
-  readonly budget?: Partial<BudgetView>;
+  readonly budget?: Partial<DisruptionBudgetView>;
   readonly skipBudgets?: true;
   readonly then: readonly ('withdraw' | 'evict' | BlockedPod['by'])[];
 }
@@ -181,8 +181,8 @@ test('blockedText() lists only the first pods, while blockedKey() depends on all
     by: 'eviction',
     because: 'it is so',
   }));
-  assert.equal(blockedText(blocked, 1), 'default/a: it is so; and 2 more');
-  assert.equal(blockedText([]), '');
-  assert.equal(blockedKey(blocked), blockedKey(blocked.toReversed()));
-  assert.notEqual(blockedKey(blocked), blockedKey(blocked.slice(1)));
+  assert.equal(blockedPodsText(blocked, 1), 'default/a: it is so; and 2 more');
+  assert.equal(blockedPodsText([]), '');
+  assert.equal(blockedPodsKey(blocked), blockedPodsKey(blocked.toReversed()));
+  assert.notEqual(blockedPodsKey(blocked), blockedPodsKey(blocked.slice(1)));
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
-import { dependenciesOf, layersOf } from '../../domain/plan.ts';
+import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planRestore, revisionBump } from '../../domain/zone/operations/restore.ts';
@@ -42,7 +42,7 @@ suite('restore plan', () => {
   });
 
   test('stops the old director only when the new one is ready for its snapshot, and restarts it last on undo', () => {
-    const layers = layersOf(plan.steps, new Set(Object.keys(plan.uses))).map((layer) =>
+    const layers = dependencyLayers(plan.steps, new Set(Object.keys(plan.uses))).map((layer) =>
       layer.map(({ kind }) => kind),
     );
     assert.deepEqual(layers, [['instance'], ['machine-certificates'], ['instance-halt'], ['snapshot-copy']]);

@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import { stringify } from 'yaml';
 import type { z } from 'zod';
 import { readPrices } from '../../clients/prices.ts';
-import { checkSources } from '../../clients/recipes/sources.ts';
+import { assertRecipeSourcesExist } from '../../clients/recipes/sources.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -21,7 +21,7 @@ import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
-import { printPlan } from '../../domain/zone/operations/print-plan.ts';
+import { formatZonePlan } from '../../domain/zone/operations/print-plan.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { isExhaustive } from '../sampling.ts';
@@ -188,7 +188,7 @@ test('a fuzzed zone file is planned or refused with a path', () =>
       zoneSpecSchema,
       (spec) => {
         const plan = planZone(spec, zoneFacts(), nodeUserData);
-        assert.ok(printPlan(plan, monthlyCosts(plan.steps, plan.region, prices)));
+        assert.ok(formatZonePlan(plan, monthlyCosts(plan.steps, plan.region, prices)));
       },
     ),
     settings,
@@ -218,7 +218,7 @@ test('a fuzzed recipe is accepted or refused with a path', () => {
   const folder = join(examples, 'images/zone');
   return fc.assert(
     property(example('images/zone/recipe.yaml'), recipeSchema, (recipe) =>
-      checkSources(recipeSources.parse(recipe), folder, undefined),
+      assertRecipeSourcesExist(recipeSources.parse(recipe), folder, undefined),
     ),
     settings,
   );

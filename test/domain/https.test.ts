@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { publicHosts, nextOrderAttemptAt } from '../../domain/discovery/https.ts';
-import type { ServiceView } from '../../domain/discovery/values.ts';
+import type { ServiceRoute } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -141,7 +141,7 @@ test('a service that requires sign-in is reachable only by its own host names, a
 });
 
 test("certificates cover each of the services' host names and the border's", () => {
-  const view = (scheme: ServiceView['scheme'], names: readonly string[] = []): ServiceView => ({
+  const view = (scheme: ServiceRoute['scheme'], names: readonly string[] = []): ServiceRoute => ({
     scheme,
     names,
     hosts: {},

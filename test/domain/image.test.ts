@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
-import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
+import { bakeId, bakeWorkflowId, type BakeInputs } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
 import { imageRelease } from '../../domain/zone/state/releases.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
-import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
+import { dependenciesOf, dependencyLayers, type PlannedStep } from '../../domain/plan.ts';
 import { storeKeyStatement } from '../../domain/store/keys.ts';
 
-const content: BakeContent = {
+const content: BakeInputs = {
   accountId: '123456789012',
   region: 'us-east-1',
   sourceImageId: 'ami-0123456789abcdef0',
@@ -60,7 +60,7 @@ const phases: readonly (readonly PlannedStep[])[] = [
 test('planBake() returns phases that can run one after another', () => {
   const done = new Set<string>();
   for (const steps of phases) {
-    assert.ok(layersOf(steps, done).length > 0);
+    assert.ok(dependencyLayers(steps, done).length > 0);
     for (const step of steps) done.add(step.step);
   }
 });

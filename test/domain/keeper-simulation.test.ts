@@ -6,16 +6,16 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { isFenceValid, nextLockState } from '../../domain/lock/leases.ts';
-import type { Scope } from '../../domain/lock/scope.ts';
+import type { LockScope } from '../../domain/lock/scope.ts';
 import { isExhaustive } from '../sampling.ts';
-import { exploreAll, exploreSome, type Explored } from './keeper/explore.ts';
+import { exploreAll, exploreRandomly, type ExplorationResult } from './keeper/explore.ts';
 import { faultSteps, restoreSteps } from './keeper/faults.ts';
 import {
-  beginning,
-  keeperSteps,
+  initialWorld,
+  lockManagerSteps,
   operationSteps,
   requestsOf,
-  twoAtWork,
+  findConcurrentMutations,
   type Rules,
   type Step,
   type World,
@@ -36,14 +36,14 @@ interface Zone {
   /** C is a child of A and runs under A's lease. */
   readonly isFamily?: boolean;
   /** The scopes of A, B and C. Default: the whole zone. */
-  readonly scopes?: readonly Scope[];
+  readonly scopes?: readonly LockScope[];
   /** Include database restores. */
   readonly restores?: boolean;
 }
 
-const WEB: Scope = { services: ['web'] };
-const API: Scope = { services: ['api'] };
-const ZONE: Scope = {};
+const WEB: LockScope = { services: ['web'] };
+const API: LockScope = { services: ['api'] };
+const ZONE: LockScope = {};
 /** In each case two operations can share a lease, and the third must wait for one or both of them. */
 const SCOPES = {
   'two services and the zone': [WEB, API, ZONE],
@@ -58,13 +58,13 @@ const stepsOf = ({ rules, restores = false, ...zone }: Zone) => {
   const requests = requestsFor(zone);
   return function* steps(world: World): Generator<Step> {
     yield* operationSteps(world, all);
-    yield* keeperSteps(world, requests, all);
+    yield* lockManagerSteps(world, requests, all);
     yield* faultSteps(world);
     if (restores) yield* restoreSteps(world);
   };
 };
 
-function assertNoViolation({ states, depth, isAll, wrong }: Explored, what: string): void {
+function assertNoViolation({ states, depth, isAll, wrong }: ExplorationResult, what: string): void {
   assert.equal(wrong, undefined, `mutual exclusion is violated:\n${wrong?.join('\n')}`);
   console.log(`${what}: ${states} states${isAll ? ' (exhaustive)' : ''}, up to ${depth} steps`);
 }
@@ -84,7 +84,7 @@ const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000);
 
 suite('two operations never mutate the same scope at once', () => {
   const explore = (zone: Zone, faults: number, depth: number) =>
-    exploreAll(beginning(faults), stepsOf(zone), twoAtWork(requestsFor(zone)), depth);
+    exploreAll(initialWorld(faults), stepsOf(zone), findConcurrentMutations(requestsFor(zone)), depth);
 
   test('with any single fault at any time', () => {
     for (const isFamily of [false, true]) {
@@ -112,7 +112,7 @@ suite('two operations never mutate the same scope at once', () => {
     for (const zone of [{}, { isFamily: true }, ...Object.values(SCOPES).map((scopes) => ({ scopes }))]) {
       const steps = stepsOf({ ...zone, restores: true });
       assertNoViolation(
-        exploreSome(beginning(12), steps, twoAtWork(requestsFor(zone)), randomRuns),
+        exploreRandomly(initialWorld(12), steps, findConcurrentMutations(requestsFor(zone)), randomRuns),
         'random runs',
       );
     }
@@ -152,8 +152,8 @@ suite('the model finds a violation if', () => {
   ];
   for (const [what, zone, because] of broken)
     test(what, () => {
-      const alone = { ...beginning(1), keepers: [{}] };
-      const { wrong = [] } = exploreAll(alone, stepsOf(zone), twoAtWork(requestsFor(zone)), 24);
+      const alone = { ...initialWorld(1), keepers: [{}] };
+      const { wrong = [] } = exploreAll(alone, stepsOf(zone), findConcurrentMutations(requestsFor(zone)), 24);
       const trace = wrong.join('\n');
       assert.match(trace, /mutate at the same time$/);
       assert.match(trace, because);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
-import { newerAttributes } from '../../domain/services/plan/border-support.ts';
+import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
@@ -49,7 +49,7 @@ test('newer attributes are refused if the border reports none', () => {
 
 test('a current border supports all attributes, and an older one only those it reports', () => {
   for (const service of Object.keys(SERVICES) as (keyof typeof SERVICES)[])
-    assert.ok(plan(service, newerAttributes()));
+    assert.ok(plan(service, newerServiceAttributes()));
   assert.ok(plan('surge', ['strategy.surge']));
   assert.throws(() => plan('port', ['strategy.surge']), /host_port/);
 });

@@ -3,11 +3,11 @@ import { describe, test } from 'node:test';
 import { owningNamespace, staleEpochReason } from '../../domain/lock/epoch.ts';
 import {
   fenceOf,
-  isHolder,
+  holdsLock,
   isFenceValid,
   nextLockState,
   initialLockState,
-  type AdmissionRequest,
+  type LockRequest,
   type LockObservations,
   type LockState,
   type Liveness,
@@ -16,7 +16,7 @@ import {
 const AT = '2026-01-01T12:00:00.000Z';
 
 /** A lock request made at second `at`. */
-const request = (name: string, at = 0, more: Partial<AdmissionRequest> = {}): AdmissionRequest => ({
+const request = (name: string, at = 0, more: Partial<LockRequest> = {}): LockRequest => ({
   operation: `${name}.1`,
   workflowId: name,
   firstRunId: `run-${name}`,
@@ -35,15 +35,11 @@ const observed = (lives: Readonly<Record<string, Liveness>> = {}, quiet?: string
 });
 
 /** Applies `nextLockState` until nothing changes, as the lock manager does. */
-function settled(
-  lock: LockState,
-  requests: readonly AdmissionRequest[],
-  observations = observed(),
-): LockState {
+function settled(lock: LockState, requests: readonly LockRequest[], observations = observed()): LockState {
   const next = nextLockState(lock, requests, observations);
   return next === lock ? lock : settled(next, requests, observations);
 }
-const heldBy = (...requests: AdmissionRequest[]): LockState => settled(initialLockState('zone03'), requests);
+const heldBy = (...requests: LockRequest[]): LockState => settled(initialLockState('zone03'), requests);
 const holders = ({ holders: all }: LockState) => all.map(({ operation }) => operation);
 
 describe('admission', () => {
@@ -51,18 +47,18 @@ describe('admission', () => {
     const lock = heldBy(request('c', 3), request('a', 1), request('b', 2));
     assert.deepEqual(fenceOf(lock), { zone: 'zone03', epoch: 1, number: 1, operation: 'a.1' });
     assert.deepEqual(holders(lock), ['a.1']);
-    assert.equal(isHolder(lock, request('b')), false);
+    assert.equal(holdsLock(lock, request('b')), false);
   });
 
   test('the holder keeps its lease when it repeats its request', () => {
     const lock = heldBy(request('a'));
     assert.equal(nextLockState(lock, [request('a'), request('b', 1)], observed()), lock);
-    assert.equal(isHolder(lock, request('a')), true);
+    assert.equal(holdsLock(lock, request('a')), true);
   });
 
   test('a later run of the same workflow id is a different operation', () => {
     const later = request('a', 1, { operation: 'a.2' });
-    assert.equal(isHolder(settled(heldBy(request('a')), [later]), later), false);
+    assert.equal(holdsLock(settled(heldBy(request('a')), [later]), later), false);
   });
 
   test('an operation that closed while queued does not get the lock', () => {
@@ -117,7 +113,7 @@ describe('a child operation', () => {
   });
 
   test('is queued normally if its parent does not hold the lock', () => {
-    assert.equal(isHolder(settled(heldBy(request('other')), [child]), child), false);
+    assert.equal(holdsLock(settled(heldBy(request('other')), [child]), child), false);
   });
 });
 

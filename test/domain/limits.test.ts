@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { readYamlFile } from '../../clients/yaml-file.ts';
-import { readLimited } from '../../connections/read-limited.ts';
-import { inputLimitIssue, LIMITS, LIMIT_MESSAGES } from '../../domain/input/limits.ts';
+import { readFileUpToLimit } from '../../connections/read-limited.ts';
+import { inputLimitIssue, USER_INPUT_LIMITS, LIMIT_MESSAGES } from '../../domain/input/limits.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { lexemesWithinLimits } from '../../domain/input/yaml-limits.ts';
@@ -15,11 +15,11 @@ import { parseYaml } from '../../domain/input/yaml.ts';
 const lines = (count: number, line: (at: number) => string): string =>
   Array.from({ length: count }, (_, at) => line(at)).join('\n');
 const nested = (levels: number, inner = '1'): string => `${'['.repeat(levels)}${inner}${']'.repeat(levels)}`;
-const namesLimit = (limit: keyof typeof LIMITS) => (error: unknown) =>
+const namesLimit = (limit: keyof typeof USER_INPUT_LIMITS) => (error: unknown) =>
   String(error).includes(LIMIT_MESSAGES[limit]);
 
 suite('a file', () => {
-  const cases: readonly (readonly [keyof typeof LIMITS, string, (amount: number) => string])[] = [
+  const cases: readonly (readonly [keyof typeof USER_INPUT_LIMITS, string, (amount: number) => string])[] = [
     ['fileBytes', 'comments', (bytes) => '#'.repeat(bytes)],
     ['tokens', 'empty lines', (count) => '\n'.repeat(count)],
     ['documents', 'separators', (count) => '---\n'.repeat(count)],
@@ -33,8 +33,8 @@ suite('a file', () => {
   ];
   for (const [limit, what, textOf] of cases)
     test(`is refused above the ${limit} limit: ${what}`, () => {
-      assert.doesNotThrow(() => parseYaml(textOf(LIMITS[limit]), 'it'));
-      assert.throws(() => parseYaml(textOf(LIMITS[limit] + 1), 'it'), namesLimit(limit));
+      assert.doesNotThrow(() => parseYaml(textOf(USER_INPUT_LIMITS[limit]), 'it'));
+      assert.throws(() => parseYaml(textOf(USER_INPUT_LIMITS[limit] + 1), 'it'), namesLimit(limit));
     });
 
   test('is refused if aliases expand to too much text', () => {
@@ -49,7 +49,7 @@ suite('a file', () => {
 
   test('is not read past the limit', async () => {
     await assert.rejects(readYamlFile('/dev/zero', 'it'), namesLimit('fileBytes'));
-    assert.throws(() => parseYaml(readLimited('/dev/zero'), 'it'), namesLimit('fileBytes'));
+    assert.throws(() => parseYaml(readFileUpToLimit('/dev/zero'), 'it'), namesLimit('fileBytes'));
   });
 
   test('may use one anchor 2,000 times', () => {
@@ -66,7 +66,12 @@ suite('before a file is parsed', () => {
   const check = (text: string) => lexemesWithinLimits(text, (limit) => new Error(LIMIT_MESSAGES[limit]));
   const aliases = (count: number): string => `\nb: [${'*a,'.repeat(count)}]`;
   // Each anchor has 1,000 keys and values, or 100,000 characters.
-  const cases: readonly (readonly [keyof typeof LIMITS, string, number, (amount: number) => string])[] = [
+  const cases: readonly (readonly [
+    keyof typeof USER_INPUT_LIMITS,
+    string,
+    number,
+    (amount: number) => string,
+  ])[] = [
     ['nesting', 'indented lists', 64, (levels) => `${'- '.repeat(levels)}1`],
     ['nesting', 'aliases', 64, (levels) => `a: &a ${nested(30)}\nb: ${nested(levels - 31, '*a')}`],
     ['nesting', 'merges', 64, (levels) => `a: &a {x: ${nested(levels - 2)}}\nb:\n  <<: [*a]`],
@@ -105,7 +110,7 @@ suite('before a file is parsed', () => {
 });
 
 suite('the input of an operation', () => {
-  const cases: readonly (readonly [keyof typeof LIMITS, (amount: number) => object])[] = [
+  const cases: readonly (readonly [keyof typeof USER_INPUT_LIMITS, (amount: number) => object])[] = [
     ['reasonLength', (length) => ({ reason: 'x'.repeat(length) })],
     ['nameLength', (length) => ({ actor: 'x'.repeat(length) })],
     ['textLength', (length) => ({ spec: { args: ['x'.repeat(length)] } })],
@@ -114,8 +119,8 @@ suite('the input of an operation', () => {
   ];
   for (const [limit, inputOf] of cases)
     test(`is refused above the ${limit} limit`, () => {
-      assert.equal(inputLimitIssue(inputOf(LIMITS[limit])), undefined);
-      assert.equal(inputLimitIssue(inputOf(LIMITS[limit] + 1))?.expected, LIMIT_MESSAGES[limit]);
+      assert.equal(inputLimitIssue(inputOf(USER_INPUT_LIMITS[limit])), undefined);
+      assert.equal(inputLimitIssue(inputOf(USER_INPUT_LIMITS[limit] + 1))?.expected, LIMIT_MESSAGES[limit]);
     });
 
   test('is refused if it has a __proto__ key', () => {

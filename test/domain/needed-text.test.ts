@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'node:test';
-import { neededText } from '../../domain/logs/required-text.ts';
+import { requiredSubstrings } from '../../domain/logs/required-text.ts';
 
 const cases: readonly (readonly [pattern: string, needed: readonly (readonly string[])[]])[] = [
   ['order [0-9]*99999 .*(refused|paid)', [['order '], ['99999 '], ['refused', 'paid']]],
@@ -19,7 +19,7 @@ const cases: readonly (readonly [pattern: string, needed: readonly (readonly str
 ];
 for (const [pattern, needed] of cases)
   test(`a line that matches "${pattern}" must contain ${JSON.stringify(needed)}`, () =>
-    assert.deepEqual(neededText(pattern), needed));
+    assert.deepEqual(requiredSubstrings(pattern), needed));
 
 test('the required text never excludes a matching line, for random patterns', () => {
   const parts = [
@@ -50,7 +50,7 @@ test('the required text never excludes a matching line, for random patterns', ()
     fc.property(pattern, line, (text, words) => {
       if (!new RegExp(text, 'u').test(words)) return;
       matched++;
-      for (const either of neededText(text)) assert.ok(either.some((one) => words.includes(one)));
+      for (const either of requiredSubstrings(text)) assert.ok(either.some((one) => words.includes(one)));
     }),
     { numRuns: 5_000, seed: Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000) },
   );

@@ -5,7 +5,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
 import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/plan/roll.ts';
 import {
-  serviceShapeOf,
+  servicePodSettingsOf,
   serviceVersionOf,
   specificationNotes,
 } from '../../domain/services/kubernetes/shape.ts';
@@ -71,7 +71,7 @@ test('percentages in batch and canary are of num_instances and rounded up, also 
   assert.deepEqual(planRoll(request(10, { strategy })).batches, [1, 4, 7, 10]);
   const wanted = request(20, { strategy });
   const running = [
-    { generation: 1, version: serviceVersionOf(serviceShapeOf(wanted.spec)), first: 1, count: 12 },
+    { generation: 1, version: serviceVersionOf(servicePodSettingsOf(wanted.spec)), first: 1, count: 12 },
   ];
   assert.deepEqual(planChange({ ...wanted, running })?.batches, [5, 8]);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EC2Client } from '@aws-sdk/client-ec2';
-import { ec2Principal, serviceSuffix } from '../../domain/aws/partitions.ts';
+import { ec2Principal, awsDnsSuffix } from '../../domain/aws/partitions.ts';
 
 const REGIONS = [
   'eu-central-1',
@@ -21,7 +21,7 @@ test('endpoint suffixes match those of the AWS SDK in every partition', () => {
       UseFIPS: false,
       UseDualStack: false,
     });
-    assert.equal(`ec2.${Region}.${serviceSuffix(Region)}`, url.hostname);
+    assert.equal(`ec2.${Region}.${awsDnsSuffix(Region)}`, url.hostname);
   }
 });
 

@@ -11,8 +11,8 @@ import { signPublicKey, requireStrongKey } from '../../activities/pki/sign-reque
 import { accessGroup } from '../../domain/access.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfiles } from '../../domain/pki/authorities.ts';
-import { ROLES } from '../../domain/pki/facts.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { skipWithout } from '../optional-tools.ts';
 
 const DOMAIN = 'zone03.prod.example.com';
@@ -36,7 +36,7 @@ const userProfile = {
 const skip = await skipWithout('zlint');
 
 test('no certificate violates an RFC rule', { skip, timeout: 900_000 }, async (t) => {
-  const zlint = await obtain('zlint');
+  const zlint = await obtainToolByName('zlint');
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const { publicKey } = generateKeyPairSync('rsa', {
@@ -49,7 +49,7 @@ test('no certificate violates an RFC rule', { skip, timeout: 900_000 }, async (t
   );
   const [authority] = authorities;
   assert.ok(authority);
-  const profiles = [...ROLES.flatMap((role) => certificateProfiles({ ...facts, role })), userProfile];
+  const profiles = [...MACHINE_ROLES.flatMap((role) => certificateProfiles({ ...facts, role })), userProfile];
   const signed = profiles.map((profile) =>
     signPublicKey(requireStrongKey(publicKey, profile.id), {
       profile,

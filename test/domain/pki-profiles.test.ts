@@ -5,7 +5,7 @@ import {
   addressInRange,
   machineFactsSchema,
   nodeName,
-  ROLES,
+  MACHINE_ROLES,
   type MachineFacts,
 } from '../../domain/pki/facts.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
@@ -20,7 +20,7 @@ const facts: MachineFacts = {
 };
 
 test("each of a role's certificates has a unique path, a valid name, and addresses only if it is for a server", () => {
-  for (const role of ROLES) {
+  for (const role of MACHINE_ROLES) {
     const profiles = certificateProfiles({ ...facts, role });
     assert.equal(new Set(profiles.map(({ path }) => path)).size, profiles.length, role);
     for (const profile of profiles) {
@@ -37,7 +37,7 @@ test("each of a role's certificates has a unique path, a valid name, and address
 });
 
 test('only the bootstrap certificate, which is valid for a day, is in system:masters', () => {
-  const all = ROLES.flatMap((role) => certificateProfiles({ ...facts, role }));
+  const all = MACHINE_ROLES.flatMap((role) => certificateProfiles({ ...facts, role }));
   assert.deepEqual(
     all
       .filter(({ organization }) => organization === 'system:masters')

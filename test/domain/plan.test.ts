@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   dependenciesOf,
-  layersOf,
+  dependencyLayers,
   validateSteps,
   requireOutput,
   output,
@@ -31,11 +31,11 @@ const names = (layers: PlannedStep[][]): string[][] => layers.map((layer) => lay
 
 test('layersOf() puts each step after its explicit dependencies and the steps whose outputs it uses', () => {
   const steps = [subnet('b', 'a'), vpc('a'), vpc('c', ['b']), subnet('d', 'a')];
-  assert.deepEqual(names(layersOf(steps)), [['a'], ['b', 'd'], ['c']]);
+  assert.deepEqual(names(dependencyLayers(steps)), [['a'], ['b', 'd'], ['c']]);
 });
 
 test('layersOf() treats the steps of an earlier plan as done', () => {
-  assert.deepEqual(names(layersOf([subnet('b', 'a')], new Set(['a']))), [['b']]);
+  assert.deepEqual(names(dependencyLayers([subnet('b', 'a')], new Set(['a']))), [['b']]);
 });
 
 for (const [what, steps, message] of [
@@ -44,7 +44,7 @@ for (const [what, steps, message] of [
   ['a cycle', [vpc('a', ['b']), vpc('b', ['a'])], /"a", "b" need each other/],
 ] as const) {
   test(`layersOf() refuses ${what}`, () => {
-    assert.throws(() => layersOf(steps), message);
+    assert.throws(() => dependencyLayers(steps), message);
   });
 }
 

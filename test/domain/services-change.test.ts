@@ -6,14 +6,14 @@ import { parse } from '../../domain/input/parse.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import {
   addedInstances,
-  changeText,
+  serviceChangeText,
   removedInstances,
   isRoll,
   planRequiredChange,
   planChange,
   type ChangeRequest,
 } from '../../domain/services/plan/change.ts';
-import { changesText } from '../../domain/services/plan/difference.ts';
+import { specDifferenceLines } from '../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
@@ -68,7 +68,7 @@ suite('a running service', () => {
         [instancesText('web', addedInstances(plan)), instancesText('web', removedInstances(plan))],
         [started, stopped],
       );
-      assert.match(changeText(plan, first.spec), /^web: web@1…[35] stay \(/);
+      assert.match(serviceChangeText(plan, first.spec), /^web: web@1…[35] stay \(/);
     });
 
   test('gets new instances for a new image, a restart or an interrupted roll', () => {
@@ -110,7 +110,8 @@ suite('a service that runs on some of the worker nodes', () => {
       const { placement, plan } = placed(2, { workers });
       const stays = isEqualJson(wanted, placement);
       assert.equal(plan === undefined, stays);
-      if (plan) assert.match(changeText(plan, undefined), / {2}nodes .*\(now on worker-\d+, worker-\d+\)/);
+      if (plan)
+        assert.match(serviceChangeText(plan, undefined), / {2}nodes .*\(now on worker-\d+, worker-\d+\)/);
       return !stays;
     });
     assert.deepEqual(new Set(isMoved), new Set([true, false]));
@@ -174,14 +175,14 @@ test('only the selected services are planned, and they cannot take names from ot
 
 test('specifications are compared value by value, and containers are matched by name', () => {
   const after = specOf({ num_instances: 3, drain_seconds: 5, min_available: 2 }, 'web:2');
-  assert.deepEqual(changesText(specOf(), after).toSorted(), [
+  assert.deepEqual(specDifferenceLines(specOf(), after).toSorted(), [
     'containers.main.image: "web:1" → "web:2"',
     'drain_seconds: 60 → 5',
     'min_available: nothing → 2',
     'num_instances: 5 → 3',
   ]);
-  assert.deepEqual(changesText(specOf(), specOf()), []);
-  assert.deepEqual(changesText(undefined, after), []);
+  assert.deepEqual(specDifferenceLines(specOf(), specOf()), []);
+  assert.deepEqual(specDifferenceLines(undefined, after), []);
 });
 
 test('revisions are numbered in order, a repeated one is not added, and only the last 30 are kept', () => {

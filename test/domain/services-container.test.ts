@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 
 const shapeWith = (more: object = {}) => {
   const containers = [{ name: 'app', image: 'app:1', port: 80, ...more }];
-  return serviceShapeOf(parse(servicesSchema, { web: { containers } }, 'services.yml')['web']!);
+  return servicePodSettingsOf(parse(servicesSchema, { web: { containers } }, 'services.yml')['web']!);
 };
 const containerWith = (more: object = {}) => {
   const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape: shapeWith(more) });

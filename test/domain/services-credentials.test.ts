@@ -6,7 +6,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
 import {
   CREDENTIALS_ANNOTATION,
-  serviceProfiles,
+  certificateProfilesOfService,
   credentialsAnnotationSchema,
 } from '../../domain/services/spec/credentials.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
@@ -17,7 +17,7 @@ import {
   placeOnRemainingWorkers,
 } from '../../domain/services/plan/placement.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
-import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
@@ -33,7 +33,7 @@ const spec = (credentials: readonly object[], more: object = {}) => {
   return parse(servicesSchema, services, 'services.yml')['web']!;
 };
 const certificates = (credential: object) =>
-  serviceProfiles(host, 'web', spec([{ name: 'web', ...credential }]).service_credentials);
+  certificateProfilesOfService(host, 'web', spec([{ name: 'web', ...credential }]).service_credentials);
 
 test("a credential gives a client certificate, and a server certificate with the host's names and addresses", () => {
   const [client, server, ...more] = certificates({ extra_san: ['api', '*.api'] });
@@ -77,18 +77,22 @@ test('invalid extra_san names that earlier releases stored are still read, and a
   const extra_san = ['my_api', 'API', 'api.example.com.', 'a b', 'ü'.repeat(300)];
   const recorded = serviceSchema.parse({ service_credentials: [{ name: 'web', extra_san }] });
   assert.deepEqual(recorded.service_credentials[0]?.extra_san, extra_san);
-  const [, server] = serviceProfiles(host, 'web', recorded.service_credentials);
+  const [, server] = certificateProfilesOfService(host, 'web', recorded.service_credentials);
   assert.deepEqual(server?.dnsNames, certificates({})[1]?.dnsNames);
 });
 
 test("the longest service name fits in a certificate's common name", () => {
-  const [client] = serviceProfiles(host, 'a'.repeat(40), spec([{ name: 'x' }]).service_credentials);
+  const [client] = certificateProfilesOfService(
+    host,
+    'a'.repeat(40),
+    spec([{ name: 'x' }]).service_credentials,
+  );
   assert.ok((client?.commonName.length ?? 65) <= 64);
 });
 
 test("credentials are mounted for the container's user, and only if the service has any", () => {
   const made = (credentials: readonly object[]) => {
-    const shape = serviceShapeOf(spec(credentials, { user: 1000 }));
+    const shape = servicePodSettingsOf(spec(credentials, { user: 1000 }));
     return statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape }).spec.template;
   };
   const { metadata, spec: pod } = made([{ name: 'web' }]);
@@ -106,10 +110,10 @@ test("credentials are mounted for the container's user, and only if the service 
 
 test('credentials change the version only if the service has any', () => {
   const versions = [[], [{ name: 'web' }], [{ name: 'web', extra_san: ['api'] }]].map((credentials) =>
-    serviceVersionOf(serviceShapeOf(spec(credentials))),
+    serviceVersionOf(servicePodSettingsOf(spec(credentials))),
   );
   assert.equal(new Set(versions).size, 3);
-  assert.equal('credentials' in serviceShapeOf(spec([])), false);
+  assert.equal('credentials' in servicePodSettingsOf(spec([])), false);
 });
 
 test('the plan lists the credentials', () => {

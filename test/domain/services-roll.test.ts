@@ -1,5 +1,5 @@
 import { imageRules } from '../../domain/zone/spec/image-rules.ts';
-import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -256,7 +256,7 @@ test('pods run as non-root without capabilities, and can write only to volumes m
     generation: 1,
     version: 'v',
     first: 1,
-    shape: serviceShapeOf(spec!),
+    shape: servicePodSettingsOf(spec!),
   }).spec;
   const [container] = template.spec.containers;
   assert.deepEqual(container?.volumeMounts, [
@@ -282,7 +282,7 @@ test('one_per_node limits the instances to the number of nodes and sets pod anti
   const expected =
     /num_instances: 4 — expected at most 3, the number of eligible worker nodes, because one_per_node is set/;
   assert.throws(() => planRoll(request({ spec: spec(4) })), expected);
-  const running = [of(1, 1, 3, serviceVersionOf(serviceShapeOf(spec(3))))];
+  const running = [of(1, 1, 3, serviceVersionOf(servicePodSettingsOf(spec(3))))];
   assert.throws(() => planRequiredChange(request({ spec: spec(4), running })), expected);
   assert.equal(planRoll(request({ spec: spec('all') })).next.count, 3);
   assert.equal(planRoll(request()).object.spec.template.spec.affinity.podAntiAffinity, undefined);
@@ -297,7 +297,7 @@ test("an empty writable volume is given to the container's user; one with data o
       generation: 1,
       version: 'v',
       first: 1,
-      shape: serviceShapeOf(file['web']!),
+      shape: servicePodSettingsOf(file['web']!),
     }).spec.template.spec;
     return initContainers;
   };

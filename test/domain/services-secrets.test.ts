@@ -8,7 +8,7 @@ import { planApply } from '../../domain/services/plan/apply.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { withRegistrations } from '../../domain/services/state/registrations.ts';
+import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
 import {
   secretNamesInKeys,
@@ -17,7 +17,7 @@ import {
 } from '../../domain/services/state/secret-versions.ts';
 import { SECRETS_ANNOTATION, secretsAnnotationSchema } from '../../domain/services/spec/secrets.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { serviceShapeOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from './zone-fixtures.ts';
@@ -112,13 +112,13 @@ test("a secret's version or path changes the service's version; an empty list do
     ['database-password'],
     [{ name: 'database-password', version: OLD }],
     [{ name: 'database-password', path: '/etc/app/password' }],
-  ].map((secrets) => serviceVersionOf(serviceShapeOf(resolved(secrets))));
+  ].map((secrets) => serviceVersionOf(servicePodSettingsOf(resolved(secrets))));
   assert.equal(new Set(versions).size, 4);
-  for (const none of [undefined, []]) assert.equal('secrets' in serviceShapeOf(resolved(none)), false);
+  for (const none of [undefined, []]) assert.equal('secrets' in servicePodSettingsOf(resolved(none)), false);
 });
 
 test("secrets are mounted for the container's user, at the default path and at a custom one", () => {
-  const shape = serviceShapeOf(
+  const shape = servicePodSettingsOf(
     resolved([{ name: 'token', path: '/etc/app/token', mode: '0440' }], { user: 1000 }),
   );
   const { metadata, spec } = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape })
@@ -159,7 +159,12 @@ test('a new version of a secret changes the plan and replaces the instances', ()
   const zoneState = { ...zoneStateOf({ ...zone, made }, undefined), workers: someWorkers(1) };
   const before = resolved([{ name: 'database-password', version: OLD }]);
   const plan = (spec: ServicesSpec[string]) => {
-    const runs = { generation: 1, version: serviceVersionOf(serviceShapeOf(before)), first: 1, count: 1 };
+    const runs = {
+      generation: 1,
+      version: serviceVersionOf(servicePodSettingsOf(before)),
+      first: 1,
+      count: 1,
+    };
     const definition = {
       scheme: 'tcp' as const,
       publicNames: [],
@@ -217,11 +222,11 @@ test('an OAuth 2 client is mounted as two secrets, whose version is unique to it
   const at = '2030-01-31T12:00:00.000Z';
   const place = { ...zoneStateOf({ ...activeZone(), made: [] }, undefined), recordedAt: at };
   const versioned = (clients: readonly object[], from = place) =>
-    withRegistrations(from, read(clients))['web'] ?? assert.fail();
+    withOAuth2ClientVersions(from, read(clients))['web'] ?? assert.fail();
   const shop = versioned([{ name: 'shop' }]);
   const version = shop.oauth2_clients?.[0]?.version ?? '';
   assert.deepEqual(
-    serviceShapeOf(shop).secrets?.map((one) => [one.name, one.version]),
+    servicePodSettingsOf(shop).secrets?.map((one) => [one.name, one.version]),
     [
       ['shop.client-id', version],
       ['shop.client-secret', version],

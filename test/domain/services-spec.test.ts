@@ -6,13 +6,13 @@ import { parse as parseYaml } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
-  serviceShapeOf,
+  servicePodSettingsOf,
   serviceVersionOf,
   specificationNotes,
 } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { claimConflictErrors } from '../../domain/services/spec/validation.ts';
-import { splitStoredWords } from '../../domain/services/spec/shell-words.ts';
+import { splitShellWordsLeniently } from '../../domain/services/spec/shell-words.ts';
 import { parseYaml as readYaml } from '../../domain/input/yaml.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -79,7 +79,7 @@ web:
     - {name: app, image: "registry.example.com:5000/team/app@sha256:${'a'.repeat(64)}", port: 80, host_port: 8080, args: "--name 'a b'", volumes: {/srv/data: /data}}
 `);
   assert.deepEqual(parse(servicesSchema, all, 'again'), all);
-  const shape = serviceShapeOf(all['web']!);
+  const shape = servicePodSettingsOf(all['web']!);
   assert.deepEqual([shape.args['app'], shape.port], [['--name', 'a b'], 80]);
 });
 
@@ -242,7 +242,7 @@ for (const [name, yaml, message] of [
 }
 
 test('the version changes only with attributes that affect the instances themselves', () => {
-  const version = (yaml: string) => serviceVersionOf(serviceShapeOf(read(yaml)['web']!));
+  const version = (yaml: string) => serviceVersionOf(servicePodSettingsOf(read(yaml)['web']!));
   const first = version(`web: {${app()}}`);
   assert.match(first, /^[0-9a-f]{12}$/);
   assert.equal(version(`web: {num_instances: 7, scheduling_group: g, drain_seconds: 1, ${app()}}`), first);
@@ -255,7 +255,7 @@ test('the group "all" is every worker', () => {
 });
 
 test('arguments are split as a shell splits them', () => {
-  assert.deepEqual(splitStoredWords(`a  'b c' "d \\" e"f \\g ''`), ['a', 'b c', 'd " ef', 'g', '']);
+  assert.deepEqual(splitShellWordsLeniently(`a  'b c' "d \\" e"f \\g ''`), ['a', 'b c', 'd " ef', 'g', '']);
 });
 
 test('the example files are valid', async () => {

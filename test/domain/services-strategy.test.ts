@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
 import { instancesText, instanceNumbers } from '../../domain/services/state/instances.ts';
-import { planRollMoves } from '../../domain/services/plan/rollout-settings.ts';
+import { planSurgeSteps } from '../../domain/services/plan/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/plan/roll.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
@@ -129,7 +129,7 @@ test('a roll stays within surge and max_unavailable, and replaces every instance
         const had = old.reduce((sum, one) => sum + one.count, 0);
         const left = new Set(old.flatMap(instanceNumbers));
         let started = 0;
-        for (const move of planRollMoves('web', count, old, { surge, missing })) {
+        for (const move of planSurgeSteps('web', count, old, { surge, missing })) {
           if ('start' in move) started = move.start;
           else
             for (const number of move.stop.flatMap(instanceNumbers))
@@ -158,7 +158,7 @@ for (const [limits, expected] of [
 
 test('a surge that allows no progress or needs too many steps is refused', () => {
   assert.throws(() => planRoll(request({ surge: 0 })), /surge: 0 — expected at least 1 if max_unavailable/);
-  const many = (surge: number) => planRollMoves('web', 300, [of(1, 1, 300)], { surge, missing: 1 });
+  const many = (surge: number) => planSurgeSteps('web', 300, [of(1, 1, 300)], { surge, missing: 1 });
   assert.throws(() => many(3), /surge: 3 — expected at least 15/);
   assert.ok(many(15).length <= 40);
 });

@@ -9,12 +9,12 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { readServices } from '../../clients/services/read-services.ts';
-import { changeText, planChange, type ServiceChange } from '../../domain/services/plan/change.ts';
+import { serviceChangeText, planChange, type ServiceChange } from '../../domain/services/plan/change.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
 import {
-  serviceShapeOf,
+  servicePodSettingsOf,
   serviceVersionOf,
   specificationNotes,
 } from '../../domain/services/kubernetes/shape.ts';
@@ -53,7 +53,7 @@ function expand(text: string, variables: ReadonlyMap<string, string>): string {
 }
 
 /** What the kubelet gives the first container of a service. */
-function seenBy(spec: ServiceSpec, shape = serviceShapeOf(spec)) {
+function seenBy(spec: ServiceSpec, shape = servicePodSettingsOf(spec)) {
   const set = statefulSet({ service: 'web', generation: 1, version: 'v', first: 1, shape });
   const pod = (JSON.parse(JSON.stringify(set)) as typeof set).spec.template.spec;
   const { env, args = [], volumeMounts } = pod.containers[0]!;
@@ -159,7 +159,7 @@ suite('generated values', () => {
         // Such a variable expands to its own reference.
         fc.pre(Object.entries(given.environment).every(([key, value]) => value !== `$(${key})`));
         const spec = serviceSchema.parse({ containers: [{ ...APP, ...given }] });
-        const { escaped = false, ...unescaped } = serviceShapeOf(spec);
+        const { escaped = false, ...unescaped } = servicePodSettingsOf(spec);
         const { args, environment } = seenBy(spec, unescaped);
         assert.equal(escaped, !isDeepStrictEqual([args, environment], [given.args, given.environment]));
       }),
@@ -215,7 +215,7 @@ test('a container called "constructor" gets no arguments or port that it did not
     generation: 1,
     version: 'v',
     first: 1,
-    shape: serviceShapeOf(spec),
+    shape: servicePodSettingsOf(spec),
   });
   const { args, ports } = set.spec.template.spec.containers[0]!;
   assert.deepEqual([args, ports], [undefined, undefined]);
@@ -281,7 +281,7 @@ suite('plans', () => {
       environment: { B: 'line\nbreak', A: 'pa$$word' },
       volumes: { '/srv/data': '/data:ro', '/srv/out': '/out:rw' },
     });
-    assert.deepEqual(changeText(plan(spec)!, undefined).split('\n').slice(-5), [
+    assert.deepEqual(serviceChangeText(plan(spec)!, undefined).split('\n').slice(-5), [
       '  args       "serve" "--title" "two words"',
       '  variable   A="pa$$word"',
       '  variable   B="line\\nbreak"',
@@ -307,11 +307,14 @@ suite('plans', () => {
     [{ environment: { A: '$(B) $(A)', B: '1$' } }, '08c825e0bba8'],
   ] as const)
     test(`${JSON.stringify(more)}, which 0.2.0 passed on intact, keeps its version`, async () => {
-      assert.equal(serviceVersionOf(serviceShapeOf(await read(more))), version);
+      assert.equal(serviceVersionOf(servicePodSettingsOf(await read(more))), version);
     });
 
   test('a stored service with an open quote keeps its version, so that it can be scaled', () => {
-    assert.equal(serviceVersionOf(serviceShapeOf(stored({ args: "--title Bob's shop" }))), '6e43fa363a4a');
+    assert.equal(
+      serviceVersionOf(servicePodSettingsOf(stored({ args: "--title Bob's shop" }))),
+      '6e43fa363a4a',
+    );
   });
 
   for (const [more, version] of [
@@ -324,11 +327,11 @@ suite('plans', () => {
   ] as const)
     test(`${JSON.stringify(more)}, which 0.2.0 changed, is rolled once with a note`, () => {
       const spec = stored(more);
-      const text = changeText(plan(spec, version)!, spec);
+      const text = serviceChangeText(plan(spec, version)!, spec);
       assert.match(text, /^web: replace .*\n {2}(args|variable|volume) .*note: an earlier release changed/s);
       const next = stored({ ...more, image: 'app:2' });
       assert.doesNotMatch(
-        changeText(plan(next, serviceVersionOf(serviceShapeOf(spec)), spec)!, spec),
+        serviceChangeText(plan(next, serviceVersionOf(servicePodSettingsOf(spec)), spec)!, spec),
         /earlier release/,
       );
     });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sha256Hex } from '../../domain/hash.ts';
-import { pageOf } from '../../domain/store/operation-text.ts';
+import { textPageAt } from '../../domain/store/operation-text.ts';
 import { splitPlan } from '../../domain/store/plan.ts';
 import { planOf } from './zone-fixtures.ts';
 
@@ -13,8 +13,8 @@ test('a plan of any size is split into pages that fit in a payload and join to t
   for (const count of [1, 129]) {
     const plan = planOf({ workers: [{ instanceType: 'm6i.large', count }] });
     const { text } = splitPlan(plan, place);
-    const { pages } = pageOf(text, 0);
-    const read = Array.from({ length: pages }, (_, page) => pageOf(text, page));
+    const { pages } = textPageAt(text, 0);
+    const read = Array.from({ length: pages }, (_, page) => textPageAt(text, page));
     for (const page of read) assert.ok(Buffer.byteLength(JSON.stringify(page)) < MAX_BYTES);
     assert.equal(read.map((page) => page.text).join(''), text);
     assert.equal((JSON.parse(text) as { hash: string }).hash, plan.hash);

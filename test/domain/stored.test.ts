@@ -5,7 +5,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
 import { proofChecks, proofVerdict } from '../../domain/etcd/proof.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
-import { parseStored, storedFormat } from '../../domain/store/formats.ts';
+import { parseStored, declareStoredFormat } from '../../domain/store/formats.ts';
 import { newManifest, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { backup } from './backup-fixture.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
@@ -58,7 +58,7 @@ test('migrations run in order from the format of the document, which is 1 if abs
       steps: [steps, from].flat(),
     }),
   }));
-  storedFormat(schema, { newest: 3, migrations });
+  declareStoredFormat(schema, { newest: 3, migrations });
   const stepsFrom = (format?: number): number[] => parseStored(schema, { format, steps: [] }, 'it').steps;
   assert.deepEqual([undefined, 1, 2, 3].map(stepsFrom), [[1, 2], [1, 2], [2], []]);
   assert.throws(() => stepsFrom(4), /at most 3; a newer release wrote this document, so upgrade zonewright/);

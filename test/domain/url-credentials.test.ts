@@ -5,10 +5,10 @@ import { inspect } from 'node:util';
 import { InvalidInput, NotYet } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { changesText } from '../../domain/services/plan/difference.ts';
+import { specDifferenceLines } from '../../domain/services/plan/difference.ts';
 import { hasUrlCredentials, redactUrls, withoutCredentials } from '../../domain/text/url-credentials.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import { proxy } from '../../domain/zone/spec/fields.ts';
+import { httpProxySchema } from '../../domain/zone/spec/fields.ts';
 import { recordedService } from './recorded-service.ts';
 
 for (const [written, shown] of [
@@ -65,11 +65,12 @@ const URL = 'http://ada:hunter2@proxy.example.com:3128';
 const longUrl = `https://ada:hunter2${'x'.repeat(300)}@example.com`;
 
 for (const [name, fail] of Object.entries({
-  'a refused value': () => parse(proxy, { url: URL }, 'recipe.yaml'),
-  'a value under a misspelt key': () => parse(proxy, { ulr: { nested: [URL] } }, 'recipe.yaml'),
-  'a URL without its scheme': () => parse(proxy, { url: URL.slice(7) }, 'recipe.yaml'),
-  'a password with a space': () => parse(proxy, { url: 'http://ada:my hunter2@proxy:3128' }, 'recipe.yaml'),
-  'a URL that is cut for the message': () => parse(proxy, { url: longUrl }, 'recipe.yaml'),
+  'a refused value': () => parse(httpProxySchema, { url: URL }, 'recipe.yaml'),
+  'a value under a misspelt key': () => parse(httpProxySchema, { ulr: { nested: [URL] } }, 'recipe.yaml'),
+  'a URL without its scheme': () => parse(httpProxySchema, { url: URL.slice(7) }, 'recipe.yaml'),
+  'a password with a space': () =>
+    parse(httpProxySchema, { url: 'http://ada:my hunter2@proxy:3128' }, 'recipe.yaml'),
+  'a URL that is cut for the message': () => parse(httpProxySchema, { url: longUrl }, 'recipe.yaml'),
   'a line that is not YAML': () => parseYaml(`url: a\nurl: ${URL}`, 'recipe.yaml'),
 }))
   test(`${name} is reported without its password`, () => {
@@ -91,5 +92,8 @@ test('a plan hides a password before it cuts a long value', () => {
     recordedService('web', {
       containers: [{ name: 'app', image: 'app:1', port: 80, environment: { A: value } }],
     }).spec;
-  assert.match(changesText(specWith(longUrl), specWith('b')).join(), /"https:\/\/\*\*\*@example\.com" → "b"/);
+  assert.match(
+    specDifferenceLines(specWith(longUrl), specWith('b')).join(),
+    /"https:\/\/\*\*\*@example\.com" → "b"/,
+  );
 });

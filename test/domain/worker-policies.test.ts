@@ -3,9 +3,9 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { simulatedResources } from '../../clients/doctor/permissions.ts';
-import { POLICY_HOSTS, WORKER_ROLES, type PolicyHost } from '../../domain/aws/worker-roles.ts';
-import { boundaryArn } from '../../domain/aws/account-names.ts';
-import { accountStack } from '../../domain/iam/account-stack.ts';
+import { IAM_POLICY_NAMES, WORKER_ROLES, type IamPolicyName } from '../../domain/aws/worker-roles.ts';
+import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
+import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
 import { workerPolicy, type Policy, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { matchesPattern } from '../../sandbox/aws/proxy/call.ts';
@@ -62,7 +62,7 @@ function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement): string
 suite(
   "each host's policy fits the size limit and uses only documented actions, resources and conditions",
   () => {
-    for (const host of POLICY_HOSTS)
+    for (const host of IAM_POLICY_NAMES)
       test(host, () => {
         const policy = workerPolicy(host, place);
         assert.ok(JSON.stringify(policy).length <= MAX_POLICY_LENGTH);
@@ -85,7 +85,7 @@ suite('with the longest names, each managed policy fits and a role gets all of i
   for (const region of regions)
     test(region, () => {
       const longest = { ...place, region, bucket: 'b'.repeat(63) };
-      const { Resources } = accountStack({ ...longest, domain: 'prod.example.com', present: [] });
+      const { Resources } = accountStackTemplate({ ...longest, domain: 'prod.example.com', present: [] });
       const documentOf = (name: string) => Resources[name]?.Properties['PolicyDocument'] as Policy;
       for (const [name, { Type }] of Object.entries(Resources))
         if (Type === 'AWS::IAM::ManagedPolicy')
@@ -102,7 +102,7 @@ suite('with the longest names, each managed policy fits and a role gets all of i
 
 test('statements that do not fit go into a second policy of the same role', () => {
   const tooLong = { ...place, bucket: 'b'.repeat(200) };
-  const { Resources } = accountStack({ ...tooLong, domain: 'prod.example.com', present: [] });
+  const { Resources } = accountStackTemplate({ ...tooLong, domain: 'prod.example.com', present: [] });
   const parts = ['AwsPolicy', 'Aws2Policy'];
   assert.deepEqual(
     Resources['AwsRole']?.Properties['ManagedPolicyArns'],
@@ -150,7 +150,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
 
 test("every AWS call of the activities is allowed by some host's policy", () => {
   const allowed = new Set(
-    POLICY_HOSTS.flatMap((host) => workerPolicy(host, place).Statement.flatMap(({ Action }) => Action)),
+    IAM_POLICY_NAMES.flatMap((host) => workerPolicy(host, place).Statement.flatMap(({ Action }) => Action)),
   );
   const root = join(import.meta.dirname, '../..');
   const imports =
@@ -191,7 +191,7 @@ test("the machines' IAM roles stay within their permissions boundary", () => {
 suite('Temporal workers', () => {
   const account = `${place.region}:${place.accountId}`;
   const role = (name: string) => `arn:aws:iam::${place.accountId}:role/${name}`;
-  const bounded = { 'iam:PermissionsBoundary': boundaryArn(place) };
+  const bounded = { 'iam:PermissionsBoundary': permissionsBoundaryArn(place) };
   const ours = { 'aws:ResourceTag/zonewright:operation': 'x' };
   for (const [what, host, action, resource, context, expected] of [
     [
@@ -255,7 +255,7 @@ suite('Temporal workers', () => {
     ],
   ] as const satisfies readonly (readonly [
     string,
-    PolicyHost,
+    IamPolicyName,
     string,
     string,
     Record<string, string>,

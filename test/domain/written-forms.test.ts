@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { z } from 'zod';
-import { readReceivers } from '../../clients/notify/settings.ts';
+import { readNotificationReceivers } from '../../clients/notify/settings.ts';
 import { readPrices } from '../../clients/prices.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
-import { readCatalogs } from '../../clients/services/read-catalogs.ts';
+import { readPkiCatalogs } from '../../clients/services/read-catalogs.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
@@ -18,7 +18,7 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { diffTags } from '../../domain/zone/spec/tags.ts';
 import { jsonSchemas } from '../../schema/schemas.ts';
-import { ran } from '../cli/in-process.ts';
+import { runInProcess } from '../cli/in-process.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'written-forms-'));
 after(() => rmSync(home, { recursive: true }));
@@ -70,7 +70,7 @@ function context(lines: Lines) {
 }
 
 const receivers = (zones: string) =>
-  readReceivers(file(`receivers:\n  pager: { command: [sleep, 0.50], zones: ${zones} }`));
+  readNotificationReceivers(file(`receivers:\n  pager: { command: [sleep, 0.50], zones: ${zones} }`));
 
 const refused = (read: () => unknown, message: RegExp): Promise<void> =>
   assert.rejects(
@@ -145,7 +145,7 @@ suite('where text is expected, a plain scalar keeps its source text', () => {
     const catalog =
       'schema: other\n---\nschema: promenade/PKICatalog/v1\ndata:\n  certificate_authorities:\n  keypairs: [{ name: 007 }]\n---\n';
     assert.deepEqual(
-      (await readCatalogs(file(catalog))).map(({ document }) => document),
+      (await readPkiCatalogs(file(catalog))).map(({ document }) => document),
       ['007'],
     );
   });
@@ -275,7 +275,7 @@ suite('a value that can never match is refused', () => {
 
   for (const verb of ['list', 'export'])
     test(`op ${verb} --zone Zone03`, async () => {
-      const { code, stderr } = await ran('op', verb, '--zone', 'Zone03');
+      const { code, stderr } = await runInProcess('op', verb, '--zone', 'Zone03');
       assert.equal(code, 2);
       assert.match(stderr, /did you mean "zone03"\?/);
     });

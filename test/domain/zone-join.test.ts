@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { layersOf } from '../../domain/plan.ts';
+import { dependencyLayers } from '../../domain/plan.ts';
 import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/operations/join.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import {
@@ -11,7 +11,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
-import { planRemove } from '../../domain/zone/operations/remove.ts';
+import { planMachineRemoval } from '../../domain/zone/operations/remove.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';
@@ -54,7 +54,7 @@ test('a worker joins in the lowest free slot, with the same addresses and steps 
 
 test('a join waits for the node before admitting it, admits it last, and deletes the node last on undo', () => {
   const { steps, uses } = plan(zone());
-  const layers = layersOf(steps, new Set(Object.keys(uses)));
+  const layers = dependencyLayers(steps, new Set(Object.keys(uses)));
   assert.deepEqual(
     layers.at(-1)?.map(({ kind }) => kind),
     ['node-admission'],
@@ -146,15 +146,18 @@ test("a removal pins the instance id and lists exactly the machine's resources",
   const instanceId = 'id-of-machines/worker-1/instance';
   const request = { machine: 'worker-1', instanceId, force: false, last: false };
   const parts = selectEntries(manifest, { prefixes: ['machines/worker-1/'] });
-  const removal = planRemove(zoneOverview(manifest), parts, request);
+  const removal = planMachineRemoval(zoneOverview(manifest), parts, request);
   assert.equal(removal.node, `${instanceId}.worker.zone.local`);
   assert.ok(
     removal.parts.length > 5 && removal.parts.every(({ step }) => step.startsWith('machines/worker-1/')),
   );
-  assert.equal(planRemove(zoneOverview(manifest), parts, request).hash, removal.hash);
-  assert.notEqual(planRemove(zoneOverview(manifest), parts, { ...request, force: true }).hash, removal.hash);
+  assert.equal(planMachineRemoval(zoneOverview(manifest), parts, request).hash, removal.hash);
+  assert.notEqual(
+    planMachineRemoval(zoneOverview(manifest), parts, { ...request, force: true }).hash,
+    removal.hash,
+  );
   const refused = (about: ZoneManifest, change: Partial<typeof request>, message: RegExp) =>
-    assert.throws(() => planRemove(zoneOverview(about), parts, { ...request, ...change }), {
+    assert.throws(() => planMachineRemoval(zoneOverview(about), parts, { ...request, ...change }), {
       type: 'Conflict',
       message,
     });
@@ -162,9 +165,12 @@ test("a removal pins the instance id and lists exactly the machine's resources",
   refused({ ...manifest, state: 'destroying' }, {}, /it is destroying/);
   const alone = without(manifest, 'worker-0');
   refused(alone, {}, /it is the last worker/);
-  assert.equal(planRemove(zoneOverview(alone), parts, { ...request, last: true }).machine, 'worker-1');
+  assert.equal(
+    planMachineRemoval(zoneOverview(alone), parts, { ...request, last: true }).machine,
+    'worker-1',
+  );
   assert.throws(
-    () => planRemove(zoneOverview(manifest), [], { ...request, machine: 'worker-9' }),
+    () => planMachineRemoval(zoneOverview(manifest), [], { ...request, machine: 'worker-9' }),
     /has no such machine/,
   );
 });
@@ -183,13 +189,16 @@ test('a partly created machine keeps its slot, and can be removed without an ins
   });
   const parts = selectEntries(manifest, { prefixes: ['machines/worker-1/'] });
   const request = { machine: 'worker-1', force: false, last: false };
-  const removal = planRemove(zoneOverview(manifest), parts, request);
+  const removal = planMachineRemoval(zoneOverview(manifest), parts, request);
   assert.deepEqual([removal.instanceId, removal.node], ['', undefined]);
   assert.deepEqual(removal.parts, [{ step: 'machines/worker-1/instance', kind: 'instance', id: 'begun' }]);
-  assert.throws(() => planRemove(zoneOverview(manifest), parts, { ...request, instanceId: 'i-0123' }), {
-    type: 'Conflict',
-    message: /it is instance "none", expected "i-0123"/,
-  });
+  assert.throws(
+    () => planMachineRemoval(zoneOverview(manifest), parts, { ...request, instanceId: 'i-0123' }),
+    {
+      type: 'Conflict',
+      message: /it is instance "none", expected "i-0123"/,
+    },
+  );
 });
 
 test('a join that needs a partly created resource is refused', () => {

@@ -2,18 +2,18 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { dependenciesOf, layersOf } from '../../domain/plan.ts';
-import { nextToDelete, planDestroy, SLOW_TO_DELETE } from '../../domain/zone/operations/destroy.ts';
+import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
+import { nextToDelete, planDestroy, SLOW_TO_DELETE_KINDS } from '../../domain/zone/operations/destroy.ts';
 import {
   zoneOverview,
   machineNames,
   manifestKey,
-  refsOf,
-  mustBeActive,
+  resourceRefsByStep,
+  assertZoneActive,
   newManifest,
   selectEntries,
   withEntry,
-  withNeeds,
+  withStepDependencies,
   withoutEntries,
   withState,
   zoneManifestSchema,
@@ -38,7 +38,7 @@ const entry = (step: string, kind: ManifestEntry['kind'] = 'vpc', id = `id-of-${
 /** The manifest of a zone whose first `count` steps, in dependency order, are done. */
 function manifestOf(seed: number, count = Infinity): ZoneManifest {
   const plan = planOf(someSpec(seed));
-  const made = layersOf(plan.steps).flat().slice(0, count);
+  const made = dependencyLayers(plan.steps).flat().slice(0, count);
   return made.reduce(
     (manifest, { step, kind }) => withEntry(manifest, entry(step, kind), AT),
     newManifest(plan, zoneSpec(someSpec(seed)), AT),
@@ -63,11 +63,11 @@ test('a manifest that names an unknown kind is refused', () => {
 test('withEntry() adds or replaces an entry in place, and withoutEntries() ignores missing ones', () => {
   const { ref: _, ...begun } = entry('a');
   let manifest = withEntry(manifestOf(1, 0), begun, LATER);
-  assert.deepEqual([...refsOf(manifest.made)], []);
+  assert.deepEqual([...resourceRefsByStep(manifest.made)], []);
   for (const step of ['a', 'b']) manifest = withEntry(manifest, entry(step), LATER);
   manifest = withEntry(manifest, entry('a', 'vpc', 'second'), LATER);
   assert.deepEqual(
-    [...refsOf(manifest.made)].map(([step, { id }]) => [step, id]),
+    [...resourceRefsByStep(manifest.made)].map(([step, { id }]) => [step, id]),
     [
       ['a', 'second'],
       ['b', 'id-of-b'],
@@ -104,7 +104,7 @@ for (let seed = 1; seed <= 15; seed++) {
     const manifest = manifestOf(seed, randomNumbers(seed)(plan.steps.length + 1));
     const left = new Set(manifest.made.map(({ step }) => step));
     for (const layer of planDestroy(manifest)) {
-      for (const { step } of layer.filter(({ kind }) => !SLOW_TO_DELETE.includes(kind))) {
+      for (const { step } of layer.filter(({ kind }) => !SLOW_TO_DELETE_KINDS.includes(kind))) {
         const dependent = [...left].find((other) => needs.get(other)?.includes(step));
         assert.equal(dependent, undefined, `${step} is deleted before ${dependent}`);
       }
@@ -171,7 +171,11 @@ test('entries are selected by step or prefix, and machine names are sorted numer
 test('a machine that joined later is deleted before its dependencies, which are removed from the manifest with it', () => {
   const joined = 'machines/worker-7/instance';
   const plain = manifestOf(1);
-  const grown = withEntry(withNeeds(plain, { [joined]: ['network/vpc'] }), entry(joined, 'instance'), AT);
+  const grown = withEntry(
+    withStepDependencies(plain, { [joined]: ['network/vpc'] }),
+    entry(joined, 'instance'),
+    AT,
+  );
   const order = planDestroy(grown)
     .flat()
     .map(({ step }) => step);
@@ -180,9 +184,9 @@ test('a machine that joined later is deleted before its dependencies, which are 
 });
 
 test('operations change active zones only', () => {
-  mustBeActive({ ...manifestOf(1, 0), state: 'active' });
+  assertZoneActive({ ...manifestOf(1, 0), state: 'active' });
   const creating = { ...manifestOf(1, 0), operation: 'create-zone03.1' };
-  assert.throws(() => mustBeActive(creating), {
+  assert.throws(() => assertZoneActive(creating), {
     type: 'Conflict',
     message: /it is creating by operation "create-zone03.1"/,
   });

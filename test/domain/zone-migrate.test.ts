@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { readStored } from '../../domain/store/formats.ts';
-import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planMigration, type MigrateRequest } from '../../domain/zone/operations/migrate.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -37,7 +37,7 @@ test('a zone of 0.1.0 gets three CAs, and a border that may reach the zone proxy
   );
   assert.deepEqual(replaced(made), ['border-0']);
   assert.match(JSON.stringify(made.borders[0]?.join.steps), /proxy\.example\.com:7234/);
-  assert.ok(made.rules.flatMap(ruleChanges).includes('+ out tcp 7234 to 0.0.0.0/0 (Temporal)'));
+  assert.ok(made.rules.flatMap(ruleDiffLines).includes('+ out tcp 7234 to 0.0.0.0/0 (Temporal)'));
 });
 
 test('cluster DNS is installed once in a zone of 0.1.0, when its directors are up', () => {

@@ -1,10 +1,10 @@
 /** What `monitoring: true` adds to a zone. Other zones must be unaffected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { unitsOf } from '../../agents/join/units.ts';
+import { systemdUnitsOf } from '../../agents/join/units.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { LOG_AGENTS } from '../../domain/machines/logs.ts';
-import { MONITORS } from '../../domain/machines/monitoring.ts';
+import { MONITORING_AGENTS } from '../../domain/machines/monitoring.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { planOf } from './zone-fixtures.ts';
 
@@ -17,7 +17,7 @@ const machine = (role: MachineRole) => ({
   serviceCidr: '10.96.0.0/16',
 });
 const monitors = new Set(
-  Object.keys({ ...MONITORS, ...LOG_AGENTS }).map((name) => `zonewright-${name}.service`),
+  Object.keys({ ...MONITORING_AGENTS, ...LOG_AGENTS }).map((name) => `zonewright-${name}.service`),
 );
 const monitorsIn = (units: readonly string[]) => units.filter((unit) => monitors.has(unit)).length;
 
@@ -27,9 +27,9 @@ test('monitoring units run only if the zone file enables monitoring', () => {
     ['director', 3],
     ['worker', 3],
   ] as const) {
-    assert.equal(monitorsIn(unitsOf({ role })), 0);
+    assert.equal(monitorsIn(systemdUnitsOf({ role })), 0);
     const config = { role, monitoring: true, alerts: [] };
-    assert.equal(monitorsIn(unitsOf(config)), count);
+    assert.equal(monitorsIn(systemdUnitsOf(config)), count);
   }
 });
 

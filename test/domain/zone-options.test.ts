@@ -8,9 +8,9 @@ import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { planJoin } from '../../domain/zone/operations/join.ts';
 import { labelsText } from '../../domain/zone/operations/label.ts';
 import { withEntry, withoutEntries, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { planReplace } from '../../domain/zone/operations/replace.ts';
+import { planMachineReplacement } from '../../domain/zone/operations/replace.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { labelLines, portLines } from '../../domain/zone/operations/print-plan.ts';
+import { labelAndTagLines, ingressRuleLines } from '../../domain/zone/operations/print-plan.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { evaluatePolicies, type PolicyDocument } from '../../sandbox/aws/iam/policy.ts';
@@ -81,7 +81,7 @@ test("hosts.cidr must not overlap another zone's VPC, but two zones can share a 
 
 test('the API is open only to its load balancer if it has one, and otherwise to the ranges in api.from', () => {
   const outside = (by: 'dns' | 'load-balancer') =>
-    portLines(planOf({ api: { by, from: ['192.0.2.0/24'] } }))
+    ingressRuleLines(planOf({ api: { by, from: ['192.0.2.0/24'] } }))
       .filter((line) => /192.0.2|balancers/.test(line))
       .map((line) => line.split(' (')[0]);
   assert.deepEqual(outside('dns'), ['director: tcp 6443 from 192.0.2.0/24']);
@@ -113,7 +113,7 @@ test('changed labels are updated in place, including after an interrupted update
 
 test('tags apply at creation and to joining machines, and reserved tags are refused', () => {
   const tags = { team: 'a', old: 'yes' };
-  assert.deepEqual(labelLines(planOf({ tags })), ['AWS tags: team=a old=yes']);
+  assert.deepEqual(labelAndTagLines(planOf({ tags })), ['AWS tags: team=a old=yes']);
   assert.deepEqual(
     planJoin(zone({ tags }), { role: 'worker' }, nodeUserData)
       .steps.map((step) => step.tags)
@@ -139,7 +139,7 @@ test("an update, a replacement or an upgrade never discards a worker's data volu
   assert.throws(() => update(manifest, { workers: [pool, pool] }), /no pool has room for worker-1/);
   const waiting = withoutEntries(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
   const replace = (options = {}) =>
-    planReplace(waiting, { machine: 'worker-1', force: false, ...options }, nodeUserData);
+    planMachineReplacement(waiting, { machine: 'worker-1', force: false, ...options }, nodeUserData);
   assert.ok('machines/worker-1/data-volume' in replace().join.uses);
   for (const options of [{ pool: 0 }, { joining: 'worker-2' }])
     assert.throws(() => replace(options), /its data would be lost/);

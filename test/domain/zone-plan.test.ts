@@ -7,10 +7,10 @@ import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { cidrsOverlap, parseCidr } from '../../domain/network/cidr.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
-import { dependenciesOf, layersOf, resolveOutputs, type PlannedStep } from '../../domain/plan.ts';
+import { dependenciesOf, dependencyLayers, resolveOutputs, type PlannedStep } from '../../domain/plan.ts';
 import { resources, type Kind, type PlanOf } from '../../domain/resources/index.ts';
-import { planText, planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
-import { printPlan } from '../../domain/zone/operations/print-plan.ts';
+import { canonicalPlanJson, planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
+import { formatZonePlan } from '../../domain/zone/operations/print-plan.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { planOf, refOf, someSpec, zoneFacts, zoneSpec } from './zone-fixtures.ts';
@@ -28,7 +28,7 @@ const idOf = ({ kind }: PlannedStep, at: number): string =>
   kind === 'instance' ? `i-${at.toString(16).padStart(17, '0')}` : `${kind}-${at}`;
 
 function checkPlan(plan: ZonePlan): void {
-  const layers = layersOf(plan.steps);
+  const layers = dependencyLayers(plan.steps);
   assert.equal(layers.flat().length, plan.steps.length);
   const refs = new Map<string, ReturnType<typeof refOf>>();
   for (const [at, step] of layers.flat().entries()) {
@@ -84,8 +84,8 @@ test('the plan of the example has a border, a director and two workers', async (
 
 test('the hash covers exactly the whole plan', () => {
   const plan = planOf();
-  assert.equal(plan.hash, sha256Hex(planText(plan)));
-  assert.equal(planText(plan), canonicalJson(JSON.parse(planText(plan))));
+  assert.equal(plan.hash, sha256Hex(canonicalPlanJson(plan)));
+  assert.equal(canonicalPlanJson(plan), canonicalJson(JSON.parse(canonicalPlanJson(plan))));
   const hashes = [
     planOf({ zone: 4 }),
     planOf({ border: { instanceType: 't3.large' } }),
@@ -398,7 +398,7 @@ test('user data contains no outputs of other steps and no secrets', () => {
 
 test('printPlan() shows addresses, machines, counts, costs, waits and the hash', async () => {
   const plan = planOf();
-  const text = printPlan(plan, monthlyCosts(plan.steps, plan.region, await readPrices()));
+  const text = formatZonePlan(plan, monthlyCosts(plan.steps, plan.region, await readPrices()));
   for (const expected of [
     'Zone zone03.prod.example.com in us-east-1, account 123456789012',
     'VPC       172.16.6.0/23',
@@ -428,7 +428,7 @@ test('printPlan() names versions, ports, roles, labels and tags', async () => {
     tags: { team: 'b' },
     border: { instanceType: 't3.small', publicPorts: [6379] },
   });
-  const text = printPlan(plan, monthlyCosts(plan.steps, plan.region, await readPrices()), {
+  const text = formatZonePlan(plan, monthlyCosts(plan.steps, plan.region, await readPrices()), {
     version: '1.36.3',
   });
   const block = (title: string) => text.split('\n\n').find((one) => one.startsWith(title)) ?? '';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { whyZoneGetsTraffic } from '../../domain/environment.ts';
+import { trafficBlockingDestroyReason } from '../../domain/environment.ts';
 import {
   expectedDnsAnswers,
   recordsUnchanged,
@@ -9,7 +9,7 @@ import {
 } from '../../domain/zone/dns/environment-records.ts';
 import {
   oldRecordsTtlSeconds,
-  namesPointingAt,
+  dnsNamesPointingAtZone,
   planPromotion,
 } from '../../domain/zone/operations/promote.ts';
 import { activeZone } from './zone-fixtures.ts';
@@ -112,7 +112,7 @@ test('sharing is refused if no other zone can take the remaining traffic', () =>
   for (const sets of [[], [to('zone03')]])
     assert.throws(() => sharing(10, ...sets), { type: 'Conflict', message: /point at no other zone/ });
   const record = { format: 1, promoted: 'zone02', shares: { zone02: 90, zone03: 0 }, updatedAt: '' } as const;
-  assert.match(whyZoneGetsTraffic('zone03', record) ?? '', /send 0 % of traffic to it/);
+  assert.match(trafficBlockingDestroyReason('zone03', record) ?? '', /send 0 % of traffic to it/);
 });
 
 test('repeating a promotion changes nothing, and withdrawing removes the records', () => {
@@ -137,17 +137,20 @@ test('records that could not be restored on undo are not moved', () => {
 test("namesPointingAt() finds records by the borders' name and by their addresses", () => {
   const elsewhere = apex('AAAA', '2001:db8::1');
   const sets = [to('zone02'), { ...to('zone03'), Name: `www.${ENVIRONMENT}.` }, apex('A', '203.0.113.1')];
-  assert.deepEqual(namesPointingAt(manifest, [...sets, elsewhere]), [`www.${ENVIRONMENT}`, ENVIRONMENT]);
+  assert.deepEqual(dnsNamesPointingAtZone(manifest, [...sets, elsewhere]), [
+    `www.${ENVIRONMENT}`,
+    ENVIRONMENT,
+  ]);
 });
 
 test('whyZoneGetsTraffic() reports a promoted zone and one with an unfinished promotion', () => {
   const record = { format: 1, updatedAt: '2026-01-01T00:00:00.000Z', promoted: 'zone02' } as const;
   const promotion = { zone: 'zone03', operation: 'promote.1' };
-  assert.match(whyZoneGetsTraffic('zone02', record) ?? '', /it is the promoted zone/);
+  assert.match(trafficBlockingDestroyReason('zone02', record) ?? '', /it is the promoted zone/);
   assert.match(
-    whyZoneGetsTraffic('zone03', { ...record, promotion }) ?? '',
+    trafficBlockingDestroyReason('zone03', { ...record, promotion }) ?? '',
     /"promote\.1" began to promote it/,
   );
-  assert.equal(whyZoneGetsTraffic('zone03', record), undefined);
-  assert.equal(whyZoneGetsTraffic('zone03', undefined), undefined);
+  assert.equal(trafficBlockingDestroyReason('zone03', record), undefined);
+  assert.equal(trafficBlockingDestroyReason('zone03', undefined), undefined);
 });

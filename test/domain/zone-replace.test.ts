@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planLabels } from '../../domain/zone/operations/label.ts';
 import { withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { planReplace, type ReplaceRequest } from '../../domain/zone/operations/replace.ts';
-import { workerMoves } from '../../domain/zone/operations/update.ts';
+import { planMachineReplacement, type ReplaceRequest } from '../../domain/zone/operations/replace.ts';
+import { planWorkerChanges } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 
@@ -22,7 +22,7 @@ function zone(workers = POOLS): ZoneManifest {
 
 function plan(manifest: ZoneManifest, machine: string, options: Partial<ReplaceRequest> = {}) {
   const instanceId = manifest.made.find(({ step }) => step === `machines/${machine}/instance`)?.ref?.id;
-  return planReplace(manifest, { machine, instanceId, force: false, ...options }, nodeUserData);
+  return planMachineReplacement(manifest, { machine, instanceId, force: false, ...options }, nodeUserData);
 }
 
 test("a replacement is in the same pool and inherits the old node's user labels", () => {
@@ -43,7 +43,7 @@ test('if pods can have EBS volumes, a replacement stays in the same availability
   const { spec, ...two } = zone([{ instanceType: 't3.medium', count: 2 }]);
   const successors = (resources: typeof spec.resources) => {
     const workers = spec.workers.map((pool) => ({ ...pool, instanceType: 'm6i.large' }));
-    const moves = workerMoves({ ...two, spec: { ...spec, resources, workers } }, nodeUserData);
+    const moves = planWorkerChanges({ ...two, spec: { ...spec, resources, workers } }, nodeUserData);
     return [
       `worker-0 ${plan({ ...two, spec: { ...spec, resources } }, 'worker-0').join.machine.name}`,
       ...moves.map(({ remove, join }) => `${remove?.machine} ${join?.machine.name}`),

@@ -1,9 +1,9 @@
 /** What `router: every-node` in a zone file changes. Other zones must be unaffected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { unitsOf } from '../../agents/join/units.ts';
+import { systemdUnitsOf } from '../../agents/join/units.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
-import { layOut } from '../../domain/zone/layout/layout.ts';
+import { initialZoneLayout } from '../../domain/zone/layout/layout.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const EVERY = { router: 'every-node' } as const;
@@ -12,9 +12,9 @@ const UNIT = 'zonewright-node-router.service';
 
 test('with router: every-node, workers run a router and register as routers; borders are unchanged', () => {
   const unitsIn = (changes: object) => {
-    const layout = layOut(zoneSpec(changes), zoneFacts());
+    const layout = initialZoneLayout(zoneSpec(changes), zoneFacts());
     return layout.machines.filter((machine) =>
-      unitsOf(machineConfig(layout, machine) as Parameters<typeof unitsOf>[0]).includes(UNIT),
+      systemdUnitsOf(machineConfig(layout, machine) as Parameters<typeof systemdUnitsOf>[0]).includes(UNIT),
     );
   };
   assert.deepEqual(

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planLabels } from '../../domain/zone/operations/label.ts';
 import { withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { groupsIn } from '../../domain/zone/spec/node-labels.ts';
+import { schedulingGroupsInLabels } from '../../domain/zone/spec/node-labels.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { planUpdate, updateOutline } from '../../domain/zone/operations/update.ts';
+import { planUpdate, summarizeUpdatePlan } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
-import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { ruleDiffLines } from '../../domain/zone/operations/amend.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 
 const medium = (count: number) => ({ instanceType: 't3.medium', count });
@@ -24,7 +24,7 @@ const zone = (): ZoneManifest => {
 /** The planned moves: `+worker-3` joins, `-worker-1` is removed, `worker-1>worker-3` is replaced. */
 function moves(workers: ZoneSpecInput['workers'], imageId?: string, manifest = zone()): string[] {
   const wanted = { spec: zoneSpec({ workers }), imageId: imageId ?? manifest.imageId };
-  return updateOutline(planUpdate(manifest, wanted, nodeUserData)).moves.map(({ join, remove }) =>
+  return summarizeUpdatePlan(planUpdate(manifest, wanted, nodeUserData)).moves.map(({ join, remove }) =>
     join === undefined ? `-${remove}` : remove === undefined ? `+${join}` : `${remove}>${join}`,
   );
 }
@@ -70,7 +70,7 @@ test('a worker that gets a new image keeps its pool and its user labels', () => 
   const plan = planUpdate(withEntry(manifest, labelled.admission, manifest.updatedAt), wanted, nodeUserData);
   const groups = plan.moves
     .slice(-2)
-    .map(({ join, remove }) => [remove?.machine, groupsIn(join?.machine.labels ?? {})]);
+    .map(({ join, remove }) => [remove?.machine, schedulingGroupsInLabels(join?.machine.labels ?? {})]);
   assert.deepEqual(groups, [
     ['worker-0', ['front']],
     ['worker-1', ['back']],
@@ -86,7 +86,7 @@ test('in a nearly full zone, replacements reuse the slots that earlier moves fre
     spec: zoneSpec({ kubernetes, workers: [large(count)] }),
     imageId: manifest.imageId,
   });
-  const { moves: planned } = updateOutline(planUpdate(manifest, spec(3), nodeUserData));
+  const { moves: planned } = summarizeUpdatePlan(planUpdate(manifest, spec(3), nodeUserData));
   assert.deepEqual(planned, [
     { join: 'worker-3', remove: 'worker-0' },
     { join: 'worker-0', remove: 'worker-1' },
@@ -125,7 +125,7 @@ const update = (manifest: ZoneManifest, changes: Partial<ZoneSpecInput>) =>
 
 test('directors change one at a time, after a backup if one is removed', () => {
   const from = (had: ZoneSpecInput['director'], director: ZoneSpecInput['director']) => {
-    const { backsUp, moves: all } = updateOutline(
+    const { backsUp, moves: all } = summarizeUpdatePlan(
       update(activeZone({ director: had }).manifest!, { director }),
     );
     const text = all.map(({ join = '', remove = '' }) => `${remove}>${join}`).join(' ');
@@ -147,7 +147,7 @@ test('the next update completes or reverts an interrupted change of ports', () =
   assert.ok(half && others.length === 0);
   const next = (...wanted: number[]) =>
     update(withEntry(manifest, half, manifest.updatedAt), ports(...wanted))
-      .rules.flatMap(ruleChanges)
+      .rules.flatMap(ruleDiffLines)
       .map((line) => line.slice(0, 11));
   assert.deepEqual(next(81), ['+ in tcp 81', '− in tcp 80']);
   assert.deepEqual(next(80), ['+ in tcp 80', '− in tcp 81']);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clusterProblems } from '../../domain/cluster.ts';
 import {
   summarizeClusterResources,
-  mustBeRecreatable,
+  assertVolumesRecreatable,
 } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
@@ -59,9 +59,9 @@ test('volumes that are not marked as recreatable block an upgrade, and the first
   });
   const harmless = summarizeClusterResources([volume(1, true)], 2);
   assert.deepEqual(harmless, { volumes: 1, loadBalancers: 2 });
-  mustBeRecreatable('zone03', harmless);
+  assertVolumesRecreatable('zone03', harmless);
   const one = summarizeClusterResources([volume(1, true), volume(2, false)], 0);
-  assert.throws(() => mustBeRecreatable('zone03', one), {
+  assert.throws(() => assertVolumesRecreatable('zone03', one), {
     type: 'Conflict',
     message: /lost: pv-2 of default\/db-2;/,
   });

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { decideReplacement, trackDownMachines } from '../../domain/zone/operations/watch.ts';
-import { NO_MACHINE, findDownMachines, type MachineOff } from '../../domain/zone/state/witnesses.ts';
+import { NO_INSTANCE_STATE, findDownMachines, type DownMachine } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');
 const before = (ms: number) => new Date(NOW - ms).toISOString();
-const off = (number: number, ms: number): MachineOff => ({
+const off = (number: number, ms: number): DownMachine => ({
   machine: `worker-${number}`,
   instanceId: `i-${number}`,
   state: 'stopped',
@@ -14,7 +14,7 @@ const off = (number: number, ms: number): MachineOff => ({
 });
 const RULES = { afterMs: 5 * MINUTE, most: 2 };
 const decide = (
-  found: readonly MachineOff[],
+  found: readonly DownMachine[],
   machines = 10,
   past: Partial<Parameters<typeof decideReplacement>[2]> = {},
 ) => decideReplacement(RULES, { machines, off: found }, { done: [], failed: {}, ...past }, NOW);
@@ -41,7 +41,7 @@ test('replacements are limited per day, and a failed replacement is not retried'
 });
 
 test('an empty slot is reported and left to the operator', () => {
-  const empty = { ...off(3, HOUR), state: NO_MACHINE };
+  const empty = { ...off(3, HOUR), state: NO_INSTANCE_STATE };
   assert.deepEqual(decide([empty]), { because: '"zonewright node replace" gives worker-3 another machine' });
   assert.equal(decide([empty, off(1, HOUR)]).replace?.machine, 'worker-1');
 });

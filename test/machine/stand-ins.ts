@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
-import { obtain } from '../../toolchain/index.ts';
-import { createS3StoreFolders, storeArguments } from '../../toolchain/versitygw.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { createS3StoreFolders, versitygwStoreArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
 
 const LOOPBACK = '127.0.0.1';
@@ -30,8 +30,8 @@ export async function openTestStore(host = LOOPBACK): Promise<TestStore> {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-s3-'));
   const port = await freePort();
   createS3StoreFolders(folder);
-  const args = ['--port', `${host}:${port}`, ...storeArguments(folder)];
-  const server = spawn(await obtain('versitygw'), args, {
+  const args = ['--port', `${host}:${port}`, ...versitygwStoreArguments(folder)];
+  const server = spawn(await obtainToolByName('versitygw'), args, {
     env: { ROOT_ACCESS_KEY: CREDENTIALS.accessKeyId, ROOT_SECRET_KEY: CREDENTIALS.secretAccessKey },
     stdio: 'ignore',
   });

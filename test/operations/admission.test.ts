@@ -7,20 +7,20 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { Explanation } from '../../domain/explain.ts';
-import { keeperId } from '../../domain/lock/leases.ts';
-import { KEEPER_TYPE } from '../../domain/lock/messages.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { begin, Stage, type Act } from './admission/storm.ts';
+import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
+import { LOCK_MANAGER_WORKFLOW_TYPE } from '../../domain/lock/messages.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { startToyOperation, ToyWorkers, type LoggedMutation } from './admission/storm.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 
 const TIMEOUT_MS = 120_000;
 
 suite('admission to a zone', () => {
   let lab: Laboratory;
-  let fixture: Stage;
+  let fixture: ToyWorkers;
   before(async () => {
     lab = await openLaboratory();
-    fixture = await Stage.open(2);
+    fixture = await ToyWorkers.open(2);
   });
   after(async () => {
     await fixture.close();
@@ -28,12 +28,12 @@ suite('admission to a zone', () => {
   });
 
   const newZone = () => `toy${randomUUID().slice(0, 6)}`;
-  const lockManager = (zone: string) => lab.temporal.workflow.getHandle(keeperId(zone));
+  const lockManager = (zone: string) => lab.temporal.workflow.getHandle(lockManagerWorkflowId(zone));
   /** Starts a lock manager that continues as new after `maxEvents` history events. */
   const startLockManager = (zone: string, maxEvents: number) =>
-    lab.temporal.workflow.start(KEEPER_TYPE, {
-      taskQueue: QUEUES.workflows,
-      workflowId: keeperId(zone),
+    lab.temporal.workflow.start(LOCK_MANAGER_WORKFLOW_TYPE, {
+      taskQueue: TASK_QUEUES.workflows,
+      workflowId: lockManagerWorkflowId(zone),
       workflowTaskTimeout: '3 seconds',
       args: [{ zone, maxEvents }],
     });
@@ -43,8 +43,8 @@ suite('admission to a zone', () => {
       () => explain(handle),
       ({ waits }) => waits.length > 0,
     );
-  const mutationsOf = (zone: string): Act[] =>
-    fixture.acts().filter(({ operation }) => operation.startsWith(`${zone}-`));
+  const mutationsOf = (zone: string): LoggedMutation[] =>
+    fixture.mutations().filter(({ operation }) => operation.startsWith(`${zone}-`));
 
   /** Checks that the fence numbers of the logged mutations never decrease, and that each belongs to one lease. */
   function assertOneAtATime(zone: string): void {
@@ -60,12 +60,12 @@ suite('admission to a zone', () => {
 
   test('a second operation waits, names the holder, and gets the lock when the first ends', async () => {
     const zone = newZone();
-    const first = await begin(lab, zone, 'first', { acts: 30, everyMs: 100 });
+    const first = await startToyOperation(lab, zone, 'first', { acts: 30, everyMs: 100 });
     await eventually(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
-    const second = await begin(lab, zone, 'second');
+    const second = await startToyOperation(lab, zone, 'second');
     const { headline, state, waits } = await waiting(second);
     assert.match(headline, new RegExp(`^waits for ${zone}: held by ${zone}-first$`));
     assert.equal(state, 'waiting');
@@ -78,12 +78,14 @@ suite('admission to a zone', () => {
 
   test("an operation that must not wait is refused with the holder's name", async () => {
     const zone = newZone();
-    const first = await begin(lab, zone, 'first', { acts: 20, everyMs: 100 });
+    const first = await startToyOperation(lab, zone, 'first', { acts: 20, everyMs: 100 });
     await eventually(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
-    const { type, message } = await failureOf(await begin(lab, zone, 'second', { whenHeld: 'refuse' }));
+    const { type, message } = await failureOf(
+      await startToyOperation(lab, zone, 'second', { whenHeld: 'refuse' }),
+    );
     assert.equal(type, 'Conflict');
     assert.match(
       message,
@@ -96,14 +98,14 @@ suite('admission to a zone', () => {
 
   test('aborting a waiting operation removes it from the queue', async () => {
     const zone = newZone();
-    const first = await begin(lab, zone, 'first', { acts: 30, everyMs: 100 });
+    const first = await startToyOperation(lab, zone, 'first', { acts: 30, everyMs: 100 });
     await eventually(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
-    const second = await begin(lab, zone, 'second');
+    const second = await startToyOperation(lab, zone, 'second');
     await waiting(second);
-    const third = await begin(lab, zone, 'third');
+    const third = await startToyOperation(lab, zone, 'third');
     await waiting(third);
     await second.executeUpdate('abort', { args: [{ actor: 'bob', reason: 'changed my mind' }] });
     assert.equal((await failureOf(second)).type, 'Aborted');
@@ -113,12 +115,16 @@ suite('admission to a zone', () => {
 
   test("child operations run under their parent's lease, and others wait for all of them", async () => {
     const zone = newZone();
-    const parent = await begin(lab, zone, 'parent', { type: 'ApplyServices', acts: 5, everyMs: 50 });
+    const parent = await startToyOperation(lab, zone, 'parent', {
+      type: 'ApplyServices',
+      acts: 5,
+      everyMs: 50,
+    });
     await eventually(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
     );
-    const other = await begin(lab, zone, 'other');
+    const other = await startToyOperation(lab, zone, 'other');
     assert.deepEqual(await parent.result(), [1, 1, 1]);
     assert.equal(await other.result(), 3);
     assertOneAtATime(zone);
@@ -126,7 +132,7 @@ suite('admission to a zone', () => {
 
   test('a holder that is terminated while its worker is frozen loses the lock and mutates no more', async () => {
     const zone = newZone();
-    const lost = await begin(lab, zone, 'lost', { acts: 400, everyMs: 100 });
+    const lost = await startToyOperation(lab, zone, 'lost', { acts: 400, everyMs: 100 });
     const [mutation] = await eventually(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
@@ -136,7 +142,7 @@ suite('admission to a zone', () => {
     worker.freeze();
     try {
       await lost.terminate('as a user would in the Temporal UI');
-      const next = await begin(lab, zone, 'next', { acts: 30, everyMs: 100 });
+      const next = await startToyOperation(lab, zone, 'next', { acts: 30, everyMs: 100 });
       await eventually(
         () => mutationsOf(zone),
         (acts) => acts.some(({ number }) => number === 3),
@@ -151,7 +157,7 @@ suite('admission to a zone', () => {
 
   test('an operation that lost its lease fails as Fenced', async () => {
     const zone = newZone();
-    const first = await begin(lab, zone, 'first', { acts: 20, everyMs: 100 });
+    const first = await startToyOperation(lab, zone, 'first', { acts: 20, everyMs: 100 });
     await eventually(
       () => mutationsOf(zone),
       (acts) => acts.length > 0,
@@ -160,7 +166,7 @@ suite('admission to a zone', () => {
     const { type, message } = await failureOf(first);
     assert.equal(type, 'Fenced');
     assert.match(message, new RegExp(`"${zone}-first\\.\\w+" has lost its lease on zone "${zone}"`));
-    const next = await begin(lab, zone, 'next');
+    const next = await startToyOperation(lab, zone, 'next');
     assert.equal(await next.result(), 8);
   });
 
@@ -169,7 +175,9 @@ suite('admission to a zone', () => {
     const { temporal } = lab;
     await startLockManager(zone, 60);
     const names = Array.from({ length: 30 }, (_, n) => `op${n}`);
-    const handles = await Promise.all(names.map((name) => begin(lab, zone, name, { acts: 5, everyMs: 40 })));
+    const handles = await Promise.all(
+      names.map((name) => startToyOperation(lab, zone, name, { acts: 5, everyMs: 40 })),
+    );
     const over = new AbortController();
     const storm = disturb(zone, over.signal);
     const results = await Promise.allSettled(handles.map((handle) => handle.result() as Promise<number>));
@@ -181,7 +189,9 @@ suite('admission to a zone', () => {
     assert.deepEqual(new Set(numbers).size, 30, `each has its own fence number: ${numbers.join(', ')}`);
     assertOneAtATime(zone);
     const runs: string[] = [];
-    for await (const { status } of temporal.workflow.list({ query: `WorkflowId = '${keeperId(zone)}'` }))
+    for await (const { status } of temporal.workflow.list({
+      query: `WorkflowId = '${lockManagerWorkflowId(zone)}'`,
+    }))
       runs.push(status.name);
     console.log(`${kills} kills, ${terminations} terminations; lock manager runs: ${runs.join(', ')}`);
     assert.ok(kills >= 2 && terminations >= 2);

@@ -6,18 +6,18 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { isExhaustive, onlyIfSampled } from '../sampling.ts';
-import { faultsOf, LOST, type Lost } from './harness/call-faults.ts';
-import { Chain } from './harness/chain.ts';
+import { faultsOf, FAILURE_MODES, type FailureMode } from './harness/call-faults.ts';
+import { ReferenceRun } from './harness/chain.ts';
 import { drawnPoints } from './harness/killed-runs.ts';
-import { momentsOf } from './harness/moments.ts';
-import { restore } from './harness/restore.ts';
+import { possibleKillPoints } from './harness/moments.ts';
+import { resetAccount } from './harness/restore.ts';
 import type { Phase } from './harness/run.ts';
 import { problems, withWorker } from './harness/scenario.ts';
 import { SCENARIO_TYPES } from './harness/scenarios.ts';
 import { creationsOf, undo } from './harness/undo-on-nothing.ts';
-import { zoneHosts } from './harness/zone-hosts.ts';
+import { zoneWorkerIdentities } from './harness/zone-hosts.ts';
 import { zoneIdentity } from './harness/zone-identity.ts';
 
 /** Each possible kill point is used in one of this many runs. */
@@ -25,9 +25,9 @@ const KILL_ROUNDS = 5;
 const EXHAUSTIVE = onlyIfSampled(isExhaustive);
 
 suite('disturbed operations', () => {
-  let chain: Chain;
+  let chain: ReferenceRun;
   before(async () => {
-    chain = await Chain.open();
+    chain = await ReferenceRun.open();
   });
   after(() => chain.close());
 
@@ -56,17 +56,19 @@ suite('disturbed operations', () => {
       struck.every((count) => count > 30),
       `${struck.join(' and ')} calls failed`,
     );
-    assert.deepEqual(await zoneHosts(chain.lab.temporal, workflowsOf(phases)), [zoneIdentity('twice')]);
+    assert.deepEqual(await zoneWorkerIdentities(chain.lab.temporal, workflowsOf(phases)), [
+      zoneIdentity('twice'),
+    ]);
   });
 
   test('each activity runs twice', EXHAUSTIVE, async () => {
-    await chain.comesToTheSame({ variant: 'twice' });
+    await chain.assertSameEndState({ variant: 'twice' });
   });
 
-  for (const lost of Object.keys(LOST) as Lost[]) {
+  for (const lost of Object.keys(FAILURE_MODES) as FailureMode[]) {
     for (const shift of [0, 1, 2]) {
       test(`calls fail (${lost}), starting after ${shift} successful ones`, EXHAUSTIVE, async () => {
-        await chain.comesToTheSame({ faults: (n) => faultsOf(chain.callsOf(n), lost, shift) });
+        await chain.assertSameEndState({ faults: (n) => faultsOf(chain.callsOf(n), lost, shift) });
       });
     }
   }
@@ -75,7 +77,7 @@ suite('disturbed operations', () => {
     test(`workers are killed at every ${KILL_ROUNDS}th point from ${round + 1} on`, EXHAUSTIVE, async (t) => {
       const killPoints = new Map<string, readonly number[]>();
       for (const { type, workflowId } of chain.reference.flatMap(({ ended }) => ended))
-        killPoints.set(type, await momentsOf(chain.lab.temporal, workflowId));
+        killPoints.set(type, await possibleKillPoints(chain.lab.temporal, workflowId));
       t.diagnostic([...killPoints].map(([type, all]) => `${type}: ${all.length} points`).join(', '));
       assert.ok([...killPoints.values()].every((all) => all.length > KILL_ROUNDS));
       await chain.killed(
@@ -87,9 +89,9 @@ suite('disturbed operations', () => {
 
   test('each undo succeeds and changes nothing if its resource does not exist', async () => {
     const { lab, reference } = chain;
-    await withWorker('plain', () => restore(lab));
+    await withWorker('plain', () => resetAccount(lab));
     const creations = await Promise.all(workflowsOf(reference).map((id) => creationsOf(lab.temporal, id)));
-    const undone = creations.flat().filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind));
+    const undone = creations.flat().filter(({ kind }) => !(IN_ZONE_KINDS as readonly Kind[]).includes(kind));
     const before_ = await lab.front.inventory();
     await undo(lab, undone);
     assert.deepEqual(await lab.front.inventory(), before_);

@@ -20,7 +20,7 @@ import { drawPoints, seed } from '../sampling.ts';
 import { MAY_STAY } from './harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { failingBake, smallBake, zoneImage } from './harness/recipes.ts';
-import { restore } from './harness/restore.ts';
+import { resetAccount } from './harness/restore.ts';
 import { runPhase, type Ended, type Phase, type Start } from './harness/run.ts';
 import { withWorker } from './harness/scenario.ts';
 import { createOtherZone, createZone, type Prepare } from './harness/scenarios.ts';
@@ -61,7 +61,7 @@ const late = (action: string, ms: number): Case => ({
     { match: { ...naming(action, own[1] ?? ''), times: 1 }, effect: { kind: 'delay-effect', ms } },
   ],
   during: async (handle, { front }) => {
-    while (!(await front.struck(action))) await sleep(100);
+    while (!(await front.hasFaultFired(action))) await sleep(100);
     await abortAt(0)(handle);
   },
   outcome: 'aborted',
@@ -120,7 +120,7 @@ suite('operations that fail leave nothing', () => {
     lab = await openLaboratory();
     ec2 = new EC2Client(lab.context.aws);
     await withWorker('plain', async () => {
-      await restore(lab);
+      await resetAccount(lab);
       await zoneImage(lab);
     });
     const run = String(process.pid);

@@ -11,7 +11,7 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
-import { front, good, PERSON, root, run } from '../system/person.ts';
+import { awsProxy, good, USER_ENV, root, run } from '../system/person.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
 import { answerQuestions } from './harness/asked.ts';
 import { MAY_STAY } from './harness/end-state.ts';
@@ -86,7 +86,7 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
     await answering;
     await client.connection.close();
     await good('sandbox', 'down');
-    for (const each of [folder, PERSON.ZONEWRIGHT_HOME]) rmSync(each, { recursive: true });
+    for (const each of [folder, USER_ENV.ZONEWRIGHT_HOME]) rmSync(each, { recursive: true });
   });
 
   test("a new account's low quota is reported before anything is created", async () => {
@@ -94,7 +94,7 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
     assert.match(stderr, /quota of vCPUs .*: 5 — expected a quota of at least \d+, .*Service Quotas/);
     assert.equal(code, 2);
     assert.deepEqual(await listResources(), baseline);
-    await front().quotas({ vCpus: 32 });
+    await awsProxy().quotas({ vCpus: 32 });
   });
 
   test('an image is baked and a zone is created', async () => {
@@ -102,7 +102,7 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
       match: { service: 'ec2', action, times: 1 },
       effect: { kind: 'error' as const, code },
     }));
-    await front().fault(faults);
+    await awsProxy().fault(faults);
     await good('zone', 'create', zoneFile, '--yes');
     const created = await listResources();
     assert.ok(created.includes(`natgateway network/nat-gateway-a of ${ZONE}`), created.join('\n'));
@@ -132,7 +132,7 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
  * Director slots are masked, because a restore moves the director to another slot.
  */
 async function listResources(): Promise<string[]> {
-  const items = (await front().inventory()).filter((item) => !MAY_STAY.test(JSON.stringify(item)));
+  const items = (await awsProxy().inventory()).filter((item) => !MAY_STAY.test(JSON.stringify(item)));
   const line = ({ kind, id, name = id, tags }: InventoryItem): string => {
     const owner = tags['zonewright:zone'] ?? tags['zonewright:operation'];
     return `${kind} ${owner === undefined ? name : `${tags['zonewright:step']} of ${owner}`}`;

@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { differences, endState } from './harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { smallBake } from './harness/recipes.ts';
-import { restore } from './harness/restore.ts';
+import { resetAccount } from './harness/restore.ts';
 import type { Phase } from './harness/run.ts';
 import { problems, runScenario, withWorker } from './harness/scenario.ts';
 
@@ -19,7 +19,7 @@ suite('the harness reports a problem', () => {
     assert.deepEqual(problems(reference, reference), []);
   });
   after(async () => {
-    await withWorker('plain', () => restore(lab));
+    await withWorker('plain', () => resetAccount(lab));
     await closeLaboratory(lab);
   });
 

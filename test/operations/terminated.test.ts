@@ -10,10 +10,10 @@ import { MAY_STAY } from './harness/end-state.ts';
 import { drawPoints, seed } from '../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { zoneImage } from './harness/recipes.ts';
-import { restore } from './harness/restore.ts';
+import { resetAccount } from './harness/restore.ts';
 import { runPhase, type Phase } from './harness/run.ts';
 import { nextRun, withWorker } from './harness/scenario.ts';
-import { createOtherZone, createZone, destruction } from './harness/scenarios.ts';
+import { createOtherZone, createZone, prepareDestroy } from './harness/scenarios.ts';
 
 /** Longer than it takes to terminate the operation, shorter than a request may take. */
 const LATE_MS = 1_500;
@@ -27,7 +27,7 @@ suite('zones whose creation was terminated', () => {
   before(async () => {
     lab = await openLaboratory();
     await withWorker('plain', async () => {
-      await restore(lab);
+      await resetAccount(lab);
       await zoneImage(lab);
       const run = nextRun();
       const starts = [await createZone(lab, run), await createOtherZone(lab, `${run}-other`)];
@@ -48,7 +48,7 @@ suite('zones whose creation was terminated', () => {
         await Promise.all([terminateAtLaunch(first), terminateAfter(second, terminationEvent)]);
       });
       const zones = starts.map(({ input }) => String(input['zone']));
-      const ends = await Promise.all(zones.map((zone, n) => destruction(lab, zone, `${run}-${n}`)));
+      const ends = await Promise.all(zones.map((zone, n) => prepareDestroy(lab, zone, `${run}-${n}`)));
       destroyed = await runPhase(lab, ends, baseline);
     });
   });
@@ -56,7 +56,7 @@ suite('zones whose creation was terminated', () => {
 
   /** Terminates the operation after RunInstances was sent and before it takes effect. */
   async function terminateAtLaunch(handle: WorkflowHandle | undefined): Promise<void> {
-    while (!(await lab.front.struck('RunInstances'))) await sleep(50);
+    while (!(await lab.front.hasFaultFired('RunInstances'))) await sleep(50);
     await handle?.terminate('by the harness, as its machines are launched');
   }
 

@@ -9,10 +9,10 @@ import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { sweepQueries } from '../../activities/zone/sweep-queries.ts';
 import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { VOLUME } from './toy-kind/volume.ts';
-import { volumeEffect } from './toy-kind/volume-effect.ts';
+import { volumeHandler } from './toy-kind/volume-effect.ts';
 
 /** A separate task queue, because the product's queue routes to the current version of the product's workers. */
 const QUEUE = 'toy-kind';
@@ -32,7 +32,7 @@ suite('a newly added resource kind', () => {
     const { aws, store, temporal } = lab.context;
     clients = createAwsClients({ ...aws, requestTimeoutMs: TIMEOUTS.requestTimeoutMs });
     const settings = { ...TIMEOUTS, bucket: store.bucket };
-    const handler = volumeEffect(clients);
+    const handler = volumeHandler(clients);
     const workflowsPath = join(import.meta.dirname, 'toy-kind/workflow.ts');
     connection = await NativeConnection.connect({ address: temporal.address });
     const common = { connection, namespace: temporal.namespace };
@@ -44,7 +44,7 @@ suite('a newly added resource kind', () => {
       }),
       Worker.create({
         ...common,
-        taskQueue: QUEUES.aws,
+        taskQueue: TASK_QUEUES.aws,
         activities: {
           ...handlerActivities(VOLUME, handler as never, settings),
           ...sweepQueries(clients, { [VOLUME]: handler }, settings),
@@ -88,7 +88,7 @@ suite('a newly added resource kind', () => {
       'volume-0',
       'volume-1',
     ]);
-    for (const { id } of volumes) await volumeEffect(clients).remove({ id }, undefined, context);
+    for (const { id } of volumes) await volumeHandler(clients).remove({ id }, undefined, context);
   });
 
   test('is undone, swept and named in the record when its operation fails', async () => {

@@ -10,13 +10,13 @@ import { z } from 'zod';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
 import { contextSchema } from '../../domain/context.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { releaseIndex } from '../../sandbox/addresses.ts';
+import { releaseSandboxIndex } from '../../sandbox/addresses.ts';
 import { prepareSandbox } from '../../sandbox/prepare.ts';
-import { readState } from '../../sandbox/state.ts';
-import { obtain, TOOLS } from '../../toolchain/index.ts';
-import { HOSTS } from '../../workers/host.ts';
+import { readSandboxState } from '../../sandbox/state.ts';
+import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
+import { WORKER_HOSTS } from '../../workers/host.ts';
 import { skipWithout } from '../optional-tools.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -156,8 +156,8 @@ test('every worker role has a service whose health check covers that role', () =
     assert.equal(healthcheck?.test.at(-1), command[at + 1]);
     return [command[at + 1] ?? ''];
   });
-  assert.deepEqual(hosted.toSorted(), [...HOSTS].toSorted());
-  for (const host of hosted) assert.ok(host in QUEUES);
+  assert.deepEqual(hosted.toSorted(), [...WORKER_HOSTS].toSorted());
+  for (const host of hosted) assert.ok(host in TASK_QUEUES);
 });
 
 test('the compose file creates exactly the search attributes that operations use', () => {
@@ -187,7 +187,7 @@ test(
   { skip: await skipWithout('compose-spec') },
   async () => {
     const read = (file: string) => promisify(execFile)(spec, ['--format', 'json', file]);
-    const spec = await obtain('compose-spec');
+    const spec = await obtainToolByName('compose-spec');
     const { stdout, stderr } = await read(join(root, 'docker-compose.yml'));
     // The parser ignores the environment, and warns about variables without a default.
     const unset = new Set(
@@ -309,14 +309,14 @@ async function portsAfterBase(): Promise<[number, number]> {
   const base = 31_900; // Below the ephemeral port range.
   try {
     await prepareSandbox(home, { basePort: base });
-    const state = readState(home);
+    const state = readSandboxState(home);
     assert.ok(state);
     return [
       Number(state.temporalAddress.split(':')[1]) - base,
       Number(new URL(state.temporalUi).port) - base,
     ];
   } finally {
-    releaseIndex(home);
+    releaseSandboxIndex(home);
     rmSync(home, { recursive: true });
   }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
-import { freshPerson, useTemporal } from '../cli/cli.ts';
+import { createTestUser, useTemporal } from '../cli/cli.ts';
 
 const root = join(import.meta.dirname, '../..');
 
@@ -17,7 +17,7 @@ function filesLoadedBy(program: string, env: Record<string, string>, ...words: s
 }
 
 test('a worker loads no CLI or sandbox code', (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   // The worker loads all its modules, then fails to connect to Temporal.
   useTemporal(env, '127.0.0.1:1');
   const files = filesLoadedBy('workers/main.ts', env);
@@ -38,7 +38,7 @@ test('the Slack bot loads no CLI or sandbox code', () => {
 });
 
 test('a command that does not call EC2 does not load the EC2 client', (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
   const unreachableAws = {
     AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
@@ -59,7 +59,7 @@ test('planning a zone update does not load the Temporal client', () => {
 });
 
 test('OpenTelemetry is loaded only if tracing is configured', (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
   const tracing = { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://127.0.0.1:1' };
   for (const [program, ...words] of [['workers/main.ts'], ['clients/cli/main.ts', 'op', 'list']] as const) {

@@ -4,7 +4,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { haproxyProgram } from '../agents/haproxy-starter.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { skipWithout } from '../optional-tools.ts';
@@ -42,7 +42,7 @@ test('every metric is documented, and the alerts and dashboard use only existing
 });
 
 test('promtool accepts the examples, and the alert rules pass their tests', { skip }, async () => {
-  const promtool = await obtain('promtool');
+  const promtool = await obtainToolByName('promtool');
   const check = (...args: string[]) => runCommand(promtool, args, { cwd: examples });
   assert.match(await check('check', 'config', 'prometheus.yml'), /SUCCESS: \d+ rules found/);
   assert.match(await check('test', 'rules', 'alerts-test.yml'), /SUCCESS/);
@@ -50,7 +50,7 @@ test('promtool accepts the examples, and the alert rules pass their tests', { sk
 
 test("promtool accepts the zones' monitoring configuration", { skip }, async () => {
   const cwd = join(root, 'examples/images/zone/files/monitoring');
-  const promtool = await obtain('promtool');
+  const promtool = await obtainToolByName('promtool');
   // Check only the syntax, because the certificates exist only on a border.
   const config = await runCommand(promtool, ['check', 'config', '--syntax-only', 'prometheus.yml'], { cwd });
   assert.match(config, /SUCCESS/);

@@ -24,8 +24,8 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { buildSync } from 'esbuild';
 import project from '../../package.json' with { type: 'json' };
-import { versionOf } from '../../workers/version.ts';
-import { freshPerson, useTemporal } from '../cli/cli.ts';
+import { workflowBundleVersion } from '../../workers/version.ts';
+import { createTestUser, useTemporal } from '../cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
@@ -149,7 +149,7 @@ test('the command runs, and its completion script calls a file of the package', 
 });
 
 test('the compiled worker loads, and gets as far as connecting to Temporal', (t) => {
-  const { env } = freshPerson(t);
+  const { env } = createTestUser(t);
   useTemporal(env, '127.0.0.1:1');
   const { status, stderr } = spawnSync(join(GLOBAL, project.bin.zonewright), ['worker'], {
     cwd: home,
@@ -165,7 +165,7 @@ test('the workflow bundle is built from the package, and has the same version wh
   const global = call(GLOBAL, 'workers/bundle.js', 'workflowBundle()') as { codePath: string };
   assert.notEqual(local.codePath, global.codePath);
   assert.match(readFileSync(local.codePath, 'utf8'), /\bCreateZone\b/);
-  assert.equal(versionOf(local), versionOf(global));
+  assert.equal(workflowBundleVersion(local), workflowBundleVersion(global));
 });
 
 test('the agents are bundled from the package, and need only Node to run', () => {

@@ -6,7 +6,14 @@ import { after, before, test } from 'node:test';
 import { artifactPath, writeResults } from '../runner/artifacts.ts';
 import { findTests, selectTests, type Suite } from '../runner/files.ts';
 import { GATE_FILES } from '../runner/gate-files.ts';
-import { failureLines, fileLine, lastLine, middleCut, planLines, summaryLines } from '../runner/report.ts';
+import {
+  failureLines,
+  fileLine,
+  formatTotals,
+  truncateMiddle,
+  planLines,
+  summaryLines,
+} from '../runner/report.ts';
 import { skippedWithoutRoot, toolsOf } from '../runner/requirements.ts';
 import { runFile, skippedFile } from '../runner/run-file.ts';
 import type { FileResult } from '../runner/run-file.ts';
@@ -274,7 +281,7 @@ test('the totals of several files are added up, and failures are printed', async
     print,
   });
   if (marker !== undefined) process.env['NODE_TEST_CONTEXT'] = marker;
-  assert.equal(lastLine(totals), '2 passed, 1 failed');
+  assert.equal(formatTotals(totals), '2 passed, 1 failed');
   assert.match(printed.join('\n'), /broken here/);
 });
 
@@ -293,8 +300,8 @@ test('a step prints one line if it succeeds, and its full output if it fails', a
 
 test('long output is cut in the middle', () => {
   const text = Array.from({ length: 50 }, (_, at) => `line ${at}`).join('\n');
-  assert.equal(middleCut(text, 50), text);
-  const cut = middleCut(text, 10).split('\n');
+  assert.equal(truncateMiddle(text, 50), text);
+  const cut = truncateMiddle(text, 10).split('\n');
   assert.equal(cut[0], 'line 0');
   assert.equal(cut[5], '... 40 lines left out ...');
   assert.equal(cut.at(-1), 'line 49');

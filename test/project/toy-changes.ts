@@ -69,7 +69,7 @@ export async function prepareGreetZone(
     after:
       "  const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');\n",
     text: `
-  startsOperation(
+  setStartOperationAction(
     zone.command('greet').argument('<zone>', 'zone name').argument('<greeting>').description('greet a zone'),
     async (sources, name: string, greeting: string) =>
       (await import('../../requests/greet-zone.ts')).prepareGreetZone(sources, name, greeting),
@@ -110,10 +110,10 @@ When it fails, nothing is left.
     path: 'test/workflows/greet-zone.test.ts',
     text: `import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Frame } from './frame.ts';
+import { ToyRuntime } from './toy-runtime.ts';
 
 test('a zone is greeted', async (t) => {
-  const frame = await Frame.openReal([], 'workflows/index.ts');
+  const frame = await ToyRuntime.openReal([], 'workflows/index.ts');
   t.after(() => frame.close());
   const input = { actor: 'alice', environment: 'toy', bucket: 'store', zone: 'zone03', greeting: 'hello' };
   const { handle } = await frame.startRaw('GreetZone', input);

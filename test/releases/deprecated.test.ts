@@ -17,15 +17,23 @@ import * as fields from '../../clients/terminal/deprecated-fields.ts';
 import {
   loadContext,
   temporalForBorders,
-  uiLink,
+  temporalUiLink,
   type ZonewrightContext,
 } from '../../connections/contexts.ts';
-import { nameRecords } from '../../domain/discovery/names.ts';
+import { zoneDnsRecordEntries } from '../../domain/discovery/names.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { operations } from '../../domain/operations.ts';
-import { currentInput, inlineServices, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
+import {
+  migrateDeprecatedInput,
+  inlineServices,
+  inputDeprecationNotes,
+} from '../../domain/operations/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { changeRequest, planRequiredChange, type ServiceChange } from '../../domain/services/plan/change.ts';
+import {
+  buildChangeRequest,
+  planRequiredChange,
+  type ServiceChange,
+} from '../../domain/services/plan/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
@@ -33,8 +41,8 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { withImpliedKeeper } from '../../workers/deprecated-hosts.ts';
 import { inActivity } from '../activities/run-effect.ts';
-import { freshPerson } from '../cli/cli.ts';
-import { ran } from '../cli/in-process.ts';
+import { createTestUser } from '../cli/cli.ts';
+import { runInProcess } from '../cli/in-process.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { memoryCloud } from './memory-cloud.ts';
 import { exampleUser } from './samples.ts';
@@ -68,14 +76,17 @@ suite('commands', () => {
       assert.deepEqual([options['outcome'], options['state']], [outcome, undefined]);
     }
     assert.match(stderr(), /^deprecated: "op list --state done": use --outcome$/m);
-    assert.match((await ran('op', 'list', '--state', 'asleep')).stderr, /Allowed choices are running, /);
+    assert.match(
+      (await runInProcess('op', 'list', '--state', 'asleep')).stderr,
+      /Allowed choices are running, /,
+    );
   });
 
   test('service list takes --zone', async (t) => {
     const stderr = captureStderr(t);
     assert.equal((await received('service', 'list', '--zone', 'zone03')).argument, 'zone03');
     assert.match(stderr(), /^deprecated: "service list --zone/);
-    const both = await ran('service', 'list', 'zone04', '--zone', 'zone03');
+    const both = await runInProcess('service', 'list', 'zone04', '--zone', 'zone03');
     assert.deepEqual(
       [both.code, both.stderr.split('\n')[0]],
       [2, 'error: --zone zone03 contradicts the argument zone04'],
@@ -90,9 +101,9 @@ suite('commands', () => {
   });
 
   test('help and completion show none of them', async () => {
-    assert.doesNotMatch((await ran('op', '--help')).stdout, /skip/);
-    assert.doesNotMatch((await ran('op', 'list', '--help')).stdout, /--state[^)]*"done"/);
-    assert.doesNotMatch((await ran('service', 'list', '--help')).stdout, /--zone/);
+    assert.doesNotMatch((await runInProcess('op', '--help')).stdout, /skip/);
+    assert.doesNotMatch((await runInProcess('op', 'list', '--help')).stdout, /--state[^)]*"done"/);
+    assert.doesNotMatch((await runInProcess('service', 'list', '--help')).stdout, /--zone/);
     assert.doesNotMatch(JSON.stringify(await listCompletions(buildProgram(), ['op', ''])), /skip/);
     assert.doesNotMatch(
       JSON.stringify(await listCompletions(buildProgram(), ['service', 'list', '--'])),
@@ -137,7 +148,7 @@ suite('commands', () => {
 suite('contexts and policies', () => {
   /** The context of the old docker-compose.yml, with the setting that its refusal names. */
   function composeContext(t: TestContext): ZonewrightContext {
-    const { folder } = freshPerson(t);
+    const { folder } = createTestUser(t);
     const before = process.env;
     t.after(() => (process.env = before));
     process.env = { ...before, ...exampleUser(folder) };
@@ -175,9 +186,12 @@ suite('contexts and policies', () => {
     assert.match(stderr(), /^deprecated: "temporalUi"/);
     const context = composeContext(t);
     const run = { id: 'a', runId: 'b' };
-    assert.match(uiLink(context, run, temporalUi) ?? '', /^https:\/\/temporal\.example\.com\/namespaces\//);
+    assert.match(
+      temporalUiLink(context, run, temporalUi) ?? '',
+      /^https:\/\/temporal\.example\.com\/namespaces\//,
+    );
     const withUi = { ...context, temporal: { ...context.temporal, ui: 'https://ui.example.com' } };
-    assert.match(uiLink(withUi, run, temporalUi) ?? '', /^https:\/\/ui\.example\.com\//);
+    assert.match(temporalUiLink(withUi, run, temporalUi) ?? '', /^https:\/\/ui\.example\.com\//);
   });
 });
 
@@ -187,14 +201,18 @@ suite('workflow inputs', () => {
 
   test('"under" is ignored, and an unknown field is still refused', () => {
     const read = (more: object): unknown =>
-      parse(operations.NodeJoin.input, currentInput('NodeJoin', { ...inputOf('NodeJoin'), ...more }), 'it');
+      parse(
+        operations.NodeJoin.input,
+        migrateDeprecatedInput('NodeJoin', { ...inputOf('NodeJoin'), ...more }),
+        'it',
+      );
     assert.deepEqual(read({ under: 'create-zone03' }), read({}));
     assert.throws(() => read({ over: 'create-zone03' }), /over: .* no such key/);
   });
 
   test('each deprecated field gives a note, and an input without one gives none', () => {
     const noted = (type: string, input: unknown): string[] =>
-      inputNotes(type, input).map((note) => /^"(.+?)" in the input of /.exec(note)?.[1] ?? note);
+      inputDeprecationNotes(type, input).map((note) => /^"(.+?)" in the input of /.exec(note)?.[1] ?? note);
     assert.deepEqual(noted('NodeJoin', { ...inputOf('NodeJoin'), under: 'create-zone03' }), ['under']);
     assert.deepEqual(noted('BakeAmi', inputOf('BakeAmi')), ['content.rootDevice', 'content.recipe.test']);
     assert.deepEqual(noted('ApplyServices', inputOf('ApplyServices')), ['services']);
@@ -212,9 +230,9 @@ suite('workflow inputs', () => {
     const input = inputOf('ApplyServices');
     const inline = inlineServices(input);
     assert.deepEqual(Object.keys(JSON.parse(inline?.text ?? '') as object), ['web']);
-    assert.deepEqual(currentInput('ApplyServices', input), { ...input, services: inline?.digest });
+    assert.deepEqual(migrateDeprecatedInput('ApplyServices', input), { ...input, services: inline?.digest });
     assert.throws(
-      () => currentInput('ApplyServices', { services: { web: { containers: 1 } } }),
+      () => migrateDeprecatedInput('ApplyServices', { services: { web: { containers: 1 } } }),
       /web\.containers/,
     );
   });
@@ -255,13 +273,13 @@ function plan(service: string, described: object, { hostVolumes, known }: PlanOp
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const ground = zoneStateOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
   const desired = { service, spec, options: rollOptionsSchema.parse({}) };
-  return planRequiredChange({ ...changeRequest(ground, desired, undefined), known });
+  return planRequiredChange({ ...buildChangeRequest(ground, desired, undefined), known });
 }
 
 suite('services.yml', () => {
   test('docker_options, a service without a port and the name "worker" are accepted with a note each', async (t) => {
     const stderr = captureStderr(t);
-    const file = join(freshPerson(t).folder, 'services.yml');
+    const file = join(createTestUser(t).folder, 'services.yml');
     const worker = { containers: [{ ...APP, docker_options: '-e A=1 --privileged' }] };
     writeFileSync(file, JSON.stringify({ worker, idle: { num_instances: 2 } }));
     assert.deepEqual(Object.keys(await readServices(file)), ['worker']);
@@ -283,7 +301,11 @@ suite('services.yml', () => {
     );
     const machines = [{ name: 'worker-0', instanceId: 'i-0a', privateIp: '10.0.0.1' }];
     const views = new Map([['worker', { hosts: { 1: '10.1.0.1:80' } }]]) as never;
-    const records = nameRecords(machines, views, new Map([['worker', { containers: { app: 80, 0: 81 } }]]));
+    const records = zoneDnsRecordEntries(
+      machines,
+      views,
+      new Map([['worker', { containers: { app: 80, 0: 81 } }]]),
+    );
     const ofService = [...records].filter(([, record]) => record.includes('10.1.0.1')).map(([key]) => key);
     assert.deepEqual(ofService, ['/skydns/local/zone/worker-app/1']);
   });
@@ -329,8 +351,8 @@ suite('JSON fields', () => {
 
   test('start prints its results at the top level too', () => {
     const ended = { format: 'start/1', zone: { state: 'done' }, results: { roll: 1 } } as const;
-    assert.deepEqual(fields.withOldStartFields(ended), { ...ended, roll: 1 });
+    assert.deepEqual(fields.withDeprecatedStartFields(ended), { ...ended, roll: 1 });
     const existing = { format: 'start/1', zone: { zone: 'zone03', state: 'active' } } as const;
-    assert.deepEqual(fields.withOldStartFields(existing), { ...existing, state: 'active' });
+    assert.deepEqual(fields.withDeprecatedStartFields(existing), { ...existing, state: 'active' });
   });
 });

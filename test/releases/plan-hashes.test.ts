@@ -1,7 +1,7 @@
 /** A CLI sends the hash of the plan that it showed, and a worker of another release must compute the same hash. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { withOldChangeFields } from '../../clients/terminal/deprecated-fields.ts';
+import { withDeprecatedServiceChangeFields } from '../../clients/terminal/deprecated-fields.ts';
 import { type PlannerDependencies, planners } from '../../domain/planners.ts';
 import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
@@ -53,7 +53,7 @@ suite('hashes of service plans', () => {
   });
 
   test('the options that a plan prints give the approved plan, and another soak time does not', async () => {
-    const { options } = withOldChangeFields(await planRoll({}));
+    const { options } = withDeprecatedServiceChangeFields(await planRoll({}));
     assert.equal(options.soakSeconds, 10);
     assert.deepEqual(await hashes(options, RELEASED.withoutSoak), RELEASED.withoutSoak);
     const other = await hashes({ soakSeconds: 11 }, RELEASED.withoutSoak);

@@ -22,23 +22,23 @@ import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
 import { hostHandler } from '../../activities/machine/host-handler.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
-import type { Leased } from '../../activities/runtime/wrappers.ts';
+import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { machineStoreKeys, machineCertificateProfiles } from '../../activities/pki/machine-document.ts';
-import { signingRequest } from '../../agents/host/key-pairs.ts';
+import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { addToOutbox, OUTBOX_KEY, type Outbox } from '../../clients/notify/outbox.ts';
 import type { NotificationReceiver } from '../../clients/notify/settings.ts';
 import { writeArchive } from '../../clients/recipes/pack.ts';
 import { readServices } from '../../clients/services/read-services.ts';
-import { sendServices } from '../../clients/services/send-services.ts';
-import { readResources, uploadInitialResources } from '../../clients/zones/initial-resources.ts';
+import { uploadServicesSpec } from '../../clients/services/send-services.ts';
+import { renderInitialResources, uploadInitialResources } from '../../clients/zones/initial-resources.ts';
 import { canonicalListing, recipeKey } from '../../domain/image/archive.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import * as values from '../../domain/discovery/values.ts';
 import { changeRetention, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState, initialLockState } from '../../domain/lock/leases.ts';
-import { ROLES } from '../../domain/pki/facts.ts';
+import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
@@ -48,14 +48,18 @@ import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { secretKey, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { planKey, splitPlan } from '../../domain/store/plan.ts';
-import { profileStep } from '../../domain/zone/steps/access-steps.ts';
+import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
-import { layOut, placeMachine } from '../../domain/zone/layout/layout.ts';
-import { refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { initialZoneLayout, placeMachine } from '../../domain/zone/layout/layout.ts';
+import { resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
-import { storedWatchSchema, watchKey, watchText } from '../../domain/zone/operations/watch.ts';
+import {
+  storedWatchSchema,
+  zoneWatchStoreKey,
+  serializeZoneWatch,
+} from '../../domain/zone/operations/watch.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
@@ -157,10 +161,12 @@ async function recordCertificates({ cloud, bucket, manifest }: Recording): Promi
   const certificates = machineCertificatesHandler(cloud.clients, { bucket, pollMs: 0 });
   for (const entry of manifest.made.filter(({ step }) => /^machines\/\w+-0\/certificates$/.test(step))) {
     const plan = machineCertificates.plan.parse(entry.plan);
-    const profileName = String(refsOf(manifest.made).get(profileStep(plan.role))?.['profileName']);
+    const profileName = String(
+      resourceRefsByStep(manifest.made).get(instanceProfileStep(plan.role))?.['profileName'],
+    );
     cloud.instances.set(plan.instanceId, { privateIp: String(plan.facts['privateIp']), profileName });
     for (const { id } of machineCertificateProfiles(plan))
-      cloud.put(machineStoreKeys(plan).request(id), signingRequest(keyPem, id));
+      cloud.put(machineStoreKeys(plan).request(id), createSigningRequest(keyPem, id));
     await certificates.create(plan, contextOf(entry.owner));
   }
 }
@@ -214,7 +220,7 @@ async function recordServices({ cloud, bucket, manifest, write }: Recording, fol
   const example = await readFile(join(ROOT, 'examples/services.yml'), 'utf8');
   await write('services.yml', example.replace(/^#.*\n/gm, '') + stringify(SECOND_SERVICE));
   const services = await readServices(join(folder, 'services.yml'));
-  await sendServices(cloud.clients, bucket, services);
+  await uploadServicesSpec(cloud.clients, bucket, services);
   // The recorded zone may be older than the CA for services.
   const ground = { ...zoneStateOf(manifest, undefined), hasServicesAuthority: true };
   const options = rollOptionsSchema.parse({});
@@ -273,7 +279,7 @@ async function recordEnvironment({
   run,
 }: Recording): Promise<void> {
   // A worker takes the lease off the input before it calls the activity.
-  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentUpdate & Leased>(
+  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentUpdate & LeasedInput>(
     'environment.note',
   );
   await environmentMutations(cloud.clients)['environment.note'](promotion);
@@ -288,7 +294,7 @@ async function recordEnvironment({
   });
   cloud.put(scheduleKey(id), JSON.stringify(schedule));
   const watch = storedWatchSchema.parse(run('ZoneWatch', 'replaced').input);
-  cloud.put(watchKey(watch.zone), watchText(watch));
+  cloud.put(zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
   const outbox: Outbox = { format: 1, began: at, lookedAt: at, events: {} };
   const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;
   addToOutbox(outbox, 'failed', notification, [{ name: 'team', events: ['failed'] } as NotificationReceiver]);
@@ -297,8 +303,8 @@ async function recordEnvironment({
 
 async function recordMachines({ cloud, bucket, manifest, write }: Recording): Promise<void> {
   const { zone, spec, facts, updatedAt, made } = manifest;
-  const layout = layOut(spec, zoneFactsSchema.parse(facts));
-  for (const role of ROLES)
+  const layout = initialZoneLayout(spec, zoneFactsSchema.parse(facts));
+  for (const role of MACHINE_ROLES)
     await write(`machine/${role}.json`, machineConfig(layout, placeMachine(spec, role, 0)));
   const id = 'i-ffff0123456789ab';
   const invitation = {
@@ -334,7 +340,7 @@ async function recordResources({ cloud, bucket }: Recording): Promise<void> {
     await uploadInitialResources(
       cloud.clients,
       bucket,
-      await readResources([source], folder, undefined as never),
+      await renderInitialResources([source], folder, undefined as never),
     );
   } finally {
     await rm(folder, { recursive: true });

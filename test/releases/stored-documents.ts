@@ -4,13 +4,17 @@ import { join, relative } from 'node:path';
 import type { z } from 'zod';
 import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
 import { outboxSchema } from '../../clients/notify/outbox.ts';
-import { recordSchema } from '../../clients/operations/records.ts';
+import { operationRecordSchema } from '../../clients/operations/records.ts';
 import { bakeResultSchema } from '../../domain/image/bake.ts';
 import * as discovery from '../../domain/discovery/values.ts';
 import { environmentRecordSchema } from '../../domain/environment.ts';
-import { backupClaimSchema, proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
+import {
+  backupStartRecordSchema,
+  proofRecordSchema,
+  snapshotRecordSchema,
+} from '../../domain/etcd/backup.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
-import { invitationSchema } from '../../domain/hosts.ts';
+import { hostJoinRecordSchema } from '../../domain/hosts.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema, machineConfigSchema } from '../../domain/machine-config.ts';
 import { storedScheduleSchema } from '../../domain/schedules.ts';
@@ -24,7 +28,7 @@ import { storedWatchSchema } from '../../domain/zone/operations/watch.ts';
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {
   manifest: [/\/manifest\.json$/, zoneManifestSchema],
   fence: [/\/fence\.json$/, lockStateSchema],
-  backup: [/\/backup\.json$/, backupClaimSchema],
+  backup: [/\/backup\.json$/, backupStartRecordSchema],
   snapshot: [/\/snapshot\.json$/, snapshotRecordSchema],
   proof: [/\/proofs\//, proofRecordSchema],
   retention: [/\/retention\.json$/, retentionRecordSchema],
@@ -34,11 +38,11 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   schedule: [/^store\/schedules\//, storedScheduleSchema],
   environment: [/^store\/environment\.json$/, environmentRecordSchema],
   watch: [/^store\/watches\//, storedWatchSchema],
-  'operation record': [/^store\/operations\/.*\/\d+\.json$/, recordSchema],
+  'operation record': [/^store\/operations\/.*\/\d+\.json$/, operationRecordSchema],
   'sealed key': [/\/key\.sealed$/, sealedKeySchema],
   'machine.json': [/^machine\//, machineConfigSchema],
   certificates: [/\/certificates\.json$/, machineCertificatesSchema],
-  invitation: [/\/invitation$/, invitationSchema],
+  invitation: [/\/invitation$/, hostJoinRecordSchema],
   'bake result': [/\/result\.json$/, bakeResultSchema],
   outbox: [/\/outbox\.json$/, outboxSchema],
   definition: [/^discovery\/definitions\//, discovery.definitionSchema],

@@ -13,7 +13,7 @@ import { extract } from 'tar-stream';
 import { z } from 'zod';
 import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
-import { readWatch } from '../../activities/cloud/store/schedules.ts';
+import { readWatchSettings } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
@@ -31,11 +31,15 @@ import { applyPlanText, planApply, type ApplyPlan } from '../../domain/services/
 import type { RunningService } from '../../domain/services/state/record.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { isDocument, readStored } from '../../domain/store/formats.ts';
-import { profileStep } from '../../domain/zone/steps/access-steps.ts';
-import { refsOf, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { provenSnapshot } from '../../domain/zone/operations/restore.ts';
-import { signRenewals } from '../../workers/renewals.ts';
+import { isJsonObject, readStored } from '../../domain/store/formats.ts';
+import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
+import {
+  resourceRefsByStep,
+  zoneManifestSchema,
+  type ZoneManifest,
+} from '../../domain/zone/state/manifest.ts';
+import { requireProvenSnapshot } from '../../domain/zone/operations/restore.ts';
+import { signRenewalRequests } from '../../workers/renewals.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';
 import { documentsAmong, readSamples, SCHEMAS } from './stored-documents.ts';
@@ -98,7 +102,7 @@ for (const release of releases) {
       for (const { path, text, schema } of documents) {
         const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(text), ...fields });
         const read = readStored(schema, changed({ later: [1] }), path);
-        assert.deepEqual(isDocument(read) && read['later'], [1], path);
+        assert.deepEqual(isJsonObject(read) && read['later'], [1], path);
         const errorWith = (words: string) => (error: Error) =>
           error.message.includes(path) && error.message.includes(words);
         assert.throws(
@@ -133,7 +137,7 @@ for (const release of releases) {
         Date.now(),
       );
       assert.equal(backup?.state, 'proven');
-      const snapshot = provenSnapshot(
+      const snapshot = requireProvenSnapshot(
         { ...manifestIn(samples), createdAt: backup.claim?.zoneCreatedAt ?? '' },
         backup,
       );
@@ -213,14 +217,14 @@ for (const release of releases) {
 
     test('its machines get renewed certificates, in a document with only the keys that they know', async () => {
       const { cloud, machines } = withMachines(samples);
-      assert.deepEqual(await signRenewals(cloud.clients, bucket, signal), { signed: 0, problems: [] });
+      assert.deepEqual(await signRenewalRequests(cloud.clients, bucket, signal), { signed: 0, problems: [] });
       for (const [key, { text }] of Array.from(cloud.objects))
         if (key.includes('/csr/')) cloud.put(key, text);
       const worker = machines.find(({ plan }) => plan.role === 'worker')?.key ?? '';
       const request = (id: string): string => worker.replace('certificates.json', `csr/${id}.pem`);
       // A worker node may not have the border's certificate.
       cloud.put(request('operator'), cloud.objects.get(request('kube-proxy'))?.text ?? '');
-      assert.deepEqual(await signRenewals(cloud.clients, bucket, signal), { signed: 3, problems: [] });
+      assert.deepEqual(await signRenewalRequests(cloud.clients, bucket, signal), { signed: 3, problems: [] });
       for (const { key } of machines) {
         assertRenewed(cloud.objects.get(key)?.text ?? '', samples.get(`store/${key}`) ?? '');
         assert.deepEqual(cloud.objects.get(key)?.metadata, { format: '1', 'zonewright-zone': zone });
@@ -273,7 +277,10 @@ describe('what this checkout stores', () => {
       [...written.objects].find(([one]) => one.startsWith('watches/')) ?? [];
     const { format, ...watch } = JSON.parse(text) as Record<string, unknown>;
     assert.equal(format, 1);
-    assert.deepEqual(await readWatch(written.clients.s3, bucket, basename(key, '.json'), signal), watch);
+    assert.deepEqual(
+      await readWatchSettings(written.clients.s3, bucket, basename(key, '.json'), signal),
+      watch,
+    );
   });
 
   // Borders, agents and draining workers of 0.2.0 and later keep running after an upgrade.
@@ -342,14 +349,14 @@ function withMachines(samples: Samples): { readonly cloud: MemoryCloud; readonly
     }));
   assert.equal(machines.length, 3);
   for (const { plan } of machines) {
-    const profileName = String(refsOf(made).get(profileStep(plan.role))?.['profileName']);
+    const profileName = String(resourceRefsByStep(made).get(instanceProfileStep(plan.role))?.['profileName']);
     cloud.instances.set(plan.instanceId, { privateIp: String(plan.facts['privateIp']), profileName });
   }
   return { cloud, machines };
 }
 
 const keyPaths = (value: unknown): string[] =>
-  isDocument(value)
+  isJsonObject(value)
     ? Object.entries(value)
         .flatMap(([key, inner]) => [key, ...keyPaths(inner).map((path) => `${key}.${path}`)])
         .toSorted()

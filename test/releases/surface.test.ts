@@ -7,12 +7,12 @@ import { suite, test } from 'node:test';
 import { readServices } from '../../clients/services/read-services.ts';
 import { readYamlFile } from '../../clients/yaml-file.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
-import { currentInput } from '../../domain/operations/deprecated-inputs.ts';
+import { migrateDeprecatedInput } from '../../domain/operations/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
-import { freshPerson } from '../cli/cli.ts';
-import { ranAs } from '../cli/in-process.ts';
+import { createTestUser } from '../cli/cli.ts';
+import { runWithEnv } from '../cli/in-process.ts';
 import { EXCEPTIONS } from './exceptions.ts';
 import { recordRelease } from './record.ts';
 import { exampleUser, fieldsOfValue, type OutputSample } from './samples.ts';
@@ -60,7 +60,7 @@ for (const release of releases) {
     test('its workflow inputs are accepted', () => {
       for (const path of samplesOf(release, 'inputs/*.json')) {
         const type = basename(path, '.json') as OperationType;
-        const input = currentInput(type, JSON.parse(read(path)));
+        const input = migrateDeprecatedInput(type, JSON.parse(read(path)));
         assert.doesNotThrow(() => parse(operations[type].input, input, path));
       }
     });
@@ -74,10 +74,10 @@ for (const release of releases) {
     });
 
     test('commands still print its JSON fields and use its exit codes', async (t) => {
-      const env = exampleUser(freshPerson(t).folder);
+      const env = exampleUser(createTestUser(t).folder);
       for (const path of samplesOf(release, 'outputs/*.json')) {
         const { args, exitCode, document } = JSON.parse(read(path)) as OutputSample;
-        const { code, stdout } = await ranAs(env, ...args);
+        const { code, stdout } = await runWithEnv(env, ...args);
         assert.equal(code, exitCode, path);
         const fields = fieldsOfValue(JSON.parse(stdout));
         const gone = fieldsOfValue(document).filter((field) => !fields.includes(field));
@@ -100,7 +100,7 @@ async function readUserFile(path: string): Promise<unknown> {
 }
 
 test('a release cannot be recorded before its histories', async (t) => {
-  const { folder } = freshPerson(t);
+  const { folder } = createTestUser(t);
   await assert.rejects(recordRelease(join(folder, 'samples'), join(folder, 'histories')), /no histories yet/);
   assert.deepEqual(readdirSync(folder), []);
 });

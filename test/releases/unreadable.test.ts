@@ -14,10 +14,10 @@ import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
 import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
 import { renderedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { readStoredCa } from '../../activities/pki/authority-store.ts';
-import { findRecord, readOperationRecords } from '../../clients/operations/records.ts';
-import { storedChecksum } from '../../clients/recipes/upload.ts';
+import { findOperationRecord, readOperationRecords } from '../../clients/operations/records.ts';
+import { readStoredArchiveChecksum } from '../../clients/recipes/upload.ts';
 import { listManifests, listManifestsFor } from '../../clients/zones/manifests.ts';
-import { mayBeRemoved, type InterruptedOperation } from '../../domain/operations/terminated.ts';
+import { canRemoveLeftovers, type InterruptedOperation } from '../../domain/operations/terminated.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import { projectRegistrations } from '../../domain/discovery/projection.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
@@ -126,7 +126,7 @@ test('an unreadable operation record is named, and the others are listed', async
   for await (const { type } of readOperationRecords(cloud.clients, bucket, {})) types.push(type);
   assert.deepEqual(types, ['EtcdBackupRestore']);
   assert.match(warnings.join(), /operations\/broken\.12345678\/1\.json/);
-  await assert.rejects(findRecord(cloud.clients, bucket, 'broken'), /expected JSON/);
+  await assert.rejects(findOperationRecord(cloud.clients, bucket, 'broken'), /expected JSON/);
 });
 
 test('clean-up deletes no resource of an operation whose record is unreadable', async () => {
@@ -135,7 +135,7 @@ test('clean-up deletes no resource of an operation whose record is unreadable', 
     put('operations/bake.12345678/1.json', text);
     const read = (): Promise<InterruptedOperation> =>
       readRecordedOutcome({ s3: clients.s3, bucket, environment: 'dev' }, 'bake.12345678', signal);
-    return mayBeRemoved((await new MockActivityEnvironment().run(read)) as InterruptedOperation);
+    return canRemoveLeftovers((await new MockActivityEnvironment().run(read)) as InterruptedOperation);
   };
   assert.equal(await isRemovedWith('{"type":"BakeAmi","outcome":"done"}'), true);
   for (const text of ['{', '{"type":"BakeAmi"}', '{"format":2,"type":"BakeAmi","outcome":"done"}'])
@@ -163,7 +163,7 @@ test('a newer format in the metadata of an object is refused by name, by each re
   const digestIn = (key: string): string => basename(key, '.json');
   const readers: readonly (readonly [RegExp, (key: string) => Promise<unknown>])[] = [
     [/plan\.json$/, (key) => readPlan(planStore(s3, bucket), basename(dirname(key)), signal)],
-    [/^operations.*1\.json$/, (key) => findRecord(clients, bucket, basename(dirname(key)))],
+    [/^operations.*1\.json$/, (key) => findOperationRecord(clients, bucket, basename(dirname(key)))],
     [/^services\//, (key) => mustReadServices(s3, { bucket, services: digestIn(key) }, signal)],
     [
       /^resources\//,
@@ -174,7 +174,7 @@ test('a newer format in the metadata of an object is refused by name, by each re
           from: 0,
         }),
     ],
-    [/^recipes\//, (key) => storedChecksum(s3, bucket, key)],
+    [/^recipes\//, (key) => readStoredArchiveChecksum(s3, bucket, key)],
     [
       /etcd\/key\.sealed$/,
       () => readStoredCa(s3, { bucket, prefix: `zones/${zone}/pki`, profile: 'etcd' }, signal),

@@ -73,7 +73,7 @@ export function inTrace(recorded: Recorded): Recorded {
 }
 
 /** @throws {Error} if the version has been released: it has a heading in the changelog, or its samples are recorded */
-export function mustBeUnreleased(release: string = PRESENT): void {
+export function assertUnreleased(release: string = PRESENT): void {
   const headings = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').match(/^## \S+/gm) ?? [];
   const hasSamples = existsSync(join(root, 'test/fixtures/releases', release));
   if (hasSamples || headings.some((heading) => heading === `## ${release}`))
@@ -86,7 +86,7 @@ export function mustBeUnreleased(release: string = PRESENT): void {
  * @throws {Error} if this version has been released, because its histories must not change
  */
 export async function recordHistory(name: string, handle: WorkflowHandle): Promise<string> {
-  mustBeUnreleased();
+  assertUnreleased();
   const asText = { longs: String, enums: String, bytes: String };
   const plain = History.toObject(History.fromObject(await handle.fetchHistory()), asText);
   const { events } = withoutTraces(plain) as { events: unknown[] };

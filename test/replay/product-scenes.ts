@@ -8,14 +8,14 @@ import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';
-import type { Explanation, Progress } from '../../domain/explain.ts';
-import { keeperId } from '../../domain/lock/leases.ts';
+import type { Explanation, OperationProgress } from '../../domain/explain.ts';
+import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import { operations } from '../../domain/operations.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { withSharedSandbox } from '../runner/shared-sandbox.ts';
-import { good, json, PERSON, root } from '../system/person.ts';
-import { plantNetwork } from '../system/planted.ts';
+import { good, json, USER_ENV, root } from '../system/person.ts';
+import { createStrayVpc } from '../system/planted.ts';
 import { recordHistory } from './histories.ts';
 
 /** A history limit low enough that the lock manager continues as new several times during the recording. */
@@ -26,13 +26,13 @@ const ZONE_FILE = join(root, 'examples/zone.yaml');
 export async function recordProduct(): Promise<void> {
   const { spec } = await readZoneSpec(ZONE_FILE);
   const zone = zoneName(spec.zone);
-  Object.assign(process.env, PERSON);
+  Object.assign(process.env, USER_ENV);
   await withSharedSandbox(root, console.log, async () => {
     await good('sandbox', 'up');
     await withTemporal(async ({ client }) => {
       await client.workflow.start('ZoneKeeper', {
-        taskQueue: QUEUES.workflows,
-        workflowId: keeperId(zone),
+        taskQueue: TASK_QUEUES.workflows,
+        workflowId: lockManagerWorkflowId(zone),
         args: [{ zone, maxEvents: KEEPER_EVENTS }],
       });
       let missing: readonly string[] = [];
@@ -52,7 +52,7 @@ export async function recordProduct(): Promise<void> {
         await good('zone', 'promote', zone, '--withdraw', '--yes');
         await good('zone', 'destroy', zone, '--yes');
         await withAws(loadContext(), (aws) =>
-          plantNetwork(aws, { zone, environment: spec.environment.domain }),
+          createStrayVpc(aws, { zone, environment: spec.environment.domain }),
         );
         await good('zone', 'wipe', zone, '--yes');
       } finally {
@@ -89,7 +89,7 @@ async function abortJoin(client: Client, zone: string): Promise<void> {
   await until(async () => (await handle.query<Explanation>('explain')).question !== undefined);
   await good('op', 'approve', operation);
   await until(async () => {
-    const { steps } = await handle.query<Progress>('progress');
+    const { steps } = await handle.query<OperationProgress>('progress');
     return steps.some(({ step, state }) => step.endsWith('/instance') && state === 'done');
   });
   await good('op', 'abort', operation, '--reason', 'recorded', '--yes');
@@ -115,7 +115,7 @@ async function recordEnds(client: Client): Promise<readonly string[]> {
 
 /** Records the first run of the lock manager, which continued as new, and the last one. */
 async function recordKeeper(client: Client, zone: string): Promise<void> {
-  const runs = await runsOf(client, `WorkflowId = '${keeperId(zone)}'`);
+  const runs = await runsOf(client, `WorkflowId = '${lockManagerWorkflowId(zone)}'`);
   const [last, first] = [runs[0], runs.at(-1)];
   if (last === undefined || first === undefined || runs.length < 2)
     throw new Error(`Cannot record the keeper of "${zone}": it had ${runs.length} runs, expected several`);

@@ -5,7 +5,7 @@
  *     node test/replay/record.ts toys       toy operations and lock managers only
  *     node test/replay/record.ts services   operations on services only, without machines
  */
-import { mustBeUnreleased } from './histories.ts';
+import { assertUnreleased } from './histories.ts';
 import { recordKeepers } from './keeper-scenes.ts';
 import { recordProduct } from './product-scenes.ts';
 import { recordServices } from './service-scenes.ts';
@@ -24,5 +24,5 @@ const parts: Readonly<Record<string, () => Promise<void>>> = {
   toys: recordRuntime,
   services: recordServices,
 };
-mustBeUnreleased();
+assertUnreleased();
 await (parts[process.argv[2] ?? ''] ?? recordAll)();

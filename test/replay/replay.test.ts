@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
-import { halfOf, inTrace, mustBeUnreleased, recordedHistories, type Recorded } from './histories.ts';
+import { halfOf, inTrace, assertUnreleased, recordedHistories, type Recorded } from './histories.ts';
 import { secretsIn } from './secrets.ts';
 
 const recorded = recordedHistories();
@@ -81,8 +81,8 @@ test('a changed step order fails the replay of every toy history, whole or halve
 });
 
 test('the recorder refuses to record over a release', () => {
-  assert.throws(() => mustBeUnreleased('0.2.0'), /Cannot record for 0\.2\.0: it has been released/);
-  assert.doesNotThrow(() => mustBeUnreleased('0.2.999'));
+  assert.throws(() => assertUnreleased('0.2.0'), /Cannot record for 0\.2\.0: it has been released/);
+  assert.doesNotThrow(() => assertUnreleased('0.2.999'));
 });
 
 test('no recorded history contains a secret', () => {

@@ -3,14 +3,14 @@ import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { HollowZone } from '../services/hollow-zone.ts';
-import { Laboratory } from '../services/laboratory.ts';
+import { ServiceHarness } from '../services/laboratory.ts';
 import { recordHistory } from './histories.ts';
 
 const PORT = 8080;
 const options = rollOptionsSchema.parse({ soakSeconds: 1 });
 
 export async function recordServices(): Promise<void> {
-  const lab = await Laboratory.open(await HollowZone.make());
+  const lab = await ServiceHarness.open(await HollowZone.make());
   const webOf = (image: string) => {
     const web = {
       num_instances: 5,

@@ -1,5 +1,5 @@
 /** Records toy operations for every outcome, including questions, retries, pauses and aborts. */
-import { control, asked, Frame, untilStep, type Run } from '../workflows/frame.ts';
+import { control, waitForQuestion, ToyRuntime, untilStep, type Run } from '../workflows/frame.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
 import { recordHistory } from './histories.ts';
@@ -13,7 +13,7 @@ interface Scene {
 
 const refused = (call: string) => (cloud: ToyCloud) => cloud.fail(call, { type: 'CloudRefused' });
 const decide = (choice: string) => async (run: Run) => {
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await control(run, 'decide', { question: id, choice });
 };
 
@@ -51,7 +51,7 @@ const SCENES: readonly Scene[] = [
 ];
 
 export async function recordToys(): Promise<void> {
-  const frame = await Frame.openReal();
+  const frame = await ToyRuntime.openReal();
   try {
     for (const { name, input, prepare, act } of SCENES) {
       const run = await frame.start('ToyZone', input, prepare);

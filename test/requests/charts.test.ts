@@ -2,17 +2,18 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readResources } from '../../clients/zones/initial-resources.ts';
+import { renderInitialResources } from '../../clients/zones/initial-resources.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { resourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 async function rendered(source: object, kubernetesVersion = '1.36.3') {
   const sources =
-    parse(resourcesSchema, [{ name: 'hello', chart: 'resources/greeter', ...source }], 'the test') ?? [];
+    parse(initialResourcesSchema, [{ name: 'hello', chart: 'resources/greeter', ...source }], 'the test') ??
+    [];
   return (
-    await readResources(sources, join(import.meta.dirname, '../../examples'), {
-      program: () => obtain('helm'),
+    await renderInitialResources(sources, join(import.meta.dirname, '../../examples'), {
+      program: () => obtainToolByName('helm'),
       kubernetesVersion,
     })
   )[0];

@@ -8,10 +8,13 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { plannedResources, readResources } from '../../clients/zones/initial-resources.ts';
+import { plannedResources, renderInitialResources } from '../../clients/zones/initial-resources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { resourcesSchema, type RenderedResources } from '../../domain/zone/kubernetes/initial-resources.ts';
+import {
+  initialResourcesSchema,
+  type RenderedResources,
+} from '../../domain/zone/kubernetes/initial-resources.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
@@ -21,7 +24,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 const EXAMPLES = join(import.meta.dirname, '../../examples');
 const rendered = (sources: readonly object[], from = folder) =>
-  readResources(parse(resourcesSchema, sources, 'the test') ?? [], from, {
+  renderInitialResources(parse(initialResourcesSchema, sources, 'the test') ?? [], from, {
     program: () => assert.fail('Manifests need no Helm'),
     kubernetesVersion: '1.36.3',
   });

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import {
-  prepareRestart,
-  prepareRollback,
+  prepareServiceRestart,
+  prepareServiceRollback,
   prepareRollingUpdate,
-  prepareScale,
+  prepareServiceScale,
 } from '../../clients/requests/rolling-service-update.ts';
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
@@ -56,7 +56,10 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
     const revisions = [before, spec].map((one, at) => ({ ...about, revision: at + 1, spec: one }));
     for (const [Key, document] of [
       [manifestKey(ZONE), { ...zone, made }],
-      [servicesRecordKey(ZONE), { ...emptyRecord(ZONE, AT, AT), services: { web: { ...web, spec } } }],
+      [
+        servicesRecordKey(ZONE),
+        { ...emptyServicesRecord(ZONE, AT, AT), services: { web: { ...web, spec } } },
+      ],
       [revisionsKey(ZONE, 'web'), { format: 1, zoneCreatedAt: AT, revisions }],
     ] as const)
       await cloud.clients.s3.send(
@@ -69,9 +72,9 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
   });
 
   for (const [name, prepare] of [
-    ['scaled', () => prepareScale(sources, ZONE, 'web', '3', {})],
-    ['restarted', () => prepareRestart(sources, ZONE, 'web', {})],
-    ['rolled back', () => prepareRollback(sources, ZONE, 'web', {})],
+    ['scaled', () => prepareServiceScale(sources, ZONE, 'web', '3', {})],
+    ['restarted', () => prepareServiceRestart(sources, ZONE, 'web', {})],
+    ['rolled back', () => prepareServiceRollback(sources, ZONE, 'web', {})],
     ['given another image', () => prepareRollingUpdate(sources, ZONE, 'web', { image: ['web:2'] })],
   ] as const)
     test(`can be ${name} and keeps the old value`, async () => {
@@ -92,6 +95,9 @@ suite('a recorded service whose spec is no longer valid in a file', () => {
       prepareRollingUpdate(sources, ZONE, 'web', { file }),
       refused(/extra_san\[0\]: "My_Web"/),
     );
-    await assert.rejects(prepareScale(sources, ZONE, 'web', 'many', {}), refused(/num_instances: "many"/));
+    await assert.rejects(
+      prepareServiceScale(sources, ZONE, 'web', 'many', {}),
+      refused(/num_instances: "many"/),
+    );
   });
 });

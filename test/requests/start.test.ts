@@ -6,17 +6,17 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { operationRequest } from '../../clients/requests/request.ts';
-import { startOnce } from '../../clients/slack/start-requests.ts';
+import { startOperationOnce } from '../../clients/slack/start-requests.ts';
 import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { putSchedule } from '../../clients/schedules/put-schedule.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { Frame } from '../workflows/frame.ts';
+import { ToyRuntime } from '../workflows/frame.ts';
 
-let frame: Frame;
+let frame: ToyRuntime;
 let client: Client;
 before(async () => {
-  frame = await Frame.openReal();
+  frame = await ToyRuntime.openReal();
   client = frame.env.client;
 });
 after(() => frame.close());
@@ -81,10 +81,10 @@ test("a second start with the same id is refused or joins the run, depending on 
 });
 
 test('a request that is delivered twice starts one operation', async () => {
-  const once = () => startOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-1');
+  const once = () => startOperationOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-1');
   await once();
   await once();
-  const other = startOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-2');
+  const other = startOperationOnce(client, remove('remove-4'), { actor: 'alice' }, 'request-2');
   await assert.rejects(other, refused(/an operation with this id is already running/));
 });
 

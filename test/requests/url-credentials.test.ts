@@ -17,11 +17,11 @@ import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { prepareRollingUpdate } from '../../clients/requests/rolling-service-update.ts';
 import type { RequestDependencies } from '../../clients/requests/sources.ts';
 import { prepareUpdateZone } from '../../clients/requests/update-zone.ts';
-import { uiLink } from '../../connections/contexts.ts';
+import { temporalUiLink } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
@@ -63,7 +63,7 @@ before(async () => {
     dns: { resolvers: ['127.0.0.1:1'] },
   };
   // This wrapper records Helm's arguments, which every local user could see.
-  const script = `#!/bin/sh\necho "$@" >> ${folder}/arguments\nexec ${await obtain('helm')} "$@"\n`;
+  const script = `#!/bin/sh\necho "$@" >> ${folder}/arguments\nexec ${await obtainToolByName('helm')} "$@"\n`;
   writeFileSync(join(folder, 'helm'), script, { mode: 0o755 });
   const tool = async (name: string): Promise<string> => join(folder, name);
   sources = {
@@ -158,7 +158,7 @@ test("a new credential in a service's URL is refused, and an existing one only c
   const old = service('postgres://ada:earlier@db/shop');
   await putZone({});
   await put(servicesRecordKey('zone03'), {
-    ...emptyRecord('zone03', AT, AT),
+    ...emptyServicesRecord('zone03', AT, AT),
     services: { web: recordedService('web', old) },
   });
   const file = written('services.yml', { web: service('postgres://ada:hunter2@db/shop') });
@@ -193,7 +193,7 @@ test("a recipe's private file is downloaded, and the builder is not given its cr
 test('a link to the Temporal UI has no password', () => {
   const temporal = { ...sources.context.temporal, ui: 'https://ada:hunter2@ui.example.com/' };
   assert.equal(
-    uiLink({ ...sources.context, temporal }, { id: 'a', runId: 'b' }),
+    temporalUiLink({ ...sources.context, temporal }, { id: 'a', runId: 'b' }),
     'https://ui.example.com/namespaces/dev/workflows/a/b',
   );
 });

@@ -11,7 +11,7 @@ interface Process {
  * Returns the ids of the process that runs `path` and of its descendants, or nothing on a system without /proc.
  * Node's runner only sends SIGTERM, which a process with its own signal handler, such as a Temporal worker, may survive.
  */
-export function processesOf(path: string): number[] {
+export function findProcessTree(path: string): number[] {
   const all = processes();
   const runner = all.find(({ parent, args }) => parent === process.pid && args.includes(path));
   if (runner === undefined) return [];
@@ -43,7 +43,7 @@ function entries(folder: string): string[] {
 }
 
 /** Kills processes by id, ignoring those that have already exited. */
-export function end(pids: readonly number[]): void {
+export function killProcesses(pids: readonly number[]): void {
   for (const pid of pids) {
     try {
       process.kill(pid, 'SIGKILL');

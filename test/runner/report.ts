@@ -11,14 +11,14 @@ export interface Totals {
   readonly skipped: number;
 }
 
-export const NOTHING: Totals = { passed: 0, failed: 0, skipped: 0 };
+export const ZERO_TOTALS: Totals = { passed: 0, failed: 0, skipped: 0 };
 
 /** Longer output of a failed file is cut in the middle, because its start and end are the most useful. */
 const OUTPUT_LINES = 120;
 
 const SLOWEST_FILES = 20;
 
-export function add(totals: Totals, more: Totals): Totals {
+export function addTotals(totals: Totals, more: Totals): Totals {
   return {
     passed: totals.passed + more.passed,
     failed: totals.failed + more.failed,
@@ -27,7 +27,7 @@ export function add(totals: Totals, more: Totals): Totals {
 }
 
 /** The exact last line of `npm run check`, `npm test` and `.ci/run`. */
-export const lastLine = (totals: Totals): string => `${totals.passed} passed, ${totals.failed} failed`;
+export const formatTotals = (totals: Totals): string => `${totals.passed} passed, ${totals.failed} failed`;
 
 export function fileLine(path: string, result: FileResult): string {
   const counts = [`${result.passed} passed`];
@@ -93,7 +93,7 @@ export function failureLines(path: string, result: FileResult): string {
     return `\n${path}${line === undefined ? '' : `:${line}`}\n${name}\n${indent(details)}`;
   });
   const output = result.output.trim();
-  if (output !== '') lines.push(`\nOutput of ${path}:\n${indent(middleCut(output))}`);
+  if (output !== '') lines.push(`\nOutput of ${path}:\n${indent(truncateMiddle(output))}`);
   return lines.join('\n');
 }
 
@@ -105,7 +105,7 @@ function describe(error: unknown): string {
 
 const indent = (text: string): string => text.replaceAll(/^/gm, '  ');
 
-export function middleCut(text: string, keep = OUTPUT_LINES): string {
+export function truncateMiddle(text: string, keep = OUTPUT_LINES): string {
   const lines = text.split('\n');
   if (lines.length <= keep) return text;
   const half = Math.floor(keep / 2);

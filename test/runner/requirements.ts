@@ -4,11 +4,11 @@ import { dirname, join } from 'node:path';
 import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import {
-  obtainAll,
-  obtainOptional,
+  obtainAllTools,
+  obtainOptionalTool,
   OPTIONAL_TOOLS,
   createProgressEstimator,
-  status,
+  getToolStatuses,
   TOOLS,
   type ToolName,
 } from '../../toolchain/index.ts';
@@ -55,7 +55,10 @@ export function toolsOf(root: string, file: TestFile): ToolName[] {
       const path = join(dirname(source), imported);
       if (isFixture(path)) sources.add(path);
     }
-    if (!/^import \{[^}]*\b(obtain(All|Optional)?|skipWithout)\b[^}]*\} from/m.test(text)) continue;
+    if (
+      !/^import \{[^}]*\b(obtain(ToolByName|AllTools|OptionalTool)|skipWithout\w*)\b[^}]*\} from/m.test(text)
+    )
+      continue;
     for (const [, word = ''] of text.matchAll(/'([\w-]+)'/g))
       if (Object.hasOwn(TOOLS, word)) tools.add(word as ToolName);
   }
@@ -67,7 +70,9 @@ export async function skippedWithoutRoot(
   root: string,
   files: readonly TestFile[],
 ): Promise<Map<string, string>> {
-  const missing = (await status()).filter(({ name, located }) => ROOT_TOOLS.includes(name) && !located);
+  const missing = (await getToolStatuses()).filter(
+    ({ name, located }) => ROOT_TOOLS.includes(name) && !located,
+  );
   const skipped = new Map<string, string>();
   for (const file of files) {
     const tool = missing.find(({ name }) => toolsOf(root, file).includes(name));
@@ -91,11 +96,11 @@ export async function obtainTools(
   // curl, openssl and the like, which tests call by name.
   if (isRoot) required.push('test-packages');
   const onProgress = createProgressEstimator((line) => print(`tools: ${line}`));
-  await obtainAll(required, { onProgress });
+  await obtainAllTools(required, { onProgress });
   if (files.some(usesSandbox))
     await prefetchRecipeTools(await readZoneSpec(join(root, 'test/zone/zone.yaml')), onProgress);
   for (const name of names.filter((one) => OPTIONAL_TOOLS.includes(one))) {
-    const tool = await obtainOptional(name);
+    const tool = await obtainOptionalTool(name);
     if ('unavailable' in tool)
       print(`tools: the tests that need ${name} will be skipped: ${tool.unavailable}`);
   }

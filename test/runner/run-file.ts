@@ -1,7 +1,7 @@
 /** Runs one test file in its own process and collects its results. */
 import { run } from 'node:test';
 import type { EventData } from 'node:test';
-import { end, processesOf } from './process-tree.ts';
+import { killProcesses, findProcessTree } from './process-tree.ts';
 
 export interface Failure {
   /** Names of the suites and tests around the failure, outermost first. */
@@ -61,9 +61,9 @@ export async function runFile(
   let output = '';
   const limit = new AbortController();
   const timer = setTimeout(() => {
-    const running = processesOf(path);
+    const running = findProcessTree(path);
     limit.abort();
-    end(running);
+    killProcesses(running);
   }, limitMs);
   const stream = run({ files: [path], isolation: 'process', signal: limit.signal });
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));

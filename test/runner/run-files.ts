@@ -1,7 +1,7 @@
 /** Runs many test files, a few at a time, and prints a line for each as it ends. */
 import { absolute } from './files.ts';
 import type { TestFile } from './files.ts';
-import { add, failureLines, fileLine, NOTHING } from './report.ts';
+import { addTotals, failureLines, fileLine, ZERO_TOTALS } from './report.ts';
 import type { Totals } from './report.ts';
 import { runFile } from './run-file.ts';
 import type { FileResult } from './run-file.ts';
@@ -22,11 +22,11 @@ export interface RunOptions {
 /** Runs every file and returns the totals. Failures are printed in full as they occur. */
 export async function runFiles(files: readonly TestFile[], options: RunOptions): Promise<Totals> {
   const waiting = [...files];
-  let totals = NOTHING;
+  let totals = ZERO_TOTALS;
   const takeNext = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
       const result = await runFile(absolute(options.root, file), options.limitMs, options.onTest);
-      totals = add(totals, result);
+      totals = addTotals(totals, result);
       options.onResult?.(file.path, result);
       options.print(fileLine(file.path, result));
       if (result.failed > 0) options.print(failureLines(file.path, result));

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readState } from '../../sandbox/state.ts';
+import { readSandboxState } from '../../sandbox/state.ts';
 import { runStep } from './step.ts';
 
 /**
@@ -26,13 +26,13 @@ export async function withSharedSandbox<T>(
     return await body(() => takeDown(root, home, print));
   } finally {
     await takeDown(root, home, print);
-    if (readState(home) === undefined) rmSync(home, { recursive: true, force: true });
+    if (readSandboxState(home) === undefined) rmSync(home, { recursive: true, force: true });
     delete process.env['ZONEWRIGHT_SANDBOX_HOME'];
   }
 }
 
 async function takeDown(root: string, home: string, print: (text: string) => void): Promise<void> {
-  if (readState(home) !== undefined) {
+  if (readSandboxState(home) !== undefined) {
     const cli = join(root, 'clients/cli/main.ts');
     await runStep({
       name: 'sandbox down',

@@ -1,6 +1,6 @@
 /** Runs one command of a check, and prints its output only if it fails. */
 import { spawn } from 'node:child_process';
-import { middleCut, stepLine } from './report.ts';
+import { truncateMiddle, stepLine } from './report.ts';
 
 export interface Step {
   readonly name: string;
@@ -21,7 +21,7 @@ export async function runStep(step: Step): Promise<StepResult> {
   const { code, output } = await capture(step);
   const good = code === 0;
   step.print(stepLine(good, step.name, performance.now() - began));
-  if (!good) step.print(middleCut(output.trim()));
+  if (!good) step.print(truncateMiddle(output.trim()));
   return { good, output };
 }
 

@@ -6,8 +6,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { AwsCall } from '../../sandbox/aws/proxy/call.ts';
-import { isObject, type XmlDocument, type XmlObject, type XmlValue } from '../../sandbox/aws/proxy/xml.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { isXmlObject, type XmlDocument, type XmlObject, type XmlValue } from '../../sandbox/aws/proxy/xml.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 interface Member {
   readonly shape: string;
@@ -38,8 +38,10 @@ const DOCUMENTED_VALUES: Readonly<Record<string, RegExp>> = {
 const XML = ['ec2', 'iam', 'sts', 'route53'];
 
 /** Returns a function that lists a response's violations, e.g. `DescribeVpcs.vpcSet[].colour: no such element`. */
-export async function answerShapes(): Promise<(call: AwsCall, document: XmlDocument) => readonly string[]> {
-  const data = join(dirname(dirname(await obtain('moto'))), 'packages/botocore/data');
+export async function loadResponseValidator(): Promise<
+  (call: AwsCall, document: XmlDocument) => readonly string[]
+> {
+  const data = join(dirname(dirname(await obtainToolByName('moto'))), 'packages/botocore/data');
   const models = new Map<string, Model>();
   const modelOf = (service: string): Model => {
     const known = models.get(service) ?? readModel(join(data, service));
@@ -81,7 +83,7 @@ function fieldViolations(
   path: string,
 ): readonly string[] {
   if (value === '') return [];
-  if (!isObject(value)) return [`${path}: ${JSON.stringify(value)} is not a structure`];
+  if (!isXmlObject(value)) return [`${path}: ${JSON.stringify(value)} is not a structure`];
   const byElement = new Map(
     Object.entries(members).map(([name, member]) => [member.locationName ?? name, member]),
   );
@@ -98,7 +100,7 @@ function itemViolations(model: Model, shape: Shape, value: XmlValue, path: strin
   if (member === undefined || value === '') return [];
   const element = member.locationName ?? 'member';
   const inside = flattened === true ? { [element]: value } : value;
-  if (!isObject(inside)) return [`${path}: ${JSON.stringify(value)} is not a list`];
+  if (!isXmlObject(inside)) return [`${path}: ${JSON.stringify(value)} is not a list`];
   return elementsOf(inside).flatMap(([name, content]) =>
     name === element
       ? [content].flat().flatMap((each: XmlValue) => violations(model, member, each, `${path}[]`))

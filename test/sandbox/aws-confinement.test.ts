@@ -29,11 +29,19 @@ import {
 } from '@aws-sdk/client-s3';
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import type { RoleCredentials } from '../../sandbox/machines/model.ts';
-import { QUICK, ACCOUNT, clientSettings, refusal, startFront, until, TRUSTS_ACCOUNT } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import {
+  QUICK,
+  ACCOUNT,
+  clientSettings,
+  errorCodeOf,
+  startAwsProxy,
+  until,
+  TRUSTS_ACCOUNT,
+} from './aws-front.ts';
+import type { TestAwsProxy } from './aws-front.ts';
 
 const Bucket = 'zone-store';
-let front: TestFront;
+let front: TestAwsProxy;
 let credentials: RoleCredentials;
 let userId: string;
 let instanceId: string;
@@ -41,7 +49,7 @@ let vpcId: string;
 
 /** Launches an instance whose role is restricted to its own S3 prefix, and fetches its credentials. */
 before(async () => {
-  front = await startFront({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
+  front = await startAwsProxy({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
   await front.s3.send(new CreateBucketCommand({ Bucket }));
   const names = { RoleName: 'border', InstanceProfileName: 'border' };
   await front.iam.send(
@@ -135,7 +143,7 @@ test('a machine can read and write only under its own prefix', async () => {
           Delete: { Objects: [{ Key: own }, { Key: 'zones/a/manifest.json' }] },
         }),
       ),
-    ].map(refusal),
+    ].map(errorCodeOf),
   );
   assert.deepEqual([...new Set(codes)], ['AccessDenied']);
   const listed = await s3.send(new ListObjectsV2Command({ Bucket, Prefix: `machines/${userId}/` }));
@@ -149,22 +157,22 @@ test('a machine can read and write only under its own prefix', async () => {
 test('a missing key is AccessDenied for a caller without s3:ListBucket', async () => {
   const s3 = new S3Client({ ...asMachine(), forcePathStyle: true });
   const missing = new GetObjectCommand({ Bucket, Key: `machines/${userId}/missing` });
-  assert.equal(await refusal(s3.send(missing)), 'NoSuchKey');
+  assert.equal(await errorCodeOf(s3.send(missing)), 'NoSuchKey');
   await putPolicy('no-list', [{ Effect: 'Deny', Action: 's3:ListBucket', Resource: '*' }]);
-  assert.equal(await refusal(s3.send(missing)), 'AccessDenied');
+  assert.equal(await errorCodeOf(s3.send(missing)), 'AccessDenied');
   await front.iam.send(new DeleteRolePolicyCommand({ RoleName: 'border', PolicyName: 'no-list' }));
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
 test('each service denies access with its own error code until a policy allows the call', async () => {
   const ec2 = new EC2Client(asMachine());
-  assert.equal(await refusal(ec2.send(new DescribeVpcsCommand({}))), 'UnauthorizedOperation');
+  assert.equal(await errorCodeOf(ec2.send(new DescribeVpcsCommand({}))), 'UnauthorizedOperation');
   assert.equal(
-    await refusal(new Route53Client(asMachine()).send(new ListHostedZonesCommand({}))),
+    await errorCodeOf(new Route53Client(asMachine()).send(new ListHostedZonesCommand({}))),
     'AccessDenied',
   );
   assert.equal(
-    await refusal(new IAMClient(asMachine()).send(new GetRoleCommand({ RoleName: 'border' }))),
+    await errorCodeOf(new IAMClient(asMachine()).send(new GetRoleCommand({ RoleName: 'border' }))),
     'AccessDenied',
   );
   const PolicyDocument = JSON.stringify({
@@ -189,7 +197,7 @@ test('GetCallerIdentity names the session, and an assumed role is restricted too
     sessionToken: SessionToken!,
   };
   const s3 = new S3Client({ ...clientSettings(front, session), forcePathStyle: true });
-  assert.equal(await refusal(s3.send(new ListObjectsV2Command({ Bucket }))), 'AccessDenied');
+  assert.equal(await errorCodeOf(s3.send(new ListObjectsV2Command({ Bucket }))), 'AccessDenied');
   const admin = await front.sts.send(new GetCallerIdentityCommand({}));
   assert.equal(admin.Account, ACCOUNT);
 });
@@ -197,24 +205,24 @@ test('GetCallerIdentity names the session, and an assumed role is restricted too
 // https://docs.aws.amazon.com/IAM/latest/APIReference/CommonErrors.html
 test('unknown keys, wrong secrets and missing tokens fail with each service’s error code', async () => {
   const unknown = clientSettings(front, { accessKeyId: 'AKIAUNKNOWN', secretAccessKey: 'x' });
-  assert.equal(await refusal(new EC2Client(unknown).send(new DescribeVpcsCommand({}))), 'AuthFailure');
+  assert.equal(await errorCodeOf(new EC2Client(unknown).send(new DescribeVpcsCommand({}))), 'AuthFailure');
   assert.equal(
-    await refusal(new IAMClient(unknown).send(new GetRoleCommand({ RoleName: 'x' }))),
+    await errorCodeOf(new IAMClient(unknown).send(new GetRoleCommand({ RoleName: 'x' }))),
     'InvalidClientTokenId',
   );
   assert.equal(
-    await refusal(new Route53Client(unknown).send(new ListHostedZonesCommand({}))),
+    await errorCodeOf(new Route53Client(unknown).send(new ListHostedZonesCommand({}))),
     'InvalidClientTokenId',
   );
   const forged = clientSettings(front, { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'x' });
   assert.equal(
-    await refusal(new EC2Client(forged).send(new DescribeVpcsCommand({}))),
+    await errorCodeOf(new EC2Client(forged).send(new DescribeVpcsCommand({}))),
     'SignatureDoesNotMatch',
   );
   const { accessKeyId, secretAccessKey } = credentials;
   const tokenless = clientSettings(front, { accessKeyId, secretAccessKey });
   assert.equal(
-    await refusal(new EC2Client(tokenless).send(new DescribeVpcsCommand({}))),
+    await errorCodeOf(new EC2Client(tokenless).send(new DescribeVpcsCommand({}))),
     'InvalidClientTokenId',
   );
   assert.equal((await fetch(`${front.url}/${Bucket}/machines`)).status, 403);
@@ -226,7 +234,7 @@ test('a machine loses access when its role’s policy is deleted', async () => {
   await front.iam.send(new DeleteRolePolicyCommand({ RoleName: 'border', PolicyName: 'own' }));
   const s3 = new S3Client({ ...asMachine(), forcePathStyle: true });
   assert.equal(
-    await refusal(s3.send(new PutObjectCommand({ Bucket, Key: `machines/${userId}/x`, Body: 'x' }))),
+    await errorCodeOf(s3.send(new PutObjectCommand({ Bucket, Key: `machines/${userId}/x`, Body: 'x' }))),
     'AccessDenied',
   );
 });

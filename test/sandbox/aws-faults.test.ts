@@ -20,13 +20,13 @@ import { CreateHostedZoneCommand, GetHostedZoneCommand } from '@aws-sdk/client-r
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
-import { ADMIN, clientSettings, refusal, startFront, until, type TestFront } from './aws-front.ts';
+import { ADMIN, clientSettings, errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-front.ts';
 
 const Bucket = 'zone-store';
-let front: TestFront;
+let front: TestAwsProxy;
 let block = 0;
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
   await front.s3.send(new CreateBucketCommand({ Bucket }));
 });
 afterEach(() => front.clearFaults());
@@ -44,11 +44,11 @@ test('an injected error occurs before or after the call takes effect, as many ti
     match: { ...onVpc, times: 1 },
     effect: { kind: 'error', code: 'InternalError', status: 500 },
   });
-  assert.equal(await refusal(createVpc()), 'InternalError');
+  assert.equal(await errorCodeOf(createVpc()), 'InternalError');
   assert.equal(await countVpcs(), vpcs);
   await createVpc();
   await front.fault({ match: onVpc, effect: { kind: 'error', code: 'VpcLimitExceeded', when: 'after' } });
-  assert.equal(await refusal(createVpc()), 'VpcLimitExceeded');
+  assert.equal(await errorCodeOf(createVpc()), 'VpcLimitExceeded');
   assert.equal(await countVpcs(), vpcs + 2);
 });
 
@@ -57,7 +57,7 @@ test('a fault affects only the nth call with matching parameters', async () => {
   await front.fault({ match, effect: { kind: 'error', code: 'Struck' } });
   await createVpc();
   await front.ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.0.0/16' }));
-  assert.equal(await refusal(createVpc()), 'Struck');
+  assert.equal(await errorCodeOf(createVpc()), 'Struck');
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
@@ -70,9 +70,9 @@ test('each service throttles with its own error code', async () => {
   ] as const) {
     await front.fault({ match: { service, action }, effect: { kind: 'throttle' } });
   }
-  assert.equal(await refusal(front.ec2.send(new DescribeVpcsCommand({}))), 'RequestLimitExceeded');
-  assert.equal(await refusal(front.s3.send(new GetObjectCommand({ Bucket, Key: 'x' }))), 'SlowDown');
-  assert.equal(await refusal(front.iam.send(new GetRoleCommand({ RoleName: 'x' }))), 'Throttling');
+  assert.equal(await errorCodeOf(front.ec2.send(new DescribeVpcsCommand({}))), 'RequestLimitExceeded');
+  assert.equal(await errorCodeOf(front.s3.send(new GetObjectCommand({ Bucket, Key: 'x' }))), 'SlowDown');
+  assert.equal(await errorCodeOf(front.iam.send(new GetRoleCommand({ RoleName: 'x' }))), 'Throttling');
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
@@ -83,7 +83,7 @@ test('each API action has its own throttling budget', async () => {
     effect: { kind: 'throttle', budget },
   });
   const codes = [];
-  for (let n = 0; n < 3; n++) codes.push(await refusal(front.ec2.send(new DescribeVpcsCommand({}))));
+  for (let n = 0; n < 3; n++) codes.push(await errorCodeOf(front.ec2.send(new DescribeVpcsCommand({}))));
   assert.deepEqual(codes, ['no error', 'no error', 'RequestLimitExceeded']);
   await front.ec2.send(new DescribeSubnetsCommand({}));
 });
@@ -101,10 +101,10 @@ test('a latency fault delays the response', async () => {
 test('timeout-before drops the call, timeout-after applies it, and neither sends a response', async () => {
   const vpcs = await countVpcs();
   await front.fault({ match: { ...onVpc, times: 1 }, effect: { kind: 'timeout-before', holdMs: 100 } });
-  assert.notEqual(await refusal(createVpc()), 'no error');
+  assert.notEqual(await errorCodeOf(createVpc()), 'no error');
   assert.equal(await countVpcs(), vpcs);
   await front.fault({ match: onVpc, effect: { kind: 'timeout-after', holdMs: 100 } });
-  assert.notEqual(await refusal(createVpc()), 'no error');
+  assert.notEqual(await errorCodeOf(createVpc()), 'no error');
   assert.equal(await countVpcs(), vpcs + 1);
   // The proxy stops holding the request when the client times out.
   await front.clearFaults();
@@ -113,7 +113,7 @@ test('timeout-before drops the call, timeout-after applies it, and neither sends
     ...clientSettings(front, ADMIN),
     requestHandler: { requestTimeout: 200, throwOnRequestTimeout: true },
   });
-  assert.notEqual(await refusal(createVpc(impatientClient)), 'no error');
+  assert.notEqual(await errorCodeOf(createVpc(impatientClient)), 'no error');
   assert.equal(await countVpcs(), vpcs + 1);
   const calls = (await front.get('calls')) as LoggedCall[];
   assert.ok(
@@ -131,11 +131,11 @@ test('a delayed call takes effect after the client has seen it fail, even if it 
     effect: { kind: 'delay-effect', ms: 400 },
   });
   const put = front.s3.send(new PutObjectCommand({ Bucket, Key: 'late', Body: 'late' }));
-  const refusals = await Promise.all([refusal(createVpc()), refusal(put)]);
+  const refusals = await Promise.all([errorCodeOf(createVpc()), errorCodeOf(put)]);
   assert.ok(refusals.every((code) => code !== 'no error'));
   assert.equal(await countVpcs(), vpcs);
   const get = () => front.s3.send(new GetObjectCommand({ Bucket, Key: 'late' }));
-  assert.equal(await refusal(get()), 'NoSuchKey');
+  assert.equal(await errorCodeOf(get()), 'NoSuchKey');
   await sleep(500);
   await until(async () => (await countVpcs()) === vpcs + 1);
   const got = await until(() => get().catch(() => undefined));
@@ -156,18 +156,20 @@ test('with stale reads, a new resource is missing from lists and lookups for a w
   const id = await createVpc();
   const get = () => front.ec2.send(new DescribeVpcsCommand({ VpcIds: [id] }));
   assert.equal(await countVpcs(), vpcs);
-  assert.equal(await refusal(get()), 'InvalidVpcID.NotFound');
+  assert.equal(await errorCodeOf(get()), 'InvalidVpcID.NotFound');
   await until(async () => (await countVpcs()) === vpcs + 1);
   assert.equal((await get()).Vpcs?.length, 1);
   await front.iam.send(new CreateRoleCommand({ RoleName: 'stale', AssumeRolePolicyDocument: '{}' }));
   const role = () => front.iam.send(new GetRoleCommand({ RoleName: 'stale' }));
-  assert.match(await refusal(role()), /NoSuchEntity/);
+  assert.match(await errorCodeOf(role()), /NoSuchEntity/);
   const { HostedZone } = await front.route53.send(
     new CreateHostedZoneCommand({ Name: 'stale.test', CallerReference: 's' }),
   );
   const zone = () => front.route53.send(new GetHostedZoneCommand({ Id: HostedZone!.Id! }));
-  assert.equal(await refusal(zone()), 'NoSuchHostedZone');
-  await until(async () => (await refusal(role())) === 'no error' && (await refusal(zone())) === 'no error');
+  assert.equal(await errorCodeOf(zone()), 'NoSuchHostedZone');
+  await until(
+    async () => (await errorCodeOf(role())) === 'no error' && (await errorCodeOf(zone())) === 'no error',
+  );
 });
 
 test('the inventory lists existing resources, and the control endpoint rejects an invalid fault', async () => {
@@ -208,5 +210,5 @@ test('services without proxy rules are passed through, including their errors', 
   );
   const opened = await kms.send(new DecryptCommand({ CiphertextBlob: dataKey.CiphertextBlob! }));
   assert.deepEqual(opened.Plaintext, dataKey.Plaintext);
-  assert.equal(await refusal(kms.send(new DescribeKeyCommand({ KeyId: 'none' }))), 'NotFoundException');
+  assert.equal(await errorCodeOf(kms.send(new DescribeKeyCommand({ KeyId: 'none' }))), 'NotFoundException');
 });

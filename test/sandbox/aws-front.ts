@@ -12,17 +12,17 @@ import { IAMClient } from '@aws-sdk/client-iam';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { ProxyRule } from '../../sandbox/aws/proxy/call.ts';
 import type { FaultInput, Faults } from '../../sandbox/aws/proxy/faults.ts';
 import { openAwsProxy, type AwsProxy } from '../../sandbox/aws/proxy/open.ts';
-import { PROFILES, type AwsProfile, type Quotas } from '../../sandbox/aws/proxy/profiles.ts';
+import { SIMULATED_AWS_PROFILES, type AwsProfile, type Quotas } from '../../sandbox/aws/proxy/profiles.ts';
 import type { ExitReason, Machines, MachineSpec } from '../../sandbox/machines/model.ts';
 import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { createS3StoreFolders, storeArguments } from '../../toolchain/versitygw.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { createS3StoreFolders, versitygwStoreArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
-import { answerShapes } from './answer-shapes.ts';
+import { loadResponseValidator } from './answer-shapes.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };
 export const ACCOUNT = '123456789012';
@@ -44,7 +44,7 @@ const ADDRESSES = {
 };
 /** The usual AWS profile with short delays. */
 export const QUICK: AwsProfile = {
-  ...PROFILES.usual,
+  ...SIMULATED_AWS_PROFILES.usual,
   delays: {
     natMs: 300,
     imageMs: 200,
@@ -127,7 +127,7 @@ export class MemoryNetwork implements Network {
   async setLink(): Promise<void> {}
 }
 
-export interface TestFront extends AsyncDisposable {
+export interface TestAwsProxy extends AsyncDisposable {
   readonly home: string;
   readonly url: string;
   readonly front: AwsProxy;
@@ -148,25 +148,30 @@ export interface TestFront extends AsyncDisposable {
 
 /** Starts the S3 server without the proxy. */
 export async function startS3(home: string, largeObjects = false) {
-  const port = await freePort();
+  const port = await findFreeLocalPort();
   const root = { accessKeyId: 'root-of-s3', secretAccessKey: 'secret-of-s3' };
   createS3StoreFolders(home, largeObjects);
   const settings = ['--port', `127.0.0.1:${port}`, '--region', REGION, '--quiet'];
-  const child = await run(
-    await obtain('versitygw'),
-    [...settings, ...storeArguments(home)],
+  const child = await startServer(
+    await obtainToolByName('versitygw'),
+    [...settings, ...versitygwStoreArguments(home)],
     { ROOT_ACCESS_KEY: root.accessKeyId, ROOT_SECRET_KEY: root.secretAccessKey },
     port,
   );
-  return { url: `http://127.0.0.1:${port}`, root, stop: () => end(child) };
+  return { url: `http://127.0.0.1:${port}`, root, stop: () => killServer(child) };
 }
 
-export async function startFront(profile = QUICK): Promise<TestFront> {
+export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
   const home = mkdtempSync(join(tmpdir(), 'zonewright-front-'));
-  const motoPort = await freePort();
-  const moto = await run(await obtain('moto'), ['-H', '127.0.0.1', '-p', String(motoPort)], {}, motoPort);
+  const motoPort = await findFreeLocalPort();
+  const moto = await startServer(
+    await obtainToolByName('moto'),
+    ['-H', '127.0.0.1', '-p', String(motoPort)],
+    {},
+    motoPort,
+  );
   const s3 = await startS3(home);
-  const validate = await answerShapes();
+  const validate = await loadResponseValidator();
   const violations = new Set<string>();
   const watch: ProxyRule = {
     name: 'responses match the AWS service models',
@@ -234,7 +239,7 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
       await clearFaults();
       for (const client of Object.values(clients)) client.destroy();
       await front.close();
-      await end(moto);
+      await killServer(moto);
       await s3.stop();
       rmSync(home, { recursive: true, force: true });
       assert.deepEqual([...violations], []);
@@ -245,19 +250,19 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
 
 /** Returns settings for a client with other credentials than the administrator's. */
 export const clientSettings = (
-  front: TestFront,
+  front: TestAwsProxy,
   credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string },
 ) => ({ region: REGION, endpoint: front.url, credentials, maxAttempts: 1 });
 
 /** Returns a role's credentials as an EC2 instance would get them from its instance profile. */
-export function instanceCredentials({ front }: TestFront, roleName: string) {
+export function instanceCredentials({ front }: TestAwsProxy, roleName: string) {
   const role = { name: roleName, id: 'AROAOFANINSTANCE' };
   const { accessKeyId, secretAccessKey, token } = front.world.identities.openSession(role, 'i-1', 3_600);
   return { accessKeyId, secretAccessKey, sessionToken: token };
 }
 
 /** Resolves to the code of the error that the call fails with. */
-export async function refusal(call: Promise<unknown>): Promise<string> {
+export async function errorCodeOf(call: Promise<unknown>): Promise<string> {
   try {
     await call;
   } catch (error) {
@@ -277,7 +282,7 @@ export async function until<T>(check: () => Promise<T | undefined | false>, ms =
 }
 
 /** Starts a server and waits until it listens. The server is killed when the test process exits. */
-export async function run(
+export async function startServer(
   command: string,
   args: string[],
   env: Record<string, string>,
@@ -291,7 +296,7 @@ export async function run(
   return child;
 }
 
-export async function end(child: ChildProcess): Promise<void> {
+export async function killServer(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   child.ref();
   child.kill('SIGKILL');

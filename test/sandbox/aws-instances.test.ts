@@ -30,13 +30,13 @@ import {
   type TagSpecification,
 } from '@aws-sdk/client-ec2';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
-import { refusal, startFront, until, type TestFront } from './aws-front.ts';
+import { errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-front.ts';
 
-let front: TestFront;
+let front: TestAwsProxy;
 let SubnetId: string;
 let groupId: string;
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
   const { Vpc } = await front.ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.0.0/23' }));
   const { VpcId } = Vpc!;
   const { Subnet } = await front.ec2.send(
@@ -137,13 +137,13 @@ test('a machine that powers itself off is stopped or terminated according to its
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html and API_RunInstances.html
 test('invalid launches fail with AWS’s error codes', async () => {
   const long = Buffer.alloc(16 * 1024 + 1, 'x').toString('base64');
-  assert.equal(await refusal(launch({ UserData: long })), 'InvalidParameterValue');
-  assert.equal(await refusal(launch({ ImageId: 'ami-0123456789abcdef0' })), 'InvalidAMIID.NotFound');
+  assert.equal(await errorCodeOf(launch({ UserData: long })), 'InvalidParameterValue');
+  assert.equal(await errorCodeOf(launch({ ImageId: 'ami-0123456789abcdef0' })), 'InvalidAMIID.NotFound');
   await launch({ PrivateIpAddress: '172.16.0.20' });
-  assert.equal(await refusal(launch({ PrivateIpAddress: '172.16.0.20' })), 'InvalidIPAddress.InUse');
-  assert.equal(await refusal(launch({ PrivateIpAddress: '172.16.0.3' })), 'InvalidParameterValue');
-  assert.equal(await refusal(launch({ PrivateIpAddress: '172.16.9.9' })), 'InvalidParameterValue');
-  assert.equal(await refusal(describeInstance('i-0123456789abcdef0')), 'InvalidInstanceID.NotFound');
+  assert.equal(await errorCodeOf(launch({ PrivateIpAddress: '172.16.0.20' })), 'InvalidIPAddress.InUse');
+  assert.equal(await errorCodeOf(launch({ PrivateIpAddress: '172.16.0.3' })), 'InvalidParameterValue');
+  assert.equal(await errorCodeOf(launch({ PrivateIpAddress: '172.16.9.9' })), 'InvalidParameterValue');
+  assert.equal(await errorCodeOf(describeInstance('i-0123456789abcdef0')), 'InvalidInstanceID.NotFound');
 });
 
 // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-console.html
@@ -180,7 +180,10 @@ test('an Elastic IP moves to another instance unless AllowReassociation is false
     front.ec2.send(new AssociateAddressCommand({ AllocationId, InstanceId, ...more }));
   const first = await associate(one);
   assert.equal((await associate(one)).AssociationId, first.AssociationId);
-  assert.equal(await refusal(associate(two, { AllowReassociation: false })), 'Resource.AlreadyAssociated');
+  assert.equal(
+    await errorCodeOf(associate(two, { AllowReassociation: false })),
+    'Resource.AlreadyAssociated',
+  );
   await associate(two);
   assert.deepEqual(
     [(await describeInstance(one)).PublicIpAddress, (await describeInstance(two)).PublicIpAddress],
@@ -197,7 +200,8 @@ test('a pending instance cannot get an Elastic IP, and the call log shows parame
   front.machines.bootMs = 300;
   const { InstanceId = '' } = await launch({ UserData: Buffer.from('a secret').toString('base64') });
   const { AllocationId } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
-  const associate = () => refusal(front.ec2.send(new AssociateAddressCommand({ AllocationId, InstanceId })));
+  const associate = () =>
+    errorCodeOf(front.ec2.send(new AssociateAddressCommand({ AllocationId, InstanceId })));
   assert.equal(await associate(), 'InvalidInstanceID');
   front.machines.bootMs = 50;
   await waitForState(InstanceId, 'running');
@@ -262,11 +266,11 @@ test('an image adds a stopped instance’s disk as a layer, which is kept while 
   });
   const { ImageId = '' } = await front.ec2.send(create);
   // Image names are unique, even for an identical request.
-  assert.equal(await refusal(front.ec2.send(create)), 'InvalidAMIName.Duplicate');
+  assert.equal(await errorCodeOf(front.ec2.send(create)), 'InvalidAMIName.Duplicate');
   const describe = async () =>
     (await front.ec2.send(new DescribeImagesCommand({ ImageIds: [ImageId] }))).Images![0]!;
   assert.equal((await describe()).State, 'pending');
-  assert.equal(await refusal(launch({ ImageId })), 'InvalidAMIID.Unavailable');
+  assert.equal(await errorCodeOf(launch({ ImageId })), 'InvalidAMIID.Unavailable');
   await until(async () => (await describe()).State === 'available');
   const byTag = await front.ec2.send(
     new DescribeImagesCommand({ Owners: ['self'], Filters: [{ Name: 'tag:recipe', Values: ['zone'] }] }),
@@ -288,7 +292,7 @@ test('an image adds a stopped instance’s disk as a layer, which is kept while 
   assert.ok(existsSync(join(own!, 'written-by')));
   assert.equal(below, join(front.home, 'source'));
   const remove = new DeleteSnapshotCommand({ SnapshotId: snapshotId });
-  assert.equal(await refusal(front.ec2.send(remove)), 'InvalidSnapshot.InUse');
+  assert.equal(await errorCodeOf(front.ec2.send(remove)), 'InvalidSnapshot.InUse');
   await front.ec2.send(new DeregisterImageCommand({ ImageId }));
   await front.ec2.send(remove);
   assert.ok(existsSync(own!), 'a running instance still uses the layer');

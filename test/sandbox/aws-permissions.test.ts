@@ -21,22 +21,22 @@ import {
   SimulatePrincipalPolicyCommand,
 } from '@aws-sdk/client-iam';
 import { AssumeRoleCommand } from '@aws-sdk/client-sts';
-import { boundaryArn } from '../../domain/aws/account-names.ts';
+import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import {
   ACCOUNT,
   clientSettings,
   QUICK,
-  refusal,
+  errorCodeOf,
   REGION,
-  startFront,
-  type TestFront,
+  startAwsProxy,
+  type TestAwsProxy,
   TRUSTS_ACCOUNT,
 } from './aws-front.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/worker-aws`;
-const PermissionsBoundary = boundaryArn(place);
+const PermissionsBoundary = permissionsBoundaryArn(place);
 const trust = { AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
 const Path = '/zonewright/';
 const tags = (ResourceType: 'vpc' | 'instance', Key: string) => ({
@@ -45,13 +45,13 @@ const tags = (ResourceType: 'vpc' | 'instance', Key: string) => ({
 const vpc = { CidrBlock: '172.16.0.0/23' };
 const OURS = 'zonewright:operation';
 
-let front: TestFront;
+let front: TestAwsProxy;
 let ec2: EC2Client;
 let iam: IAMClient;
 
 /** Assumes the role that the `aws` worker host runs under. */
 before(async () => {
-  front = await startFront({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
+  front = await startAwsProxy({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
   const document = (host: 'zone' | 'aws') => JSON.stringify(workerPolicy(host, place));
   await front.iam.send(
     new CreatePolicyCommand({ Path, PolicyName: 'zone', PolicyDocument: document('zone') }),
@@ -79,7 +79,7 @@ after(() => front[Symbol.asyncDispose]());
 
 test('tagging at creation needs its own permission', async () => {
   assert.equal(
-    await refusal(ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', 'team') }))),
+    await errorCodeOf(ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', 'team') }))),
     'UnauthorizedOperation',
   );
   const { Vpc } = await ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', OURS) }));
@@ -88,14 +88,14 @@ test('tagging at creation needs its own permission', async () => {
 
 test('deleting is denied for resources without the operation tag, including nonexistent ones', async () => {
   const { Vpc } = await front.ec2.send(new CreateVpcCommand(vpc));
-  const remove = (VpcId: string) => refusal(ec2.send(new DeleteVpcCommand({ VpcId })));
+  const remove = (VpcId: string) => errorCodeOf(ec2.send(new DeleteVpcCommand({ VpcId })));
   assert.equal(await remove(Vpc!.VpcId!), 'UnauthorizedOperation');
   assert.equal(await remove('vpc-0123456789abcdef0'), 'UnauthorizedOperation');
 });
 
 test('roles can be created and passed to instances only under the path and with the permissions boundary', async () => {
   const create = (RoleName: string, more: object) =>
-    refusal(iam.send(new CreateRoleCommand({ RoleName, ...trust, ...more })));
+    errorCodeOf(iam.send(new CreateRoleCommand({ RoleName, ...trust, ...more })));
   assert.equal(await create('free', { Path }), 'AccessDenied');
   assert.equal(await create('free', { PermissionsBoundary }), 'AccessDenied');
   assert.equal(await create('bound', { Path, PermissionsBoundary }), 'no error');
@@ -109,7 +109,7 @@ test('roles can be created and passed to instances only under the path and with 
     await front.iam.send(new AddRoleToInstanceProfileCommand(names));
     const machine = { ImageId: front.sourceImageId, SubnetId: Subnet!.SubnetId!, MinCount: 1, MaxCount: 1 };
     const profile = { IamInstanceProfile: { Name: RoleName }, ...tags('instance', OURS) };
-    return refusal(ec2.send(new RunInstancesCommand({ ...machine, ...profile })));
+    return errorCodeOf(ec2.send(new RunInstancesCommand({ ...machine, ...profile })));
   };
   assert.equal(await launch('admin'), 'UnauthorizedOperation');
   assert.equal(await launch('bound'), 'no error');
@@ -117,8 +117,8 @@ test('roles can be created and passed to instances only under the path and with 
 
 test('a nonexistent role is NoSuchEntity on read, but AccessDenied on a delete that is limited to a path', async () => {
   const RoleName = 'nowhere';
-  assert.match(await refusal(iam.send(new GetRoleCommand({ RoleName }))), /^NoSuchEntity/);
-  assert.equal(await refusal(iam.send(new DeleteRoleCommand({ RoleName }))), 'AccessDenied');
+  assert.match(await errorCodeOf(iam.send(new GetRoleCommand({ RoleName }))), /^NoSuchEntity/);
+  assert.equal(await errorCodeOf(iam.send(new DeleteRoleCommand({ RoleName }))), 'AccessDenied');
 });
 
 suite('permission checks without side effects', () => {
@@ -126,7 +126,7 @@ suite('permission checks without side effects', () => {
     const count = async () => (await front.ec2.send(new DescribeVpcsCommand({}))).Vpcs?.length;
     const initialCount = await count();
     const dry = (key: string) =>
-      refusal(ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', key), DryRun: true })));
+      errorCodeOf(ec2.send(new CreateVpcCommand({ ...vpc, ...tags('vpc', key), DryRun: true })));
     assert.equal(await dry('team'), 'UnauthorizedOperation');
     assert.equal(await dry(OURS), 'DryRunOperation');
     assert.equal(await count(), initialCount);

@@ -16,12 +16,12 @@ import {
   waitUntilResourceRecordSetsChanged,
 } from '@aws-sdk/client-route-53';
 import type { ChangeAction, RRType } from '@aws-sdk/client-route-53';
-import { refusal, startFront } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import { errorCodeOf, startAwsProxy } from './aws-front.ts';
+import type { TestAwsProxy } from './aws-front.ts';
 
-let front: TestFront;
+let front: TestAwsProxy;
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
 });
 after(() => front[Symbol.asyncDispose]());
 
@@ -47,7 +47,7 @@ const list = async (HostedZoneId: string, more: object = {}) =>
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html
 test('a caller reference creates one hosted zone, with its own four name servers and apex records', async () => {
   const first = await create('a.example.test');
-  assert.equal(await refusal(create('other.example.test', 'a.example.test')), 'HostedZoneAlreadyExists');
+  assert.equal(await errorCodeOf(create('other.example.test', 'a.example.test')), 'HostedZoneAlreadyExists');
   const second = await create('a.example.test', 'again');
   assert.equal(new Set([...first.servers, ...second.servers]).size, 8);
   const [ns, soa] = await list(first.id);
@@ -65,15 +65,15 @@ test('hosted zones in a reusable delegation set share name servers and must not 
   const reusable = async (CallerReference: string) =>
     (await front.route53.send(new CreateReusableDelegationSetCommand({ CallerReference }))).DelegationSet!;
   const set = await reusable('account');
-  assert.equal(await refusal(reusable('account')), 'DelegationSetAlreadyCreated');
+  assert.equal(await errorCodeOf(reusable('account')), 'DelegationSetAlreadyCreated');
   const zone = await create('prod.shared.test', 'shared-1', set.Id);
   assert.deepEqual(zone.servers, set.NameServers);
   for (const name of ['prod.shared.test', 'zone.prod.shared.test', 'shared.test']) {
-    assert.equal(await refusal(create(name, `conflict-${name}`, set.Id)), 'ConflictingDomainExists');
+    assert.equal(await errorCodeOf(create(name, `conflict-${name}`, set.Id)), 'ConflictingDomainExists');
   }
   await create('dev.shared.test', 'shared-2', set.Id);
   const remove = new DeleteReusableDelegationSetCommand({ Id: set.Id! });
-  assert.equal(await refusal(front.route53.send(remove)), 'DelegationSetInUse');
+  assert.equal(await errorCodeOf(front.route53.send(remove)), 'DelegationSetInUse');
 });
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeResourceRecordSets.html
@@ -100,7 +100,7 @@ test('a change batch is atomic, and its error names the conflict', async () => {
       change(id, ['CREATE', 'www.elsewhere.test', 'A', ['192.0.2.9']]),
       change(id, ['UPSERT', 'x.batch.test', 'A', ['not an address']]),
       change(id, ['UPSERT', 'x.batch.test', 'TXT', ['no quotes']]),
-    ].map(refusal),
+    ].map(errorCodeOf),
   );
   assert.deepEqual([...new Set(codes)], ['InvalidChangeBatch']);
   await change(
@@ -131,10 +131,13 @@ test('a hosted zone can be deleted only when it has no records', async () => {
   const { id } = await create('delete.test');
   await change(id, ['CREATE', 'a.delete.test', 'A', ['192.0.2.1']]);
   const remove = () => front.route53.send(new DeleteHostedZoneCommand({ Id: id }));
-  assert.equal(await refusal(remove()), 'HostedZoneNotEmpty');
+  assert.equal(await errorCodeOf(remove()), 'HostedZoneNotEmpty');
   await change(id, ['DELETE', 'a.delete.test', 'A', ['192.0.2.1']]);
   await remove();
-  assert.equal(await refusal(front.route53.send(new GetHostedZoneCommand({ Id: id }))), 'NoSuchHostedZone');
+  assert.equal(
+    await errorCodeOf(front.route53.send(new GetHostedZoneCommand({ Id: id }))),
+    'NoSuchHostedZone',
+  );
 });
 
 // https://docs.aws.amazon.com/Route53/latest/APIReference/API_ListHostedZonesByName.html

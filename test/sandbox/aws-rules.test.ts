@@ -35,12 +35,12 @@ import {
   CreateInstanceProfileCommand,
   CreateRoleCommand,
 } from '@aws-sdk/client-iam';
-import { refusal, startFront, until } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import { errorCodeOf, startAwsProxy, until } from './aws-front.ts';
+import type { TestAwsProxy } from './aws-front.ts';
 
-let front: TestFront;
+let front: TestAwsProxy;
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
 });
 after(() => front[Symbol.asyncDispose]());
 
@@ -89,7 +89,7 @@ test('a repeated client token returns the same instance, unless the parameters d
   assert.equal(state, 'pending');
   await until(async () => (await launch())[1] === 'running');
   assert.equal((await launch())[0], id);
-  assert.equal(await refusal(launch({ InstanceType: 't3.large' })), 'IdempotentParameterMismatch');
+  assert.equal(await errorCodeOf(launch({ InstanceType: 't3.large' })), 'IdempotentParameterMismatch');
   // Client tokens are zonal: the same token creates another instance in another availability zone.
   assert.notEqual((await launch({ SubnetId: other }))[0], id);
   const { Reservations } = await front.ec2.send(
@@ -97,7 +97,7 @@ test('a repeated client token returns the same instance, unless the parameters d
   );
   assert.equal(Reservations?.length, 2);
   await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
-  assert.equal(await refusal(launch()), 'IdempotentInstanceTerminated');
+  assert.equal(await errorCodeOf(launch()), 'IdempotentInstanceTerminated');
 });
 
 // https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
@@ -115,7 +115,7 @@ test('client tokens also apply to route tables and volumes', async () => {
     (await front.ec2.send(new CreateRouteTableCommand({ VpcId: vpc, ClientToken: 'table' }))).RouteTable!
       .RouteTableId;
   assert.equal(await table(VpcId), await table(VpcId));
-  assert.equal(await refusal(table((await makeNetwork()).VpcId)), 'IdempotentParameterMismatch');
+  assert.equal(await errorCodeOf(table((await makeNetwork()).VpcId)), 'IdempotentParameterMismatch');
   const { RouteTables } = await front.ec2.send(
     new DescribeRouteTablesCommand({ Filters: [{ Name: 'vpc-id', Values: [VpcId] }] }),
   );
@@ -151,12 +151,15 @@ test('a NAT gateway becomes available, uses an address of its subnet, and releas
   assert.deepEqual([await tagged('us'), await tagged('them')], [1, 0], 'found by its tags only');
   await until(async () => front.network.model?.natGateways.find((each) => each.id === id)?.available);
   assert.equal(
-    await refusal(front.ec2.send(new ReleaseAddressCommand({ AllocationId }))),
+    await errorCodeOf(front.ec2.send(new ReleaseAddressCommand({ AllocationId }))),
     'InvalidIPAddress.InUse',
   );
   await front.ec2.send(new DeleteNatGatewayCommand({ NatGatewayId: id }));
   assert.equal((await natGateway(id)).State, 'deleting');
-  assert.equal(await refusal(front.ec2.send(new DeleteSubnetCommand({ SubnetId }))), 'DependencyViolation');
+  assert.equal(
+    await errorCodeOf(front.ec2.send(new DeleteSubnetCommand({ SubnetId }))),
+    'DependencyViolation',
+  );
   await until(async () => (await natGateway(id)).State === 'deleted');
   const { Addresses } = await until(async () => {
     const found = await front.ec2.send(new DescribeAddressesCommand({ AllocationIds: [AllocationId!] }));
@@ -222,7 +225,7 @@ test('resources in use cannot be deleted, but deleting in dependency order succe
       front.ec2.send(new DeleteSecurityGroupCommand({ GroupId: used })),
       front.ec2.send(new DeleteRouteTableCommand({ RouteTableId })),
       front.ec2.send(new DeleteVpcCommand({ VpcId })),
-    ].map(refusal),
+    ].map(errorCodeOf),
   );
   assert.deepEqual([...new Set(codes)], ['DependencyViolation']);
   await front.ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));
@@ -233,14 +236,14 @@ test('resources in use cannot be deleted, but deleting in dependency order succe
     return NetworkInterfaces?.length === 0;
   });
   assert.equal(
-    await refusal(front.ec2.send(new DeleteSecurityGroupCommand({ GroupId: used }))),
+    await errorCodeOf(front.ec2.send(new DeleteSecurityGroupCommand({ GroupId: used }))),
     'DependencyViolation',
   );
   await front.ec2.send(new DeleteSecurityGroupCommand({ GroupId: referring }));
   await front.ec2.send(new DeleteSecurityGroupCommand({ GroupId: used }));
   for (const id of [SubnetId, other]) await front.ec2.send(new DeleteSubnetCommand({ SubnetId: id }));
   await front.ec2.send(new DeleteRouteTableCommand({ RouteTableId }));
-  assert.equal(await refusal(front.ec2.send(new DeleteVpcCommand({ VpcId }))), 'DependencyViolation');
+  assert.equal(await errorCodeOf(front.ec2.send(new DeleteVpcCommand({ VpcId }))), 'DependencyViolation');
   await front.ec2.send(new DetachInternetGatewayCommand({ VpcId, InternetGatewayId }));
   await front.ec2.send(new DeleteVpcCommand({ VpcId }));
   assert.equal(

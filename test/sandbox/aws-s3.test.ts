@@ -16,13 +16,13 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
-import { clientSettings, refusal, startFront } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import { clientSettings, errorCodeOf, startAwsProxy } from './aws-front.ts';
+import type { TestAwsProxy } from './aws-front.ts';
 
-let front: TestFront;
+let front: TestAwsProxy;
 const Bucket = 'zone-store';
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
   await front.s3.send(new CreateBucketCommand({ Bucket }));
   await front.s3.send(
     new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }),
@@ -43,7 +43,7 @@ test('a write with If-None-Match fails only while the object exists', async () =
   const object = { Bucket, Key: 'once' };
   const write = () => front.s3.send(new PutObjectCommand({ ...object, Body: '1', IfNoneMatch: '*' }));
   const { VersionId } = await write();
-  assert.equal(await refusal(write()), 'PreconditionFailed');
+  assert.equal(await errorCodeOf(write()), 'PreconditionFailed');
   await front.s3.send(new DeleteObjectCommand({ ...object, VersionId }));
   await write();
 });
@@ -52,7 +52,7 @@ test('a write with If-None-Match fails only while the object exists', async () =
 test('a body that does not match its SHA-256 is refused', async () => {
   const ChecksumSHA256 = createHash('sha256').update('other').digest('base64');
   const put = front.s3.send(new PutObjectCommand({ Bucket, Key: 'sum', Body: 'this', ChecksumSHA256 }));
-  assert.match(await refusal(put), /BadDigest|InvalidRequest|XAmzContentSHA256Mismatch/);
+  assert.match(await errorCodeOf(put), /BadDigest|InvalidRequest|XAmzContentSHA256Mismatch/);
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-streaming-trailers.html
@@ -99,15 +99,15 @@ test('an unknown access key and a wrong secret fail with different codes', async
       ...clientSettings(front, { accessKeyId, secretAccessKey: 'wrong' }),
       forcePathStyle: true,
     }).send(new GetObjectCommand({ Bucket, Key: 'once' }));
-  assert.equal(await refusal(getWithWrongSecret('AKIAUNKNOWN')), 'InvalidAccessKeyId');
-  assert.equal(await refusal(getWithWrongSecret('AKIASANDBOXADMIN0000')), 'SignatureDoesNotMatch');
+  assert.equal(await errorCodeOf(getWithWrongSecret('AKIAUNKNOWN')), 'InvalidAccessKeyId');
+  assert.equal(await errorCodeOf(getWithWrongSecret('AKIASANDBOXADMIN0000')), 'SignatureDoesNotMatch');
 });
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLifecycleConfiguration.html
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/default-encryption-faq.html
 test('the proxy stores bucket settings that the S3 server does not support', async () => {
   const get = () => front.s3.send(new GetBucketLifecycleConfigurationCommand({ Bucket }));
-  assert.equal(await refusal(get()), 'NoSuchLifecycleConfiguration');
+  assert.equal(await errorCodeOf(get()), 'NoSuchLifecycleConfiguration');
   const rule = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expiration: { Days: 7 } } as const;
   await front.s3.send(
     new PutBucketLifecycleConfigurationCommand({ Bucket, LifecycleConfiguration: { Rules: [rule] } }),
@@ -118,13 +118,13 @@ test('the proxy stores bucket settings that the S3 server does not support', asy
   assert.equal(first?.ApplyServerSideEncryptionByDefault?.SSEAlgorithm, 'AES256');
   await front.s3.send(new DeleteBucketEncryptionCommand({ Bucket }));
   assert.equal(
-    await refusal(front.s3.send(new GetBucketEncryptionCommand({ Bucket: 'nowhere' }))),
+    await errorCodeOf(front.s3.send(new GetBucketEncryptionCommand({ Bucket: 'nowhere' }))),
     'NoSuchBucket',
   );
 });
 
 test('the call log has each call’s action, status and error, and no secrets', async () => {
-  await refusal(front.s3.send(new GetObjectCommand({ Bucket, Key: 'missing' })));
+  await errorCodeOf(front.s3.send(new GetObjectCommand({ Bucket, Key: 'missing' })));
   const calls = (await front.get('calls')) as Array<Record<string, unknown>>;
   const last = calls.at(-1)!;
   assert.deepEqual([last['service'], last['action'], last['status']], ['s3', 'GetObject', 404]);

@@ -12,16 +12,16 @@ import {
   RunInstancesCommand,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
-import { QUICK, refusal, startFront, until } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import { QUICK, errorCodeOf, startAwsProxy, until } from './aws-front.ts';
+import type { TestAwsProxy } from './aws-front.ts';
 
 /** Long enough to observe intermediate states on a busy host. */
 const SLOW_MS = 5_000;
 
-let front: TestFront;
+let front: TestAwsProxy;
 let SubnetId: string;
 before(async () => {
-  front = await startFront({ ...QUICK, delays: { ...QUICK.delays, volumeMs: SLOW_MS } });
+  front = await startAwsProxy({ ...QUICK, delays: { ...QUICK.delays, volumeMs: SLOW_MS } });
   const { Vpc } = await front.ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.0.0/23' }));
   const place = { VpcId: Vpc!.VpcId!, CidrBlock: '172.16.0.0/26', AvailabilityZone: 'us-east-1a' };
   SubnetId = (await front.ec2.send(new CreateSubnetCommand(place))).Subnet!.SubnetId!;
@@ -41,13 +41,13 @@ test('a volume attaches after a delay to a running instance in its availability 
   machines.bootMs = SLOW_MS;
   const [id, elsewhere] = [await create('us-east-1a'), await create('us-east-1b')];
   assert.equal((await describeVolume(id)).State, 'creating');
-  assert.equal(await refusal(create('us-east-1x')), 'InvalidZone.NotFound');
+  assert.equal(await errorCodeOf(create('us-east-1x')), 'InvalidZone.NotFound');
   const withoutDisks = { ImageId, InstanceType: 't3.micro' } as const;
   const launch = new RunInstancesCommand({ ...withoutDisks, SubnetId, MinCount: 1, MaxCount: 1 });
   const InstanceId = (await ec2.send(launch)).Instances![0]!.InstanceId!;
   const attach = (VolumeId: string) =>
     ec2.send(new AttachVolumeCommand({ VolumeId, InstanceId, Device: '/dev/sdf' }));
-  assert.equal(await refusal(attach(id)), 'IncorrectState');
+  assert.equal(await errorCodeOf(attach(id)), 'IncorrectState');
   await Promise.all([waitForState(id, 'available'), waitForState(elsewhere, 'available')]);
   const isIn = (state: string) => async () => {
     const { Reservations } = await ec2.send(new DescribeInstancesCommand({ InstanceIds: [InstanceId] }));
@@ -55,14 +55,14 @@ test('a volume attaches after a delay to a running instance in its availability 
   };
   await until(isIn('running'), 4 * SLOW_MS);
   machines.bootMs = 50;
-  assert.equal(await refusal(attach(elsewhere)), 'InvalidVolume.ZoneMismatch');
+  assert.equal(await errorCodeOf(attach(elsewhere)), 'InvalidVolume.ZoneMismatch');
   assert.equal((await attach(id)).State, 'attaching');
   assert.deepEqual([(await describeVolume(id)).State, machines.attached], ['in-use', []]);
-  assert.equal(await refusal(attach(id)), 'VolumeInUse');
+  assert.equal(await errorCodeOf(attach(id)), 'VolumeInUse');
   await until(async () => machines.attached.length > 0, 4 * SLOW_MS);
   const [attachment] = (await describeVolume(id)).Attachments!;
   assert.deepEqual([attachment?.State, attachment?.DeleteOnTermination], ['attached', false]);
-  assert.equal(await refusal(ec2.send(new DeleteVolumeCommand({ VolumeId: id }))), 'VolumeInUse');
+  assert.equal(await errorCodeOf(ec2.send(new DeleteVolumeCommand({ VolumeId: id }))), 'VolumeInUse');
   await ec2.send(new DetachVolumeCommand({ VolumeId: id, InstanceId }));
   assert.equal((await attach(id)).State, 'attaching');
   await ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));

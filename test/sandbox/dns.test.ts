@@ -15,19 +15,19 @@ import type { RRType } from '@aws-sdk/client-route-53';
 import { activeHealthChecks } from '../../sandbox/aws/route53/health-checks.ts';
 import { openDns } from '../../sandbox/dns/open-dns.ts';
 import type { Dns } from '../../sandbox/dns/open-dns.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { startFront, until } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { startAwsProxy, until } from './aws-front.ts';
+import type { TestAwsProxy } from './aws-front.ts';
 
 const run = promisify(execFile);
 const ROOT = '198.18.255.53';
 const RESOLVER = '198.18.255.54';
 const name = `zwtest-dns-${process.pid}`;
-let front: TestFront;
+let front: TestAwsProxy;
 let dns: Dns;
 
 before(async () => {
-  front = await startFront();
+  front = await startAwsProxy();
   await run('ip', ['netns', 'add', name]);
   await run('ip', ['-n', name, 'link', 'set', 'lo', 'up']);
   for (const cidr of ['198.18.255.0/24', '198.18.2.0/24']) {
@@ -37,8 +37,8 @@ before(async () => {
     home: front.home,
     namespace: `/run/netns/${name}`,
     route53: front.front.route53,
-    coredns: await obtain('coredns'),
-    unbound: await obtain('unbound'),
+    coredns: await obtainToolByName('coredns'),
+    unbound: await obtainToolByName('unbound'),
     domains: ['dev.zonewright.test'],
     resolver: '198.18.2.253',
   });

@@ -11,17 +11,21 @@ import {
   EC2Client,
   RunInstancesCommand,
 } from '@aws-sdk/client-ec2';
-import { reservedIndex } from '../../sandbox/addresses.ts';
+import { reservedSandboxIndex } from '../../sandbox/addresses.ts';
 import { stopSandbox } from '../../sandbox/down.ts';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
 import { machinesFolder } from '../../sandbox/machines/disk.ts';
-import { killNow, nspawnProcessesBelow, processesRootedBelow } from '../../sandbox/machines/processes.ts';
-import { isAlive, markedProcesses } from '../../sandbox/processes.ts';
+import {
+  killProcesses,
+  nspawnProcessesBelow,
+  processesRootedBelow,
+} from '../../sandbox/machines/processes.ts';
+import { isAlive, findSandboxProcesses } from '../../sandbox/processes.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
-import { statePath, type SandboxState } from '../../sandbox/state.ts';
-import { status } from '../../sandbox/status.ts';
+import { sandboxStatePath, type SandboxState } from '../../sandbox/state.ts';
+import { getSandboxStatus } from '../../sandbox/status.ts';
 import { runCommand } from '../../toolchain/run.ts';
-import { up } from '../../sandbox/up.ts';
+import { bringSandboxUp } from '../../sandbox/up.ts';
 import { until } from './aws-front.ts';
 
 const FOLDER = '/var/lib/zonewright';
@@ -100,9 +104,9 @@ async function traces(home: string, { addresses: { index } }: SandboxState, inst
 }
 
 test('down removes everything of a sandbox that was killed with running machines, and leaves another sandbox alone', async () => {
-  const state = await up({ home });
-  const otherState = await up({ home: other, workers: [] });
-  assert.equal((await status({ home })).state, 'up');
+  const state = await bringSandboxUp({ home });
+  const otherState = await bringSandboxUp({ home: other, workers: [] });
+  assert.equal((await getSandboxStatus({ home })).state, 'up');
   const instances = await bootMachines(state);
   makeContainerCgroups(instances);
   const folder = machinesFolder(home);
@@ -112,11 +116,11 @@ test('down removes everything of a sandbox that was killed with running machines
     assert.ok(found[kind] > 0, `a sandbox that is up has ${kind}`);
 
   // Kill systemd-nspawn too, so that the processes inside the machines keep running as orphans.
-  const processes = markedProcesses(home);
+  const processes = findSandboxProcesses(home);
   assert.ok(state.processes.every(({ pid }) => processes.some((each) => each.pid === pid)));
-  killNow([...processes.map(({ pid }) => pid), ...nspawnProcessesBelow(folder)]);
+  killProcesses([...processes.map(({ pid }) => pid), ...nspawnProcessesBelow(folder)]);
   await until(() => Promise.resolve(!processes.some(isAlive) && nspawnProcessesBelow(folder).length === 0));
-  rmSync(statePath(home));
+  rmSync(sandboxStatePath(home));
   const { index } = state.addresses;
   const left = await findLeftovers({ home, index, instances });
   for (const kind of ['process', 'network namespace', 'link'])
@@ -130,9 +134,9 @@ test('down removes everything of a sandbox that was killed with running machines
   const nothing = Object.fromEntries(Object.keys(found).map((kind) => [kind, 0]));
   assert.deepEqual(await traces(home, state, instances), nothing);
   assert.deepEqual(await findLeftovers({ home, index, instances }), []);
-  assert.equal(reservedIndex(home), undefined);
+  assert.equal(reservedSandboxIndex(home), undefined);
   assert.deepEqual(readdirSync(home), ['images']);
-  const { state: otherStatus, inventory } = await status({ home: other });
+  const { state: otherStatus, inventory } = await getSandboxStatus({ home: other });
   assert.equal(otherStatus, 'up');
   assert.ok(Array.isArray(inventory) && !inventory.some(({ kind }) => kind === 'instance'));
   assert.ok((await traces(other, otherState, [])).namespaces > 0, 'the other sandbox keeps its network');

@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
-import { diskOf } from '../../sandbox/machines/disk.ts';
+import { machineDiskPaths } from '../../sandbox/machines/disk.ts';
 import { openMachines } from '../../sandbox/machines/machines.ts';
-import { openMetadata } from '../../sandbox/machines/metadata/metadata.ts';
+import { startMetadataService } from '../../sandbox/machines/metadata/metadata.ts';
 import type { ExitReason, InstanceMetadata, MachineSpec, Machines } from '../../sandbox/machines/model.ts';
 import { containerInitPid } from '../../sandbox/machines/processes.ts';
 import { obtainSourceImage } from '../../sandbox/machines/source-image.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import type {
   InterfaceModel,
@@ -20,7 +20,7 @@ import type {
 } from '../../sandbox/network/model.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { settings } from './network-fixture.ts';
 
 export interface TestSandbox extends AsyncDisposable {
@@ -50,7 +50,7 @@ export async function openTestSandbox(
     },
     credentials: async () => undefined,
   };
-  const metadata = await openMetadata({ network, source });
+  const metadata = await startMetadataService({ network, source });
   await network.apply(model);
   const machines = await openMachines({ home, network });
   const exits: (readonly [string, ExitReason])[] = [];
@@ -79,7 +79,7 @@ export async function openTestSandbox(
 
 export const sourceImage = async (): Promise<string> =>
   obtainSourceImage({
-    baseRootTar: await obtain('base-root'),
+    baseRootTar: await obtainToolByName('base-root'),
     cache: cacheRoot(),
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
   });
@@ -108,7 +108,7 @@ function factsOf(nic: InterfaceModel, userData: string | undefined): InstanceMet
 }
 
 /** Waits until the console contains `text`. The timeout error includes the console output. */
-export async function consoleShows(
+export async function waitForConsoleText(
   machines: Machines,
   instanceId: string,
   text: string,
@@ -125,8 +125,19 @@ export async function consoleShows(
 }
 
 /** Runs a command as root inside a running machine. */
-export async function inside(home: string, instanceId: string, ...command: string[]): Promise<string> {
-  const { pid } = JSON.parse(await readFile(diskOf(home, instanceId).record, 'utf8')) as { pid: number };
+export async function runInMachine(home: string, instanceId: string, ...command: string[]): Promise<string> {
+  const { pid } = JSON.parse(await readFile(machineDiskPaths(home, instanceId).record, 'utf8')) as {
+    pid: number;
+  };
   const init = containerInitPid(pid);
-  return run('nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]);
+  return runHostCommand('nsenter', [
+    '-t',
+    String(init),
+    '--mount',
+    '--uts',
+    '--ipc',
+    '--net',
+    '--pid',
+    ...command,
+  ]);
 }

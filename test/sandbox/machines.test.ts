@@ -14,13 +14,17 @@ import { STORE_PY } from '../../machine/python/store.ts';
 import { loopDevicesBelow } from '../../sandbox/machines/loop-devices.ts';
 import { instancesWithCgroups } from '../../sandbox/machines/cgroups.ts';
 import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
-import { diskOf, machinesFolder } from '../../sandbox/machines/disk.ts';
+import { machineDiskPaths, machinesFolder } from '../../sandbox/machines/disk.ts';
 import { MachineError } from '../../sandbox/machines/errors.ts';
-import { eventually, nspawnProcessesBelow, processesRootedBelow } from '../../sandbox/machines/processes.ts';
-import { namespacesOf } from '../../sandbox/network/destroy.ts';
-import { consoleShows, inside, openTestSandbox } from './machines-fixture.ts';
+import {
+  pollUntilTrue,
+  nspawnProcessesBelow,
+  processesRootedBelow,
+} from '../../sandbox/machines/processes.ts';
+import { listNetworkNamespaces } from '../../sandbox/network/destroy.ts';
+import { waitForConsoleText, runInMachine, openTestSandbox } from './machines-fixture.ts';
 import type { TestSandbox } from './machines-fixture.ts';
-import { MACHINES_TEST_ADDRESSES, OWNER_TEST_ADDRESSES, model, tcp, everything } from './network-fixture.ts';
+import { MACHINES_TEST_ADDRESSES, OWNER_TEST_ADDRESSES, model, tcp, allTraffic } from './network-fixture.ts';
 
 const cloudConfig = (...commands: string[]): string =>
   `#cloud-config\nruncmd:\n${commands.map((each) => `  - ${JSON.stringify(['sh', '-c', each])}\n`).join('')}`;
@@ -36,7 +40,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
         id: 'sg-one',
         vpcId: 'vpc-one',
         ingress: [tcp(80, { securityGroupId: 'sg-one' })],
-        egress: [everything('0.0.0.0/0')],
+        egress: [allTraffic('0.0.0.0/0')],
       },
     ],
   });
@@ -50,7 +54,10 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     sandbox.userData('i-a', cloudConfig(echoToConsole('a runs')));
     const { machines, spec } = sandbox;
     await Promise.all([machines.boot(spec('a')), machines.boot(spec('b'))]);
-    await Promise.all([consoleShows(machines, 'i-a', 'a runs'), consoleShows(machines, 'i-b', 'b serves')]);
+    await Promise.all([
+      waitForConsoleText(machines, 'i-a', 'a runs'),
+      waitForConsoleText(machines, 'i-b', 'b serves'),
+    ]);
   });
   after(async () => {
     const { home } = sandbox;
@@ -59,7 +66,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
       [nspawnProcessesBelow(machinesFolder(home)), processesRootedBelow(machinesFolder(home))],
       [[], []],
     );
-    assert.deepEqual(await namespacesOf(MACHINES_TEST_ADDRESSES.index), []);
+    assert.deepEqual(await listNetworkNamespaces(MACHINES_TEST_ADDRESSES.index), []);
     assert.deepEqual(
       instancesWithCgroups().filter((id) => /^i-[abc]$/.test(id)),
       [],
@@ -69,39 +76,42 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
 
   test('cloud-init runs the user data that the metadata service hands out', async () => {
     assert.match(await sandbox.machines.console('i-b'), /b serves on host-i-b/);
-    assert.equal((await inside(sandbox.home, 'i-a', 'hostname')).trim(), 'host-i-a');
+    assert.equal((await runInMachine(sandbox.home, 'i-a', 'hostname')).trim(), 'host-i-a');
     // The console output comes from the last stage, and the result file is written after that stage.
-    await inside(sandbox.home, 'i-a', 'cloud-init', 'status', '--wait');
-    const result = JSON.parse(await inside(sandbox.home, 'i-a', 'cat', '/run/cloud-init/result.json'));
+    await runInMachine(sandbox.home, 'i-a', 'cloud-init', 'status', '--wait');
+    const result = JSON.parse(await runInMachine(sandbox.home, 'i-a', 'cat', '/run/cloud-init/result.json'));
     assert.deepEqual([result.v1.datasource, result.v1.errors], ['DataSourceEc2Local', []]);
   });
 
   test('every unit of the source image starts', async () => {
-    await inside(sandbox.home, 'i-a', 'systemctl', 'is-system-running', '--wait');
-    assert.equal((await inside(sandbox.home, 'i-a', 'systemctl', '--failed', '--no-legend')).trim(), '');
+    await runInMachine(sandbox.home, 'i-a', 'systemctl', 'is-system-running', '--wait');
+    assert.equal(
+      (await runInMachine(sandbox.home, 'i-a', 'systemctl', '--failed', '--no-legend')).trim(),
+      '',
+    );
   });
 
   test('a recipe is installed although programs in /run cannot be executed, as on Debian', async () => {
     const { home } = sandbox;
     await assert.rejects(
-      inside(home, 'i-a', 'sh', '-c', 'cp /bin/true /run/true && /run/true'),
+      runInMachine(home, 'i-a', 'sh', '-c', 'cp /bin/true /run/true && /run/true'),
       /Permission denied/,
     );
     const recipe = `mkdir /srv/recipe && cd /srv/recipe
       echo '{"packages": [], "units": [], "install": "install.sh"}' >recipe.json
       printf '#!/bin/sh\\necho installed >/srv/installed\\n' >install.sh && chmod +x install.sh
       tar -czf /srv/recipe.tar.gz *`;
-    await inside(home, 'i-a', 'sh', '-ec', recipe);
+    await runInMachine(home, 'i-a', 'sh', '-ec', recipe);
     const install = `session, archive = Session(None, None, None), "/srv/recipe.tar.gz"
 install(session, archive, unpack(session, archive))`;
-    await inside(home, 'i-a', 'python3', '-c', [STORE_PY, SESSION_PY, INSTALL_PY, install].join('\n'));
-    assert.equal(await inside(home, 'i-a', 'cat', '/srv/installed'), 'installed\n');
+    await runInMachine(home, 'i-a', 'python3', '-c', [STORE_PY, SESSION_PY, INSTALL_PY, install].join('\n'));
+    assert.equal(await runInMachine(home, 'i-a', 'cat', '/srv/installed'), 'installed\n');
   });
 
   test('machines in two subnets can connect as their security groups allow', async () => {
     const get = ['curl', '-s', '--max-time', '1', 'http://172.16.0.70'];
-    assert.equal((await inside(sandbox.home, 'i-a', ...get)).trim(), 'from-b');
-    await inside(
+    assert.equal((await runInMachine(sandbox.home, 'i-a', ...get)).trim(), 'from-b');
+    await runInMachine(
       sandbox.home,
       'i-b',
       'systemd-run',
@@ -114,19 +124,19 @@ install(session, archive, unpack(session, archive))`;
       '-h',
       '/srv',
     );
-    await assert.rejects(inside(sandbox.home, 'i-a', ...get.slice(0, 4), 'http://172.16.0.70:81'));
+    await assert.rejects(runInMachine(sandbox.home, 'i-a', ...get.slice(0, 4), 'http://172.16.0.70:81'));
   });
 
   test('units and login sessions on a machine get the AWS endpoint', async () => {
-    const units = await inside(sandbox.home, 'i-a', 'systemctl', 'show-environment');
+    const units = await runInMachine(sandbox.home, 'i-a', 'systemctl', 'show-environment');
     assert.match(units, /^AWS_ENDPOINT_URL=http:\/\/198\.18\.255\.1$/m);
-    assert.match(await inside(sandbox.home, 'i-a', 'cat', '/etc/environment'), /^AWS_ENDPOINT_URL=/m);
+    assert.match(await runInMachine(sandbox.home, 'i-a', 'cat', '/etc/environment'), /^AWS_ENDPOINT_URL=/m);
   });
 
   test('container cgroups are created under the machine’s cgroup', async () => {
     const cgroup = '/sys/fs/cgroup/memory/of-a-pod';
     if (!existsSync('/sys/fs/cgroup/memory')) return;
-    await inside(sandbox.home, 'i-a', 'mkdir', cgroup);
+    await runInMachine(sandbox.home, 'i-a', 'mkdir', cgroup);
     assert.ok(existsSync('/sys/fs/cgroup/memory/zonewright-i-a/of-a-pod'));
   });
 
@@ -151,7 +161,7 @@ install(session, archive, unpack(session, archive))`;
     const clean = 'cloud-init clean --logs --machine-id';
     sandbox.userData('i-c', cloudConfig(fill, work, clean, 'poweroff'));
     await machines.boot(spec('c'));
-    assert.ok(await eventually(20_000, () => exits.some(([id]) => id === 'i-c')));
+    assert.ok(await pollUntilTrue(20_000, () => exits.some(([id]) => id === 'i-c')));
     assert.deepEqual(
       exits.find(([id]) => id === 'i-c'),
       ['i-c', 'poweroff'],
@@ -159,13 +169,13 @@ install(session, archive, unpack(session, archive))`;
     const layer = join(home, 'images', 'one');
     await machines.captureLayer('i-c', layer);
     await machines.remove('i-c');
-    assert.equal(existsSync(diskOf(home, 'i-c').folder), false);
+    assert.equal(existsSync(machineDiskPaths(home, 'i-c').folder), false);
 
     const check =
       'cat /baked /var/lib/containerd/content/blob; readlink /srv; ls /etc/debian_version || echo gone';
     sandbox.userData('i-c', cloudConfig(`${echoToConsole('$( (' + check + ') 2>/dev/null | xargs)')}`));
     await machines.boot(spec('c', layer));
-    await consoleShows(machines, 'i-c', 'baked kept served gone');
+    await waitForConsoleText(machines, 'i-c', 'baked kept served gone');
     assert.equal(await readFile(join(layer, 'var/lib/containerd/content/blob'), 'utf8'), 'kept\n');
     await machines.stop('i-c', 10);
     await machines.remove('i-c');
@@ -173,27 +183,31 @@ install(session, archive, unpack(session, archive))`;
 
   test('stop shuts down gracefully and keeps the disk for the next boot', async () => {
     const { machines, spec, home, exits } = sandbox;
-    await inside(home, 'i-a', 'sh', '-c', 'touch /stays; ip link add left0 type bridge');
+    await runInMachine(home, 'i-a', 'sh', '-c', 'touch /stays; ip link add left0 type bridge');
     await machines.stop('i-a', 20);
     assert.match(await machines.console('i-a'), /Halting system|Power-Off|System Halt/);
     assert.ok(!machines.running().includes('i-a'));
     assert.ok(!exits.some(([id]) => id === 'i-a'), 'a requested stop is not reported as an exit');
     await machines.boot(spec('a'));
-    await inside(home, 'i-a', 'test', '-e', '/stays');
-    assert.doesNotMatch(await inside(home, 'i-a', 'ip', 'link'), /left0/, 'kernel state does not survive');
+    await runInMachine(home, 'i-a', 'test', '-e', '/stays');
+    assert.doesNotMatch(
+      await runInMachine(home, 'i-a', 'ip', 'link'),
+      /left0/,
+      'kernel state does not survive',
+    );
   });
 
   test('a reboot from inside boots the same disk again', async () => {
     const { machines, home, exits } = sandbox;
-    await consoleShows(machines, 'i-a', 'Multi-User System');
-    await inside(home, 'i-a', 'touch', '/rebooted');
-    await inside(home, 'i-a', 'systemctl', 'reboot');
+    await waitForConsoleText(machines, 'i-a', 'Multi-User System');
+    await runInMachine(home, 'i-a', 'touch', '/rebooted');
+    await runInMachine(home, 'i-a', 'systemctl', 'reboot');
     assert.ok(
-      await eventually(10_000, () => exits.some(([id, reason]) => id === 'i-a' && reason === 'reboot')),
+      await pollUntilTrue(10_000, () => exits.some(([id, reason]) => id === 'i-a' && reason === 'reboot')),
     );
-    assert.ok(await eventually(5000, () => machines.running().includes('i-a')));
-    await consoleShows(machines, 'i-a', 'Multi-User System');
-    await inside(home, 'i-a', 'test', '-e', '/rebooted');
+    assert.ok(await pollUntilTrue(5000, () => machines.running().includes('i-a')));
+    await waitForConsoleText(machines, 'i-a', 'Multi-User System');
+    await runInMachine(home, 'i-a', 'test', '-e', '/rebooted');
   });
 
   test('a power cut does not close peers’ connections, and the disk survives', async () => {
@@ -208,21 +222,23 @@ install(session, archive, unpack(session, archive))`;
     ]);
     await once(peer.stdout, 'data');
     await machines.powerCut('i-b');
-    assert.deepEqual(processesRootedBelow(diskOf(home, 'i-b').folder), []);
+    assert.deepEqual(processesRootedBelow(machineDiskPaths(home, 'i-b').folder), []);
     await sleep(500);
     assert.equal(peer.exitCode, null, 'the connection was not closed');
     peer.kill();
     await machines.boot(spec('b'));
-    await inside(home, 'i-b', 'cat', '/srv/index.html');
+    await runInMachine(home, 'i-b', 'cat', '/srv/index.html');
   });
 
   test('a machine killed from outside is reported', async () => {
     const { machines, home, exits } = sandbox;
-    const [first] = processesRootedBelow(diskOf(home, 'i-b').folder).toSorted((one, other) => one - other);
+    const [first] = processesRootedBelow(machineDiskPaths(home, 'i-b').folder).toSorted(
+      (one, other) => one - other,
+    );
     assert.ok(first);
     process.kill(first, 'SIGKILL');
     assert.ok(
-      await eventually(5000, () => exits.some(([id, reason]) => id === 'i-b' && reason === 'killed')),
+      await pollUntilTrue(5000, () => exits.some(([id, reason]) => id === 'i-b' && reason === 'killed')),
     );
     assert.ok(!machines.running().includes('i-b'));
   });
@@ -230,60 +246,62 @@ install(session, archive, unpack(session, archive))`;
   test('a director mounts its attached etcd volume, and the data survives a move to another machine', async () => {
     const { machines, spec, home } = sandbox;
     const volume = { id: 'vol-1', gib: 1, attachedAs: '/dev/sdf' };
-    const mount = (id: string) => inside(home, id, 'sh', '/usr/local/lib/zonewright/mount-disks', 'etcd');
-    const start = (id: string) => inside(home, id, 'systemctl', 'start', 'zonewright-etcd-volume.service');
+    const mount = (id: string) =>
+      runInMachine(home, id, 'sh', '/usr/local/lib/zonewright/mount-disks', 'etcd');
+    const start = (id: string) =>
+      runInMachine(home, id, 'systemctl', 'start', 'zonewright-etcd-volume.service');
     const source = (id: string, folder = 'etcd') =>
-      inside(home, id, 'findmnt', '-n', '-o', 'SOURCE,FSTYPE', `/var/lib/${folder}`);
+      runInMachine(home, id, 'findmnt', '-n', '-o', 'SOURCE,FSTYPE', `/var/lib/${folder}`);
     const boot = async (id: string) => {
       sandbox.userData('i-c', cloudConfig(echoToConsole(`${id} runs`)));
       await machines.boot({ ...spec('c'), instanceId: id });
-      await consoleShows(machines, id, `${id} runs`);
+      await waitForConsoleText(machines, id, `${id} runs`);
       for (const [from, to] of [
         ['files/mount-disks', 'usr/local/lib/zonewright/mount-disks'],
         ['units/zonewright-etcd-volume.service', 'etc/systemd/system/zonewright-etcd-volume.service'],
       ] as const) {
         const program = `install -D -m 0755 /dev/stdin /${to} <<'END'\n${await readFile(join(IMAGE, from), 'utf8')}END\n`;
-        await inside(home, id, 'sh', '-c', program);
+        await runInMachine(home, id, 'sh', '-c', program);
       }
     };
     await boot('i-c');
     await start('i-c');
     await assert.rejects(source('i-c'), 'without the marker file, the unit starts and mounts nothing');
     const mark = 'mkdir -p /etc/zonewright; touch /etc/zonewright/etcd-volume';
-    await inside(home, 'i-c', 'sh', '-c', mark);
+    await runInMachine(home, 'i-c', 'sh', '-c', mark);
     await assert.rejects(mount('i-c'), /expected one that is empty, got: none/, 'it is not attached yet');
     await machines.volumes.attach('i-c', volume);
-    const resolveAlias = () => inside(home, 'i-c', 'readlink', '-e', '/dev/sdf');
+    const resolveAlias = () => runInMachine(home, 'i-c', 'readlink', '-e', '/dev/sdf');
     assert.equal(await resolveAlias(), '/dev/nvme1n1\n');
     await mount('i-c');
     await start('i-c');
     assert.match(await source('i-c'), /^\/dev\/nvme1n1\[\/etcd\] +ext4/);
     assert.match(await source('i-c', 'etcd-discovery'), /^\/dev\/nvme1n1\[\/etcd-discovery\] +ext4/);
-    await inside(home, 'i-c', 'sh', '-c', 'echo kept >/var/lib/etcd/member; sync');
+    await runInMachine(home, 'i-c', 'sh', '-c', 'echo kept >/var/lib/etcd/member; sync');
     await machines.powerCut('i-c');
     await machines.boot(spec('c'));
-    await consoleShows(machines, 'i-c', 'Multi-User System');
+    await waitForConsoleText(machines, 'i-c', 'Multi-User System');
     assert.equal(await resolveAlias(), '/dev/nvme1n1\n');
     await start('i-c');
     await mount('i-c');
-    assert.equal(await inside(home, 'i-c', 'cat', '/var/lib/etcd/member'), 'kept\n');
+    assert.equal(await runInMachine(home, 'i-c', 'cat', '/var/lib/etcd/member'), 'kept\n');
     await machines.stop('i-c', 10);
     await machines.remove('i-c');
     await boot('i-d');
     await machines.volumes.attach('i-d', volume);
     await mount('i-d');
-    assert.equal(await inside(home, 'i-d', 'cat', '/var/lib/etcd/member'), 'kept\n');
+    assert.equal(await runInMachine(home, 'i-d', 'cat', '/var/lib/etcd/member'), 'kept\n');
     // A disk with another label is not formatted.
     const leave = 'umount /var/lib/etcd /var/lib/etcd-discovery /var/lib/zonewright/etcd-volume';
-    await inside(home, 'i-d', 'sh', '-c', `${leave}; e2label /dev/nvme1n1 other`);
+    await runInMachine(home, 'i-d', 'sh', '-c', `${leave}; e2label /dev/nvme1n1 other`);
     await assert.rejects(mount('i-d'), /expected one that is empty, got: none/);
     // If two volumes have the label, neither is mounted.
     await machines.volumes.attach('i-d', { id: 'vol-2', gib: 1, attachedAs: '/dev/sdg' });
     const label = 'e2label /dev/sdf zonewright-etcd; mkfs.ext4 -q -L zonewright-etcd /dev/sdg';
-    await inside(home, 'i-d', 'sh', '-ec', label);
+    await runInMachine(home, 'i-d', 'sh', '-ec', label);
     await assert.rejects(mount('i-d'), /expected one with the label .*got: \/dev\/nvme1n1 \/dev\/nvme2n1/);
     await machines.stop('i-d', 10);
-    assert.ok(await eventually(5000, () => loopDevicesBelow(home).length === 0));
+    assert.ok(await pollUntilTrue(5000, () => loopDevicesBelow(home).length === 0));
     await machines.remove('i-d');
     await machines.volumes.remove(volume.id);
   });
@@ -299,7 +317,7 @@ install(session, archive, unpack(session, archive))`;
     assert.notDeepEqual(processesRootedBelow(folder), []);
     await destroySandboxResources(home, OWNER_TEST_ADDRESSES.index);
     assert.deepEqual([nspawnProcessesBelow(folder), processesRootedBelow(folder)], [[], []]);
-    assert.deepEqual(await namespacesOf(OWNER_TEST_ADDRESSES.index), []);
+    assert.deepEqual(await listNetworkNamespaces(OWNER_TEST_ADDRESSES.index), []);
     assert.ok(!instancesWithCgroups().includes('i-owned'));
     assert.deepEqual(await readdir(home), []);
     await rm(home, { recursive: true });

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { handleMetadataRequest, type MetadataResponse } from '../../sandbox/machines/metadata/handler.ts';
-import { openMetadata, type MetadataService } from '../../sandbox/machines/metadata/metadata.ts';
+import { startMetadataService, type MetadataService } from '../../sandbox/machines/metadata/metadata.ts';
 import { SessionTokens } from '../../sandbox/machines/metadata/tokens.ts';
 import type { InstanceMetadata, MetadataSource } from '../../sandbox/machines/model.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import type { ObservableNetwork } from '../../sandbox/network/model.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
-import { card, METADATA_TEST_ADDRESSES, model, settings } from './network-fixture.ts';
+import { networkInterface, METADATA_TEST_ADDRESSES, model, settings } from './network-fixture.ts';
 
 const TOKEN = 'x-aws-ec2-metadata-token';
 const TTL = 'x-aws-ec2-metadata-token-ttl-seconds';
@@ -197,11 +197,11 @@ describe('the metadata service in a VPC', { skip: process.getuid?.() !== 0 && 'n
     'http://169.254.169.254/latest/api/token',
   ];
   const from = (namespace: string, command: readonly string[]): Promise<string> =>
-    run('nsenter', [`--net=${namespace}`, ...command], { lenient: true });
+    runHostCommand('nsenter', [`--net=${namespace}`, ...command], { lenient: true });
 
   before(async () => {
     network = await openNetwork(settings(METADATA_TEST_ADDRESSES));
-    service = await openMetadata({ network, source: source() });
+    service = await startMetadataService({ network, source: source() });
     await network.apply(model());
   });
   after(async () => {
@@ -250,7 +250,7 @@ describe('the metadata service in a VPC', { skip: process.getuid?.() !== 0 && 'n
       ],
       interfaces: [
         ...model().interfaces,
-        card('z', '172.16.2.10', 'subnet-two', { vpcId: 'vpc-two', securityGroupIds: [] }),
+        networkInterface('z', '172.16.2.10', 'subnet-two', { vpcId: 'vpc-two', securityGroupIds: [] }),
       ],
     };
     await network.apply(two);
@@ -275,5 +275,5 @@ async function nest(machine: string, name: string): Promise<void> {
     ip -n ${name} addr add 10.9.0.2/24 dev outer0
     ip -n ${name} link set outer0 up
     ip -n ${name} route add default via 10.9.0.1`;
-  await run('sh', ['-s'], { input: script });
+  await runHostCommand('sh', ['-s'], { input: script });
 }

@@ -1,6 +1,6 @@
 /** A network model with two subnets, and helpers to run commands in its namespaces. */
 import { sandboxAddresses } from '../../sandbox/addresses.ts';
-import { CommandError, run } from '../../sandbox/network/commands.ts';
+import { CommandError, runHostCommand } from '../../sandbox/network/commands.ts';
 import type { NetworkSettings } from '../../sandbox/network/internet.ts';
 import type {
   InterfaceModel,
@@ -22,7 +22,7 @@ export const settings = (addresses: SandboxAddresses): NetworkSettings => ({
   temporal: { host: addresses.computer, port: 17_233 },
 });
 
-export const everything = (cidr: string): SecurityRuleModel => ({ protocol: '-1', peer: { cidr } });
+export const allTraffic = (cidr: string): SecurityRuleModel => ({ protocol: '-1', peer: { cidr } });
 export const tcp = (port: number, peer: SecurityRuleModel['peer']): SecurityRuleModel => ({
   protocol: 'tcp',
   fromPort: port,
@@ -47,17 +47,17 @@ export function model(changes: Partial<NetworkModel> = {}): NetworkModel {
       { id: 'rtb-private', vpcId: 'vpc-one', routes: [] },
     ],
     interfaces: [
-      card('a', '172.16.0.10', 'subnet-public', { publicIp: '198.19.30.10' }),
-      card('b', '172.16.0.70', 'subnet-private'),
-      card('c', '172.16.0.71', 'subnet-private'),
+      networkInterface('a', '172.16.0.10', 'subnet-public', { publicIp: '198.19.30.10' }),
+      networkInterface('b', '172.16.0.70', 'subnet-private'),
+      networkInterface('c', '172.16.0.71', 'subnet-private'),
     ],
     natGateways: [],
-    securityGroups: [{ id: 'sg-one', vpcId: 'vpc-one', ingress: [], egress: [everything('0.0.0.0/0')] }],
+    securityGroups: [{ id: 'sg-one', vpcId: 'vpc-one', ingress: [], egress: [allTraffic('0.0.0.0/0')] }],
     ...changes,
   };
 }
 
-export function card(
+export function networkInterface(
   name: string,
   privateIp: string,
   subnetId: string,
@@ -81,7 +81,7 @@ export function card(
 /** Runs a command in the namespace at a path. Returns false if it fails or takes longer than `seconds`. */
 export async function succeeds(namespace: string, command: readonly string[], seconds = 1): Promise<boolean> {
   try {
-    await run('nsenter', [`--net=${namespace}`, 'timeout', String(seconds), ...command]);
+    await runHostCommand('nsenter', [`--net=${namespace}`, 'timeout', String(seconds), ...command]);
     return true;
   } catch (error) {
     if (error instanceof CommandError) return false;

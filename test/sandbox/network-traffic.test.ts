@@ -8,14 +8,22 @@ import { createServer } from 'node:http';
 import { after, before, describe, test } from 'node:test';
 import { egressRules } from '../../agents/configs/egress.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
-import { CommandError, run } from '../../sandbox/network/commands.ts';
-import { namespacesOf } from '../../sandbox/network/destroy.ts';
+import { CommandError, runHostCommand } from '../../sandbox/network/commands.ts';
+import { listNetworkNamespaces } from '../../sandbox/network/destroy.ts';
 import { ROOT_NAME_SERVER_ADDRESS } from '../../sandbox/network/model.ts';
 import type { AclEntryModel, Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { namespacePath } from '../../sandbox/network/names.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
 import { machineConfig, nodeFacts } from '../agents/machine-fixture.ts';
-import { ADDRESSES, card, everything, model, settings, succeeds, tcp } from './network-fixture.ts';
+import {
+  ADDRESSES,
+  networkInterface,
+  allTraffic,
+  model,
+  settings,
+  succeeds,
+  tcp,
+} from './network-fixture.ts';
 
 const HOST_NAMESPACE = '/proc/self/ns/net';
 const POD = '10.200.1.5';
@@ -36,7 +44,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
   };
   const get = async (seconds: number, namespace: string, url: string, more: readonly string[]) => {
     const args = [`--net=${namespace}`, 'curl', '-s', '--max-time', String(seconds), ...more, url];
-    return (await run('nsenter', args, { lenient: true })) || undefined;
+    return (await runHostCommand('nsenter', args, { lenient: true })) || undefined;
   };
   const fetchFrom = (namespace: string, url: string, ...more: string[]): Promise<string | undefined> =>
     get(10, namespace, url, more);
@@ -45,19 +53,19 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     get(0.7, namespace, url, more);
   const withIngress = (...ingress: NetworkModel['securityGroups'][number]['ingress']): NetworkModel =>
     model({
-      securityGroups: [{ id: 'sg-one', vpcId: 'vpc-one', ingress, egress: [everything('0.0.0.0/0')] }],
+      securityGroups: [{ id: 'sg-one', vpcId: 'vpc-one', ingress, egress: [allTraffic('0.0.0.0/0')] }],
     });
 
   before(async () => {
     network = await openNetwork(settings(ADDRESSES));
     await network.apply(model());
     await Promise.all(['a', 'b', 'c'].map((name) => listen(at(name), 80)));
-    await run('nsenter', [`--net=${at('b')}`, 'ip', 'addr', 'add', `${POD}/32`, 'dev', 'lo']);
+    await runHostCommand('nsenter', [`--net=${at('b')}`, 'ip', 'addr', 'add', `${POD}/32`, 'dev', 'lo']);
   });
   after(async () => {
     for (const child of listeners) child.kill('SIGKILL');
     await network.destroy();
-    assert.deepEqual(await namespacesOf(ADDRESSES.index), []);
+    assert.deepEqual(await listNetworkNamespaces(ADDRESSES.index), []);
     assert.equal(await succeeds(HOST_NAMESPACE, ['ip', 'link', 'show', `zw${ADDRESSES.index}`]), false);
   });
 
@@ -69,7 +77,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
   });
 
   test('a network ACL applies its first matching entry to each packet that crosses the subnet boundary', async () => {
-    const open = withIngress(everything('0.0.0.0/0'));
+    const open = withIngress(allTraffic('0.0.0.0/0'));
     const withAcl = (...acl: AclEntryModel[]) =>
       network.apply({
         ...open,
@@ -104,7 +112,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
   test('the sender’s egress rules apply too', async () => {
     const open = withIngress(tcp(80, { cidr: '0.0.0.0/0' })).securityGroups[0];
     assert.ok(open);
-    await network.apply(model({ securityGroups: [{ ...open, egress: [everything('172.16.0.70/32')] }] }));
+    await network.apply(model({ securityGroups: [{ ...open, egress: [allTraffic('172.16.0.70/32')] }] }));
     assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
     assert.equal(await refusedFrom(at('a'), 'http://172.16.0.71'), undefined);
   });
@@ -116,7 +124,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     assert.equal(await refusedFrom(HOST_NAMESPACE, 'http://198.19.30.11'), undefined);
     // The private address is not reachable from the internet namespace either.
     assert.equal(await refusedFrom(network.internetNamespace(), 'http://172.16.0.10'), undefined);
-    const route = await run('ip', ['route', 'get', '172.16.0.10'], { lenient: true });
+    const route = await runHostCommand('ip', ['route', 'get', '172.16.0.10'], { lenient: true });
     assert.doesNotMatch(route, new RegExp(`zw${ADDRESSES.index}`));
   });
 
@@ -133,7 +141,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
       `-n ${stranger} link set ${there} up`,
       `-n ${stranger} route add ${computer} via 203.0.113.1`,
     ])
-      await run('ip', command.split(' '));
+      await runHostCommand('ip', command.split(' '));
     const served = createServer((_, response) => response.end('ours'));
     try {
       served.listen(0, '0.0.0.0');
@@ -144,8 +152,8 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
       assert.equal(await refusedFrom(namespace, `http://${computer}:${port}`), undefined);
     } finally {
       served.close();
-      await run('ip', ['link', 'del', here]);
-      await run('ip', ['netns', 'del', stranger]);
+      await runHostCommand('ip', ['link', 'del', here]);
+      await runHostCommand('ip', ['netns', 'del', stranger]);
     }
   });
 
@@ -169,7 +177,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     const outside = '203.0.113.7';
     const received = (): number =>
       Number(readFileSync(`/sys/class/net/zw${ADDRESSES.index}/statistics/rx_packets`, 'utf8'));
-    await run('ip', ['addr', 'add', `${outside}/32`, 'dev', 'lo']);
+    await runHostCommand('ip', ['addr', 'add', `${outside}/32`, 'dev', 'lo']);
     try {
       await listen(HOST_NAMESPACE, 8099, outside);
       await network.apply(model());
@@ -178,7 +186,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
       assert.equal(await refusedFrom(at('a'), `http://${outside}:8099`), undefined);
       assert.equal(received(), before);
     } finally {
-      await run('ip', ['addr', 'del', `${outside}/32`, 'dev', 'lo']);
+      await runHostCommand('ip', ['addr', 'del', `${outside}/32`, 'dev', 'lo']);
     }
   });
 
@@ -215,7 +223,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     ];
     const routeTables = [...model().routeTables.slice(0, 1), { id: 'rtb-private', vpcId: 'vpc-one', routes }];
     const open = withIngress(tcp(80, { cidr: '0.0.0.0/0' }));
-    const unchecked = card('b', '172.16.0.70', 'subnet-private', { sourceDestCheck: false });
+    const unchecked = networkInterface('b', '172.16.0.70', 'subnet-private', { sourceDestCheck: false });
     const interfaces = open.interfaces.map((each) => (each.id === 'eni-b' ? unchecked : each));
     await network.apply({ ...open, interfaces, routeTables, natGateways });
     const fromPod = ['--interface', POD];
@@ -224,10 +232,10 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     const cluster = { ...config.cluster, podCidr: '10.200.0.0/16', nodePodCidr: '10.200.1.0/24' };
     const rules = egressRules(machineConfigSchema.parse({ ...config, cluster }), nodeFacts()).text;
     for (const _again of [1, 2])
-      await run('nsenter', [`--net=${at('b')}`, 'nft', '-f', '-'], { input: rules });
+      await runHostCommand('nsenter', [`--net=${at('b')}`, 'nft', '-f', '-'], { input: rules });
     assert.equal(await fetchFrom(at('b'), 'http://198.19.30.10', ...fromPod), '198.19.30.20');
     assert.equal(await fetchFrom(at('b'), 'http://172.16.0.71', ...fromPod), POD);
-    await run('nsenter', [`--net=${at('b')}`, 'nft', 'delete', 'table', 'ip', 'zonewright']);
+    await runHostCommand('nsenter', [`--net=${at('b')}`, 'nft', 'delete', 'table', 'ip', 'zonewright']);
   });
 
   // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyNetworkInterfaceAttribute.html: SourceDestCheck
@@ -238,7 +246,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     await network.apply(open);
     assert.equal(await refusedFrom(at('a'), `http://${POD}`), undefined);
     assert.equal(await refusedFrom(at('b'), 'http://172.16.0.71', '--interface', POD), undefined);
-    const unchecked = card('b', '172.16.0.70', 'subnet-private', { sourceDestCheck: false });
+    const unchecked = networkInterface('b', '172.16.0.70', 'subnet-private', { sourceDestCheck: false });
     const interfaces = open.interfaces.map((each) => (each.id === 'eni-b' ? unchecked : each));
     await network.apply({ ...open, interfaces });
     assert.equal(await fetchFrom(at('a'), `http://${POD}`), '172.16.0.10');
@@ -255,7 +263,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
       routeTables: [{ ...one.routeTables[0]!, id: 'rtb-two', vpcId: 'vpc-two' }],
       securityGroups: [{ ...one.securityGroups[0]!, id: 'sg-two', vpcId: 'vpc-two' }],
       interfaces: [
-        card('z', '172.16.2.10', 'subnet-two', {
+        networkInterface('z', '172.16.2.10', 'subnet-two', {
           vpcId: 'vpc-two',
           securityGroupIds: ['sg-two'],
           publicIp: '198.19.30.30',
@@ -273,7 +281,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     assert.equal(await refusedFrom(at('z'), 'http://172.16.0.10'), undefined);
     assert.equal(await fetchFrom(at('z'), 'http://198.19.30.10'), '198.19.30.30');
     await network.apply(one);
-    assert.equal((await namespacesOf(ADDRESSES.index)).includes('zw15-vpc-two'), false);
+    assert.equal((await listNetworkNamespaces(ADDRESSES.index)).includes('zw15-vpc-two'), false);
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html
@@ -309,7 +317,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
     assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined);
     await network.apply({
       ...open,
-      interfaces: [...open.interfaces, card('d', '172.16.0.72', 'subnet-private')],
+      interfaces: [...open.interfaces, networkInterface('d', '172.16.0.72', 'subnet-private')],
     });
     assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined);
     await network.setLink('eni-b', true);
@@ -318,18 +326,18 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
 
   test('a deleted interface leaves no namespace, link or rule', async () => {
     await network.apply(model({ interfaces: model().interfaces.slice(0, 2) }));
-    assert.equal((await namespacesOf(ADDRESSES.index)).includes('zw15-eni-c'), false);
-    const links = await run('ip', ['-n', 'zw15-vpc-one', '-br', 'link']);
+    assert.equal((await listNetworkNamespaces(ADDRESSES.index)).includes('zw15-eni-c'), false);
+    const links = await runHostCommand('ip', ['-n', 'zw15-vpc-one', '-br', 'link']);
     assert.match(links, /e-eni-b/);
     assert.doesNotMatch(links, /e-eni-[cd]/);
-    const rules = await run('ip', ['-n', 'zw15-vpc-one', 'rule']);
+    const rules = await runHostCommand('ip', ['-n', 'zw15-vpc-one', 'rule']);
     assert.doesNotMatch(rules, /detached/);
   });
 
   test('the previous model stays in effect if a new one cannot be applied', async () => {
     const open = withIngress(tcp(80, { cidr: '0.0.0.0/0' }));
     await network.apply(open);
-    const wrong = card('e', '172.16.0.73', 'subnet-private', { macAddress: 'not-an-address' });
+    const wrong = networkInterface('e', '172.16.0.73', 'subnet-private', { macAddress: 'not-an-address' });
     await assert.rejects(network.apply({ ...open, interfaces: [...open.interfaces, wrong] }), CommandError);
     const bad = { ...open.securityGroups[0]!, ingress: [tcp(80, { cidr: 'nonsense' })] };
     await assert.rejects(
@@ -337,14 +345,14 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
       CommandError,
     );
     assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
-    const right = card('e', '172.16.0.73', 'subnet-private');
+    const right = networkInterface('e', '172.16.0.73', 'subnet-private');
     await network.apply({ ...open, interfaces: [...open.interfaces, right] });
     assert.ok(await succeeds(at('e'), ['ip', 'route', 'get', '172.16.0.70']));
   });
 
   test('a renewed machine namespace has none of its old links', async () => {
     await network.apply(withIngress(tcp(80, { cidr: '0.0.0.0/0' })));
-    await run('nsenter', [`--net=${at('c')}`, 'ip', 'link', 'add', 'left0', 'type', 'bridge']);
+    await runHostCommand('nsenter', [`--net=${at('c')}`, 'ip', 'link', 'add', 'left0', 'type', 'bridge']);
     await network.renewMachine?.('eni-c');
     assert.equal(await succeeds(at('c'), ['ip', 'link', 'show', 'left0']), false);
     assert.equal(await fetchFrom(at('c'), 'http://172.16.0.70'), '172.16.0.71');
@@ -352,7 +360,7 @@ describe('sandbox network traffic', { skip: process.getuid?.() !== 0 && 'needs r
 
   test('reopening the network removes the previous owner’s namespaces', async () => {
     network = await openNetwork(settings(ADDRESSES));
-    assert.deepEqual(await namespacesOf(ADDRESSES.index), ['zw15-inet']);
+    assert.deepEqual(await listNetworkNamespaces(ADDRESSES.index), ['zw15-inet']);
     assert.equal(network.internetNamespace(), namespacePath('zw15-inet'));
   });
 });

@@ -2,14 +2,19 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { cidrContains, prefixLength, subnetAddress } from '../../sandbox/network/addresses.ts';
-import { diffSteps } from '../../sandbox/network/apply.ts';
+import { diffIpSteps } from '../../sandbox/network/apply.ts';
 import { renderInternet } from '../../sandbox/network/internet.ts';
 import type { NetworkModel, RouteModel, SecurityRuleModel } from '../../sandbox/network/model.ts';
-import { interfaceLink, linkAddresses, natLink, tableNumber } from '../../sandbox/network/names.ts';
+import {
+  interfaceLink,
+  internetLinkAddresses,
+  natLink,
+  routingTableNumber,
+} from '../../sandbox/network/names.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
 import { renderNetwork } from '../../sandbox/network/render.ts';
 import { renderRouter } from '../../sandbox/network/router.ts';
-import { ADDRESSES, card, everything, model, settings, tcp } from './network-fixture.ts';
+import { ADDRESSES, networkInterface, allTraffic, model, settings, tcp } from './network-fixture.ts';
 
 const NO_LINKS_DOWN: ReadonlySet<string> = new Set();
 const router = (
@@ -23,7 +28,7 @@ const withRoute = (route: RouteModel, changes: Partial<NetworkModel> = {}): stri
   const table = { id: 'rtb-private', vpcId: 'vpc-one', routes: [route] };
   const commands = router({ routeTables: [model().routeTables[0]!, table], ...changes }).commands;
   return commands.filter(
-    (each) => each.endsWith(`table ${tableNumber('rtb-private')}`) && each.startsWith('route'),
+    (each) => each.endsWith(`table ${routingTableNumber('rtb-private')}`) && each.startsWith('route'),
   );
 };
 const withRule = (rule: SecurityRuleModel): string => {
@@ -42,12 +47,12 @@ describe('addresses', () => {
   });
 
   test('of links are distinct and in the shared address space (100.64.0.0/10)', () => {
-    const { internet, router: other } = linkAddresses('vpc-0123456789abcdef0');
+    const { internet, router: other } = internetLinkAddresses('vpc-0123456789abcdef0');
     assert.ok(
       cidrContains('100.64.0.0/10', `${internet}/32`) && cidrContains('100.64.0.0/10', `${other}/32`),
     );
     assert.notEqual(internet, other);
-    assert.notEqual(internet, linkAddresses('vpc-0123456789abcdef1').internet);
+    assert.notEqual(internet, internetLinkAddresses('vpc-0123456789abcdef1').internet);
   });
 
   test('link names fit the kernel’s 15-character limit', () => {
@@ -102,7 +107,7 @@ describe('security groups', () => {
       withRule(tcp(80, { securityGroupId: 'sg-one' })),
       'ip saddr @members-sg-one tcp dport 80 accept',
     );
-    assert.equal(withRule(everything('0.0.0.0/0')), 'accept');
+    assert.equal(withRule(allTraffic('0.0.0.0/0')), 'accept');
     const udp = { protocol: 'udp', fromPort: 30_000, toPort: 32_767, peer: { cidr: '0.0.0.0/0' } } as const;
     assert.equal(withRule(udp), 'udp dport 30000-32767 accept');
     const icmp = { protocol: 'icmp', fromPort: -1, toPort: -1, peer: { cidr: '10.0.0.1/32' } } as const;
@@ -115,7 +120,9 @@ describe('security groups', () => {
 
   test('allow no traffic through a reference to a deleted group', () => {
     assert.equal(withRule(tcp(80, { securityGroupId: 'sg-gone' })), '');
-    const interfaces = [card('a', '172.16.0.10', 'subnet-public', { securityGroupIds: ['sg-gone'] })];
+    const interfaces = [
+      networkInterface('a', '172.16.0.10', 'subnet-public', { securityGroupIds: ['sg-gone'] }),
+    ];
     assert.match(router({ interfaces }).rules, /chain in-eni-a \{\s+drop\s+\}/);
   });
 });
@@ -149,13 +156,13 @@ describe('applying a model', () => {
       add: `+${n}`,
       remove: `-${n}`,
     });
-    assert.deepEqual(diffSteps([step(1), step(2), step(3)], [step(1), step(4)]), ['-3', '-2', '+4']);
-    assert.deepEqual(diffSteps([step(1)], [step(1)]), []);
+    assert.deepEqual(diffIpSteps([step(1), step(2), step(3)], [step(1), step(4)]), ['-3', '-2', '+4']);
+    assert.deepEqual(diffIpSteps([step(1)], [step(1)]), []);
   });
 
   test('replaces a route with a single command', () => {
     const before = { add: 'route replace 0.0.0.0/0 via a', remove: 'route del 0.0.0.0/0' };
     const after = { add: 'route replace blackhole 0.0.0.0/0', remove: 'route del 0.0.0.0/0' };
-    assert.deepEqual(diffSteps([before], [after]), [after.add]);
+    assert.deepEqual(diffIpSteps([before], [after]), [after.add]);
   });
 });

@@ -2,9 +2,9 @@
 import { createServer } from 'node:http';
 import { spawn } from 'node:child_process';
 import { fetch } from 'undici';
-import type { Service } from '../../sandbox/services.ts';
+import type { SandboxService } from '../../sandbox/services.ts';
 
-export function httpService(name: string, port: number, behaviour = 'serve'): Service {
+export function httpService(name: string, port: number, behaviour = 'serve'): SandboxService {
   const url = `http://127.0.0.1:${port}/`;
   return {
     name,

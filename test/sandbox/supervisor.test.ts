@@ -7,32 +7,32 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { sandboxContextFile } from '../../domain/context.ts';
-import { reservedIndex } from '../../sandbox/addresses.ts';
+import { reservedSandboxIndex } from '../../sandbox/addresses.ts';
 import { stopSandbox } from '../../sandbox/down.ts';
 import { SandboxError } from '../../sandbox/errors.ts';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
-import { checkComputer } from '../../sandbox/preflight.ts';
+import { assertHostRequirements } from '../../sandbox/preflight.ts';
 import {
   terminateProcesses,
   identityOf,
   isAlive,
   PROCESS_MARKER_VARIABLE,
-  markedProcesses,
+  findSandboxProcesses,
 } from '../../sandbox/processes.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
-import type { Service } from '../../sandbox/services.ts';
-import { readState, statePath } from '../../sandbox/state.ts';
-import { status } from '../../sandbox/status.ts';
+import type { SandboxService } from '../../sandbox/services.ts';
+import { readSandboxState, sandboxStatePath } from '../../sandbox/state.ts';
+import { getSandboxStatus } from '../../sandbox/status.ts';
 import { runCommand } from '../../toolchain/run.ts';
-import { up, type SandboxProgress } from '../../sandbox/up.ts';
+import { bringSandboxUp, type SandboxProgress } from '../../sandbox/up.ts';
 import { httpService } from './supervisor-services.ts';
 
 let home: string;
 const environment = async () => {};
-const start = (servers: readonly Service[], options = {}) =>
-  up({ home, servers, workers: [], environment, ...options });
+const start = (servers: readonly SandboxService[], options = {}) =>
+  bringSandboxUp({ home, servers, workers: [], environment, ...options });
 
 beforeEach(() => {
   home = join(mkdtempSync(join(tmpdir(), 'supervisor-')), 'sandbox');
@@ -44,14 +44,14 @@ afterEach(async () => {
 
 async function assertNothingLeft(index: number | undefined): Promise<void> {
   assert.deepEqual(await findLeftovers({ home, index, instances: [] }), []);
-  assert.equal(readState(home), undefined);
+  assert.equal(readSandboxState(home), undefined);
   assert.ok(!existsSync(sandboxContextFile(home)));
-  assert.equal(reservedIndex(home), undefined);
+  assert.equal(reservedSandboxIndex(home), undefined);
 }
 
 describe('up()', { timeout: 60_000 }, () => {
   test('starts services in order and writes private state files, and status() reports the processes', async () => {
-    const ports = [await freePort(), await freePort()] as const;
+    const ports = [await findFreeLocalPort(), await findFreeLocalPort()] as const;
     const events: string[] = [];
     const onProgress = ({ step, state }: SandboxProgress) => void events.push(`${step} ${state}`);
     const state = await start([httpService('one', ports[0])], {
@@ -64,12 +64,12 @@ describe('up()', { timeout: 60_000 }, () => {
       events,
       steps.flatMap((step) => [`${step} running`, `${step} done`]),
     );
-    assert.deepEqual(readState(home), state);
-    assert.equal(statSync(statePath(home)).mode & 0o777, 0o600);
+    assert.deepEqual(readSandboxState(home), state);
+    assert.equal(statSync(sandboxStatePath(home)).mode & 0o777, 0o600);
     assert.equal(statSync(join(home, 'front.json')).mode & 0o777, 0o600);
     assert.equal(statSync(sandboxContextFile(home)).mode & 0o777, 0o600);
-    assert.equal(reservedIndex(home), state.addresses.index);
-    const now = await status({ home });
+    assert.equal(reservedSandboxIndex(home), state.addresses.index);
+    const now = await getSandboxStatus({ home });
     assert.equal(now.state, 'up');
     assert.deepEqual(
       now.processes.map(({ name, alive, listens }) => ({ name, alive, listens })),
@@ -83,20 +83,20 @@ describe('up()', { timeout: 60_000 }, () => {
   });
 
   test('refuses to start a sandbox that is already up', async () => {
-    await start([httpService('one', await freePort())]);
+    await start([httpService('one', await findFreeLocalPort())]);
     await assert.rejects(start([]), { code: 'already-up', exitCode: 2, message: /it is already up \(one\)/ });
-    assert.equal((await status({ home })).state, 'up');
+    assert.equal((await getSandboxStatus({ home })).state, 'up');
   });
 
   test('restarts a dead service if its state is not lost, and keeps the others running', async () => {
-    const one = httpService('one', await freePort());
-    const two = { ...httpService('two', await freePort()), outlived: true } as const;
+    const one = httpService('one', await findFreeLocalPort());
+    const two = { ...httpService('two', await findFreeLocalPort()), outlived: true } as const;
     const first = await start([one], { workers: [two] });
     const [kept, died] = first.processes;
     assert.ok(kept && died);
     await terminateProcesses([died], 0);
     assert.equal(
-      (await status({ home })).repair,
+      (await getSandboxStatus({ home })).repair,
       '"zonewright sandbox up" restarts two and keeps the other processes running',
     );
     const again = await start([one], { workers: [two] });
@@ -108,10 +108,10 @@ describe('up()', { timeout: 60_000 }, () => {
     assert.notEqual(again.processes[1]?.pid, died.pid);
     assert.equal(again.id, first.id);
     assert.ok(existsSync(`${died.log}.1`));
-    assert.equal((await status({ home })).state, 'up');
+    assert.equal((await getSandboxStatus({ home })).state, 'up');
     await terminateProcesses([kept], 0);
     assert.match(
-      (await status({ home })).repair ?? '',
+      (await getSandboxStatus({ home })).repair ?? '',
       /^"zonewright sandbox down", then "up": the account state held by one is lost/,
     );
     await assert.rejects(start([one], { workers: [two] }), {
@@ -122,7 +122,10 @@ describe('up()', { timeout: 60_000 }, () => {
   });
 
   test('stops the started services if one exits, and quotes its log', async () => {
-    const servers = [httpService('one', await freePort()), httpService('two', await freePort(), 'die')];
+    const servers = [
+      httpService('one', await findFreeLocalPort()),
+      httpService('two', await findFreeLocalPort(), 'die'),
+    ];
     await assert.rejects(start(servers), {
       code: 'start-failed',
       exitCode: 1,
@@ -132,7 +135,7 @@ describe('up()', { timeout: 60_000 }, () => {
   });
 
   test('times out on a service that never becomes ready', async () => {
-    const servers = [httpService('mute', await freePort(), 'silent')];
+    const servers = [httpService('mute', await findFreeLocalPort(), 'silent')];
     await assert.rejects(start(servers), {
       code: 'start-failed',
       message: /mute: it was not ready within 0.6 s/,
@@ -141,7 +144,7 @@ describe('up()', { timeout: 60_000 }, () => {
   });
 
   test('reports a command that does not exist', async () => {
-    const absent: Service = {
+    const absent: SandboxService = {
       ...httpService('absent', 1),
       launch: () => ({ command: '/nowhere/server', args: [] }),
     };
@@ -156,7 +159,7 @@ describe('up()', { timeout: 60_000 }, () => {
     const squatter = createServer().listen(base + 2, '127.0.0.1');
     await once(squatter, 'listening');
     try {
-      await assert.rejects(start([httpService('one', await freePort())], { basePort: base }), {
+      await assert.rejects(start([httpService('one', await findFreeLocalPort())], { basePort: base }), {
         code: 'port-in-use',
         exitCode: 2,
         message: 'Cannot listen on port 24312: it is in use, expected ports 24310 to 24316 to be free',
@@ -170,8 +173,8 @@ describe('up()', { timeout: 60_000 }, () => {
   test('gives two sandboxes different addresses and ports', async () => {
     const other = `${home}-other`;
     try {
-      const one = await start([httpService('one', await freePort())]);
-      const two = await start([httpService('one', await freePort())], { home: other });
+      const one = await start([httpService('one', await findFreeLocalPort())]);
+      const two = await start([httpService('one', await findFreeLocalPort())], { home: other });
       assert.notEqual(one.addresses.index, two.addresses.index);
       assert.notEqual(one.addresses.elasticCidr, two.addresses.elasticCidr);
       assert.notEqual(new URL(one.temporalUi).port, new URL(two.temporalUi).port);
@@ -185,7 +188,7 @@ describe('down()', { timeout: 60_000 }, () => {
   test('stops only its own processes and keeps images, which reset() removes', async () => {
     const bystander = spawn('sleep', ['1000'], { stdio: 'ignore' });
     try {
-      const { processes, addresses } = await start([httpService('one', await freePort())]);
+      const { processes, addresses } = await start([httpService('one', await findFreeLocalPort())]);
       writeFileSync(join(home, 'images', 'layer'), 'kept');
       assert.equal(await stopSandbox({ home }), true);
       assert.ok(!processes.some(isAlive));
@@ -202,12 +205,12 @@ describe('down()', { timeout: 60_000 }, () => {
   });
 
   test('does not kill a process that has reused a service’s pid', async () => {
-    const { processes } = await start([httpService('one', await freePort())]);
+    const { processes } = await start([httpService('one', await findFreeLocalPort())]);
     const bystander = spawn('sleep', ['1000'], { stdio: 'ignore' });
     try {
-      const state = readState(home);
+      const state = readSandboxState(home);
       const reused = { ...processes[0], pid: bystander.pid, startTicks: '1' };
-      writeFileSync(statePath(home), JSON.stringify({ ...state, processes: [reused] }));
+      writeFileSync(sandboxStatePath(home), JSON.stringify({ ...state, processes: [reused] }));
       await stopSandbox({ home });
       assert.equal(bystander.exitCode ?? bystander.signalCode, null);
       assert.ok(!processes.some(isAlive));
@@ -217,14 +220,16 @@ describe('down()', { timeout: 60_000 }, () => {
   });
 
   test('finds child processes, mounts and loop devices without the state file', async () => {
-    const { processes, addresses } = await start([httpService('parent', await freePort(), 'parent')]);
-    while (markedProcesses(home).length < 2) await sleep(20);
+    const { processes, addresses } = await start([
+      httpService('parent', await findFreeLocalPort(), 'parent'),
+    ]);
+    while (findSandboxProcesses(home).length < 2) await sleep(20);
     mkdirSync(join(home, 'mounted'));
     await runCommand('mount', ['-t', 'tmpfs', 'none', join(home, 'mounted')]);
     await runCommand('truncate', ['-s', '1M', join(home, 'disk')]);
     await runCommand('losetup', ['--find', join(home, 'disk')]);
     await runCommand('ip', ['netns', 'add', `zw${addresses.index}-stray`]);
-    rmSync(statePath(home));
+    rmSync(sandboxStatePath(home));
     for (const { pid } of processes) process.kill(pid, 'SIGKILL');
     while (processes.some(isAlive)) await sleep(20);
     const left = await findLeftovers({ home, index: addresses.index, instances: [] });
@@ -241,15 +246,15 @@ describe('down()', { timeout: 60_000 }, () => {
       import { up } from ${JSON.stringify(join(import.meta.dirname, '../../sandbox/up.ts'))};
       import { httpService } from ${JSON.stringify(join(import.meta.dirname, 'supervisor-services.ts'))};
       const slow = { ...httpService('slow', 1, 'silent'), readyTimeoutMs: 60_000 };
-      await up({ home: process.argv[1], servers: [httpService('one', ${await freePort()}), slow] });`;
+      await up({ home: process.argv[1], servers: [httpService('one', ${await findFreeLocalPort()}), slow] });`;
     const starter = spawn(process.execPath, ['--input-type=module', '-e', script, home], {
       stdio: 'inherit',
     });
     const ended = once(starter, 'close');
-    while ((readState(home)?.processes.length ?? 0) < 2) await sleep(20);
+    while ((readSandboxState(home)?.processes.length ?? 0) < 2) await sleep(20);
     starter.kill('SIGKILL');
     await ended;
-    const processes = readState(home)?.processes ?? [];
+    const processes = readSandboxState(home)?.processes ?? [];
     assert.ok(processes.every(isAlive), 'services outlive their starter');
 
     await stopSandbox({ home });
@@ -264,7 +269,7 @@ describe('down()', { timeout: 60_000 }, () => {
       env: { ...process.env, [PROCESS_MARKER_VARIABLE]: `${home}-other` },
     });
     try {
-      await start([httpService('one', await freePort())]);
+      await start([httpService('one', await findFreeLocalPort())]);
       await stopSandbox({ home });
       assert.equal(other.exitCode ?? other.signalCode, null);
     } finally {
@@ -285,10 +290,10 @@ test('terminateProcesses() kills a process that ignores SIGTERM', { timeout: 10_
 });
 
 test('status() reports a dead process', async () => {
-  const { processes } = await start([httpService('one', await freePort())]);
+  const { processes } = await start([httpService('one', await findFreeLocalPort())]);
   process.kill(processes[0]?.pid ?? 0, 'SIGKILL');
   while (processes.some(isAlive)) await sleep(20);
-  const now = await status({ home });
+  const now = await getSandboxStatus({ home });
   assert.equal(now.state, 'partly');
   assert.equal(now.processes[0]?.alive, false);
   assert.match(now.repair ?? '', /^"zonewright sandbox up" creates a new sandbox/);
@@ -298,7 +303,7 @@ test('checkComputer() refuses other systems, other users and full disks, and nam
   const good = { platform: 'linux', uid: 0, freeBytes: 4 * 2 ** 30 };
   const refusal = (change: object) => {
     try {
-      checkComputer({ ...good, ...change }, '/var/lib/sandbox');
+      assertHostRequirements({ ...good, ...change }, '/var/lib/sandbox');
     } catch (error) {
       assert.ok(error instanceof SandboxError);
       assert.equal(error.exitCode, 2);

@@ -8,19 +8,19 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import type { ServicesAccess } from '../../activities/service/access.ts';
-import { openDiscovery } from '../../agents/discovery/client.ts';
+import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { MachineFiles } from '../../agents/host/files.ts';
 import { KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { runRegistrationAgent } from '../../agents/presence/presence.ts';
 import { agentKey } from '../../domain/discovery/keys.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
-import { obtain, type ToolName } from '../../toolchain/index.ts';
+import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS, type WorkerName } from '../agents/discovery-fixture.ts';
 import { TestBorder } from '../agents/router-fixture.ts';
 import { runHollowKubelet } from './hollow-kubelet.ts';
 import type { TestZone } from './laboratory.ts';
-import { apiIsThere } from './model.ts';
+import { waitForApiServer } from './model.ts';
 
 const NAMES = Object.keys(WORKERS) as WorkerName[];
 const CONTROLLERS = ['statefulset', 'deployment', 'replicaset', 'endpointslice', 'garbage-collector'];
@@ -78,7 +78,7 @@ export class HollowZone implements TestZone {
   async start(): Promise<void> {
     const { kubernetes } = this.access;
     const { signal } = this.#stopping;
-    await apiIsThere(kubernetes);
+    await waitForApiServer(kubernetes);
     const { kubeconfig } = this;
     this.#writeKubeconfig();
     const options = [`--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0'];
@@ -121,7 +121,7 @@ export class HollowZone implements TestZone {
   /** Starts another process, which is stopped with the zone. */
   async run(tool: ToolName, args: readonly string[]): Promise<void> {
     const stdio = process.env['HOLLOW_LOG'] ? 'inherit' : 'ignore';
-    this.#children.push(spawn(await obtain(tool), [...args], { stdio }));
+    this.#children.push(spawn(await obtainToolByName(tool), [...args], { stdio }));
   }
 
   #writeKubeconfig(): void {
@@ -169,7 +169,7 @@ export class HollowZone implements TestZone {
       bootId: 'this',
       signal: this.#stopping.signal,
       files: new MachineFiles(this.#discovery.folder),
-      open: () => openDiscovery(access, agentKey(node)),
+      open: () => connectToDiscoveryEtcd(access, agentKey(node)),
       isMachineStopping: async () => false,
     });
   }

@@ -7,8 +7,8 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';
 import { HollowZone } from './hollow-zone.ts';
-import { Laboratory } from './laboratory.ts';
-import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { ServiceHarness } from './laboratory.ts';
+import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';
 import { syncHostGroups } from '../../activities/service/host-groups.ts';
@@ -18,9 +18,9 @@ const PORT = 8080;
 const options = rollOptionsSchema.parse({ soakSeconds: 0, giveUpSeconds: 60 });
 
 suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
-  let lab: Laboratory<HollowZone>;
+  let lab: ServiceHarness<HollowZone>;
   before(async () => {
-    lab = await Laboratory.open(await HollowZone.make());
+    lab = await ServiceHarness.open(await HollowZone.make());
   });
   after(() => lab.close());
 
@@ -38,7 +38,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
   test('a roll loses no request, and the new version serves afterwards', async () => {
     await roll('web:1');
     const url = `http://127.0.0.1:${lab.zone.border.httpPort}/`;
-    const host = `web.${lab.ground.domain}`;
+    const host = `web.${lab.zoneState.domain}`;
     const asked = { url, host, rate: 50, timeoutMs: 10_000 };
     const loads = [true, false].map((keepAlive) => startLoad({ ...asked, keepAlive }));
     const router = async () => (await lab.zone.border.process.loaded()).current?.pid;
@@ -57,7 +57,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
     const { access } = lab.zone;
     const cluster = connectKubernetes(access.kubernetes, t.signal);
     void syncHostGroups(access, t.signal, (error) => t.diagnostic(String(error)));
-    const group = () => withDiscovery(access.discovery, (client) => client.get('/groups/web').string());
+    const group = () => withDiscoveryEtcd(access.discovery, (client) => client.get('/groups/web').string());
     const becomes = (hosts: string | null) =>
       until(`the group to be ${hosts}`, 50, async () => (await group()) === hosts);
     await becomes('["worker-0.zone.local","worker-1.zone.local"]');

@@ -9,12 +9,16 @@ import { serviceMutations } from '../../activities/service/service-mutations.ts'
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { createServiceHandlers } from '../../activities/zone.ts';
 import type { ServicesAccess } from '../../activities/service/access.ts';
-import type { AdmissionRequest } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import type { LockRequest } from '../../domain/lock/leases.ts';
+import { LOCK_MANAGER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
-import { changeRequest, planRequiredChange, type DesiredService } from '../../domain/services/plan/change.ts';
+import {
+  buildChangeRequest,
+  planRequiredChange,
+  type DesiredService,
+} from '../../domain/services/plan/change.ts';
 import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
@@ -22,7 +26,7 @@ import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { realServer } from '../workflows/frame.ts';
-import { keptPlans } from '../workflows/kept-plans.ts';
+import { planActivities } from '../workflows/kept-plans.ts';
 
 export const ZONE = 'zone03';
 type AnyActivity = (input: never) => Promise<unknown>;
@@ -39,20 +43,20 @@ export interface TestZone {
 const FENCE = { zone: ZONE, epoch: 1, number: 1, operation: 'all' };
 
 const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
-  'keeper.ask': async ({ operation, workflowId }: AdmissionRequest) => {
+  'keeper.ask': async ({ operation, workflowId }: LockRequest) => {
     const answer: LockReply = { kind: 'granted', operation, fence: FENCE };
-    await client.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
+    await client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
   },
   'keeper.release': async () => undefined,
 });
 
-export class Laboratory<Z extends TestZone> {
+export class ServiceHarness<Z extends TestZone> {
   readonly zone: Z;
   readonly recorded: Record<string, RecordedService> = {};
   /** Uploaded services files, by digest. */
   readonly sent: Record<string, ServicesSpec> = {};
   /** A hook that is awaited before each in-cluster activity, so that a test can act at that point. */
-  meanwhile: (activity: string) => Promise<void> = async () => undefined;
+  beforeActivity: (activity: string) => Promise<void> = async () => undefined;
   readonly #env: TestWorkflowEnvironment;
   #workers: readonly Worker[] = [];
   #running: Promise<unknown> = Promise.resolve();
@@ -63,9 +67,9 @@ export class Laboratory<Z extends TestZone> {
   }
 
   /** Also starts the zone. `close` stops both. */
-  static async open<Z extends TestZone>(zone: Z): Promise<Laboratory<Z>> {
+  static async open<Z extends TestZone>(zone: Z): Promise<ServiceHarness<Z>> {
     const [env, bundle] = await Promise.all([realServer(), workflowBundle(), zone.start()]);
-    const lab = new Laboratory(env, zone);
+    const lab = new ServiceHarness(env, zone);
     await lab.#start(bundle);
     return lab;
   }
@@ -75,7 +79,7 @@ export class Laboratory<Z extends TestZone> {
   }
 
   /** The zone state that service plans are computed from. */
-  get ground(): ZoneState {
+  get zoneState(): ZoneState {
     return {
       zone: ZONE,
       environment: 'example.com',
@@ -94,9 +98,9 @@ export class Laboratory<Z extends TestZone> {
       maxHeartbeatThrottleInterval: '100 milliseconds',
     } as const;
     const hosted = [
-      { taskQueue: QUEUES.workflows, workflowBundle: bundle },
-      { taskQueue: QUEUES.aws, activities: this.#storeActivities() },
-      { taskQueue: QUEUES.keeper, activities: keeperActivities(this.client) },
+      { taskQueue: TASK_QUEUES.workflows, workflowBundle: bundle },
+      { taskQueue: TASK_QUEUES.aws, activities: this.#storeActivities() },
+      { taskQueue: TASK_QUEUES.keeper, activities: keeperActivities(this.client) },
       { taskQueue: zoneQueue(ZONE), activities: this.#zoneActivities() },
     ];
     this.#workers = await Promise.all(hosted.map((one) => Worker.create({ ...common, ...one })));
@@ -112,7 +116,7 @@ export class Laboratory<Z extends TestZone> {
       onFailure: 'roll-back',
     };
     return this.client.workflow.start(type, {
-      taskQueue: QUEUES.workflows,
+      taskQueue: TASK_QUEUES.workflows,
       workflowId,
       args: [{ ...common, ...input }],
     });
@@ -121,13 +125,13 @@ export class Laboratory<Z extends TestZone> {
   /** Starts a change of one service, with its plan already approved. */
   change(wish: DesiredService): Promise<WorkflowHandle> {
     const { service } = wish;
-    const { hash } = planRequiredChange(changeRequest(this.ground, wish, this.recorded[service]));
+    const { hash } = planRequiredChange(buildChangeRequest(this.zoneState, wish, this.recorded[service]));
     return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
   }
 
   /** Starts applying a services file, with the plan already approved. */
   apply(services: ServicesSpec, options: RollOptions, prune = false): Promise<WorkflowHandle> {
-    const { ground } = this;
+    const { zoneState: ground } = this;
     const { hash } = planApply({ ground, services, running: this.recorded, options, prune });
     const { digest } = servicesText(services);
     this.sent[digest] = services;
@@ -143,7 +147,7 @@ export class Laboratory<Z extends TestZone> {
   #zoneActivities(): Record<string, AnyActivity> {
     const held = Object.entries<AnyActivity>(zoneActivities(this.zone.access)).map(([name, run]) => {
       const first = async (input: never) => {
-        await this.meanwhile(name);
+        await this.beforeActivity(name);
         return run(input);
       };
       return [name, first] as const;
@@ -159,11 +163,11 @@ export class Laboratory<Z extends TestZone> {
       manifest: unused,
       backup: unused,
       recordSets: unused,
-      ground: async () => this.ground,
+      ground: async () => this.zoneState,
       services: async (digest: string) => sent[digest] ?? {},
     };
     return {
-      ...keptPlans({ sources }),
+      ...planActivities({ sources }),
       'services.names': async ({ services }: { services: string }) => [
         ...new Set([...Object.keys(recorded), ...Object.keys(sent[services] ?? {})]),
       ],

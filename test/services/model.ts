@@ -15,12 +15,12 @@ import {
 import { serviceKeys } from '../../domain/discovery/layout.ts';
 import {
   definitionSchema,
-  NUMBER_LABEL,
+  INSTANCE_NUMBER_LABEL,
   SERVICE_LABEL,
-  WITHDRAWN_ANNOTATION,
+  DEREGISTERED_ANNOTATION,
 } from '../../domain/discovery/values.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';
 import type { TestZone } from './laboratory.ts';
@@ -80,7 +80,7 @@ export class ModelZone implements TestZone {
   async start(): Promise<void> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
     this.#plane = await startControlPlane();
-    await apiIsThere(this.access.kubernetes);
+    await waitForApiServer(this.access.kubernetes);
     this.#etcd = await openEtcd(this.access.discovery);
     await this.#client().put(`/borders/${BORDER}`).value('{"name":"border-0"}');
     this.#loop = this.#run();
@@ -122,23 +122,23 @@ export class ModelZone implements TestZone {
   /** Simulates the controller manager and the kubelets. */
   async #control(): Promise<readonly V1Pod[]> {
     const { core, apps } = connectKubernetes(this.access.kubernetes, new AbortController().signal);
-    const sets = (await apps.listNamespacedStatefulSet({ namespace: NAMESPACE })).items;
-    const pods = (await core.listNamespacedPod({ namespace: NAMESPACE })).items;
+    const sets = (await apps.listNamespacedStatefulSet({ namespace: SERVICES_NAMESPACE })).items;
+    const pods = (await core.listNamespacedPod({ namespace: SERVICES_NAMESPACE })).items;
     for (const set of sets) {
       const mine = pods.filter(({ metadata }) => metadata?.name?.startsWith(`${set.metadata?.name}-`));
       const wanted = set.metadata?.deletionTimestamp ? [] : numbersOfSet(set);
       for (const pod of mine.filter((one) => !wanted.includes(numberOf(one))))
         await core.deleteNamespacedPod({
           name: pod.metadata?.name ?? '',
-          namespace: NAMESPACE,
+          namespace: SERVICES_NAMESPACE,
           gracePeriodSeconds: 0,
         });
       for (const number of wanted.filter((one) => !mine.some((pod) => numberOf(pod) === one)))
-        await core.createNamespacedPod({ namespace: NAMESPACE, body: podOf(set, number) });
+        await core.createNamespacedPod({ namespace: SERVICES_NAMESPACE, body: podOf(set, number) });
       if (set.metadata?.deletionTimestamp && mine.length === 0)
         await apps.patchNamespacedStatefulSet({
           name: set.metadata.name ?? '',
-          namespace: NAMESPACE,
+          namespace: SERVICES_NAMESPACE,
           body: { metadata: { finalizers: null } },
         });
       else await observe(apps, set);
@@ -149,23 +149,28 @@ export class ModelZone implements TestZone {
       const conditions = [{ type: 'ContainersReady', status: 'True' }];
       const status = { phase: 'Running', podIP: '127.0.0.1', podIPs: [{ ip: '127.0.0.1' }], conditions };
       await core
-        .patchNamespacedPodStatus({ name: pod.metadata?.name ?? '', namespace: NAMESPACE, body: { status } })
+        .patchNamespacedPodStatus({
+          name: pod.metadata?.name ?? '',
+          namespace: SERVICES_NAMESPACE,
+          body: { status },
+        })
         .catch(() => undefined);
     }
-    return (await core.listNamespacedPod({ namespace: NAMESPACE })).items;
+    return (await core.listNamespacedPod({ namespace: SERVICES_NAMESPACE })).items;
   }
 
   /** Makes a running instance permanently unready. */
-  async fallIll(service: string, number: number): Promise<void> {
+  async makeUnready(service: string, number: number): Promise<void> {
     const isTarget = ({ metadata }: V1Pod): boolean =>
-      metadata?.labels?.[SERVICE_LABEL] === service && metadata.labels[NUMBER_LABEL] === String(number);
+      metadata?.labels?.[SERVICE_LABEL] === service &&
+      metadata.labels[INSTANCE_NUMBER_LABEL] === String(number);
     this.isBad = isTarget;
     const { core } = connectKubernetes(this.access.kubernetes, AbortSignal.timeout(5_000));
-    const pod = (await core.listNamespacedPod({ namespace: NAMESPACE })).items.find(isTarget);
+    const pod = (await core.listNamespacedPod({ namespace: SERVICES_NAMESPACE })).items.find(isTarget);
     const status = { conditions: [{ type: 'ContainersReady', status: 'False' }] };
     await core.patchNamespacedPodStatus({
       name: pod?.metadata?.name ?? '',
-      namespace: NAMESPACE,
+      namespace: SERVICES_NAMESPACE,
       body: { status },
     });
   }
@@ -255,16 +260,16 @@ async function observe(
 ): Promise<void> {
   const observedGeneration = metadata?.generation ?? 0;
   if (status?.observedGeneration === observedGeneration) return;
-  const name = { name: metadata?.name ?? '', namespace: NAMESPACE };
+  const name = { name: metadata?.name ?? '', namespace: SERVICES_NAMESPACE };
   await apps.patchNamespacedStatefulSetStatus({ ...name, body: { status: { observedGeneration } } });
 }
 
 /** Waits until the API server is ready. */
-export async function apiIsThere(access: KubernetesAccess): Promise<void> {
+export async function waitForApiServer(access: KubernetesAccess): Promise<void> {
   for (;;) {
     try {
       const signal = AbortSignal.timeout(5_000);
-      await connectKubernetes(access, signal).core.readNamespace({ name: NAMESPACE });
+      await connectKubernetes(access, signal).core.readNamespace({ name: SERVICES_NAMESPACE });
       // The controllers exit if they start before it is healthy.
       if ((await getApiServerPath(access, '/healthz', signal)).status === 200) return;
     } catch {
@@ -287,13 +292,13 @@ const numbersIn = (hosts: Hosts, service: string): number[] =>
   [...hosts.keys()]
     .filter((name) => name.startsWith(`${service}/`))
     .map((name) => Number(name.split('/')[1]));
-const numberOf = (pod: V1Pod): number => Number(pod.metadata?.labels?.[NUMBER_LABEL]);
+const numberOf = (pod: V1Pod): number => Number(pod.metadata?.labels?.[INSTANCE_NUMBER_LABEL]);
 const isUp = ({ status }: V1Pod): boolean =>
   status?.conditions?.some((one) => one.type === 'ContainersReady' && one.status === 'True') === true;
 const isServing = (pod: V1Pod): boolean =>
   isUp(pod) &&
   !pod.metadata?.deletionTimestamp &&
-  pod.metadata?.annotations?.[WITHDRAWN_ANNOTATION] === undefined;
+  pod.metadata?.annotations?.[DEREGISTERED_ANNOTATION] === undefined;
 
 const numbersOfSet = ({ spec }: V1StatefulSet): number[] =>
   Array.from({ length: spec?.replicas ?? 0 }, (_, at) => (spec?.ordinals?.start ?? 0) + at);
@@ -303,7 +308,7 @@ const podOf = ({ metadata, spec }: V1StatefulSet, number: number): V1Pod => {
   return {
     metadata: {
       name: `${metadata?.name}-${number}`,
-      labels: { ...labels, [NUMBER_LABEL]: String(number) },
+      labels: { ...labels, [INSTANCE_NUMBER_LABEL]: String(number) },
       annotations,
     },
     spec: { containers: [{ name: 'web', image: 'web:1' }] },

@@ -45,7 +45,7 @@ export class TestPrometheus {
   /** Waits until the query returns a value. */
   async has(query: string): Promise<void> {
     await eventually(
-      async () => JSON.stringify(await this.#running?.ask(`query?query=${encodeURIComponent(query)}`)),
+      async () => JSON.stringify(await this.#running?.fetchApi(`query?query=${encodeURIComponent(query)}`)),
       (response) => response.includes('"value":'),
     );
   }

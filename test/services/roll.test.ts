@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { WorkflowFailedError, type WorkflowHandle } from '@temporalio/client';
-import type { Explanation, Progress } from '../../domain/explain.ts';
+import type { Explanation, OperationProgress } from '../../domain/explain.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
@@ -10,7 +10,7 @@ import { credentialsOf } from '../../domain/services/state/record.ts';
 import type { ApplyServicesResult } from '../../workflows/service/apply-services.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
-import { Laboratory } from './laboratory.ts';
+import { ServiceHarness } from './laboratory.ts';
 import { ModelZone } from './model.ts';
 
 const N = 3;
@@ -32,9 +32,9 @@ const MOMENTS = [
 ] as const;
 
 suite('rolls in a model of a zone', { concurrency: 6 }, () => {
-  let lab: Laboratory<ModelZone>;
+  let lab: ServiceHarness<ModelZone>;
   before(async () => {
-    lab = await Laboratory.open(new ModelZone());
+    lab = await ServiceHarness.open(new ModelZone());
   });
   after(() => lab.close());
 
@@ -202,7 +202,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     await untilStep(handle, 'withdraw');
     await handle.executeUpdate('pause', { args: [{ actor: 'bob', reason: 'lunch' }] });
     await sleep(2_000);
-    const { steps } = await handle.query<Progress>('progress');
+    const { steps } = await handle.query<OperationProgress>('progress');
     assert.ok(!steps.some((view) => view.step.startsWith('watch')));
     assert.deepEqual(signed('paused'), ['web-2', 'web-1'], 'an old instance may still be rescheduled');
     await handle.executeUpdate('resume', { args: [{ actor: 'bob', reason: 'fed' }] });
@@ -233,9 +233,9 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
 });
 
 suite('services.yml in a model of a zone', () => {
-  let lab: Laboratory<ModelZone>;
+  let lab: ServiceHarness<ModelZone>;
   before(async () => {
-    lab = await Laboratory.open(new ModelZone());
+    lab = await ServiceHarness.open(new ModelZone());
   });
   after(() => lab.close());
 
@@ -289,7 +289,7 @@ async function lostRegistrationsText(handle: WorkflowHandle): Promise<string | u
 
 const untilStep = (handle: WorkflowHandle, step: string): Promise<true> =>
   eventually(async () => {
-    const { steps } = await handle.query<Progress>('progress');
+    const { steps } = await handle.query<OperationProgress>('progress');
     return steps.some((view) => view.step.startsWith(step) && view.state === 'running') || undefined;
   });
 

@@ -6,8 +6,8 @@ import { after, before, suite, test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { asked, control, explain, refusal, type Run } from '../workflows/frame.ts';
-import { Laboratory } from './laboratory.ts';
+import { waitForQuestion, control, explain, refusal, type Run } from '../workflows/frame.ts';
+import { ServiceHarness } from './laboratory.ts';
 import { ModelZone } from './model.ts';
 import { TestPrometheus } from './prometheus.ts';
 
@@ -47,10 +47,10 @@ const table = new Map(
 );
 
 suite('the strategy of a service', { timeout: 600_000 }, () => {
-  let lab: Laboratory<ModelZone>;
+  let lab: ServiceHarness<ModelZone>;
   let prometheus: TestPrometheus;
   before(async () => {
-    [lab, prometheus] = await Promise.all([Laboratory.open(new ModelZone()), TestPrometheus.start()]);
+    [lab, prometheus] = await Promise.all([ServiceHarness.open(new ModelZone()), TestPrometheus.start()]);
   });
   after(() => Promise.all([lab.close(), prometheus.stop()]));
 
@@ -81,19 +81,19 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     await (await roll('told', 'web:1')).handle.result();
     const run = { handle: lab.client.workflow.getHandle('roll-told') };
     let aborts = false;
-    lab.meanwhile = async (activity) => {
+    lab.beforeActivity = async (activity) => {
       const phase = PHASES[activity];
       if (phase !== undefined && !seen.has(phase)) seen.set(phase, await probeControls(run));
       else if (aborts && activity === 'service.announced') await control(run, 'abort');
     };
     const { handle } = await roll('told', 'web:2', { canary: {} });
-    const { id } = await asked(run);
+    const { id } = await waitForQuestion(run);
     seen.set(CANARY, await probeControls(run));
     await continueRoll(run, id);
     await handle.result();
     aborts = true;
     await assert.rejects((await roll('told', 'web:3')).handle.result());
-    lab.meanwhile = async () => undefined;
+    lab.beforeActivity = async () => undefined;
     assert.deepEqual([...seen.keys()].toSorted(), [...table.keys()].toSorted());
     for (const [phase, answers] of seen)
       for (const name of ['pause', 'abort', 'decide'] as const) {
@@ -111,13 +111,13 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     await prometheus.has('errors');
     await (await roll('gated', 'web:1', strategy)).handle.result();
     const good = await roll('gated', 'web:2', strategy);
-    const { id } = await asked(good);
+    const { id } = await waitForQuestion(good);
     assert.deepEqual(routed(), [1, 2, 3]);
     await continueRoll(good, id);
     await good.handle.result();
     assert.deepEqual(routed(), [3, 4]);
     const bad = await roll('gated', 'web:3', strategy);
-    const question = await asked(bad);
+    const question = await waitForQuestion(bad);
     prometheus.errors = 7;
     await prometheus.has('errors > 6');
     await continueRoll(bad, question.id);
@@ -137,11 +137,11 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     await (await roll(service, 'web:2', strategy, 4)).handle.result();
     assert.deepEqual(routed(), [5, 6, 7, 8]);
     const { handle } = await roll(service, 'web:3', strategy, 4);
-    lab.meanwhile = async (activity) => {
+    lab.beforeActivity = async (activity) => {
       if (activity === 'service-growth.create') await control({ handle }, 'abort');
     };
     await assert.rejects(handle.result(), ({ cause }: Error) => /everything was undone/.test(String(cause)));
-    lab.meanwhile = async () => undefined;
+    lab.beforeActivity = async () => undefined;
     assert.deepEqual([routed(), lab.zone.fewest.get(service), lab.zone.losses], [[5, 6, 7, 8], 3, []]);
   });
 
@@ -151,15 +151,15 @@ suite('the strategy of a service', { timeout: 600_000 }, () => {
     await (await roll(service, 'web:1', strategy, 3)).handle.result();
     const { handle } = await roll(service, 'web:2', strategy, 3);
     let isSecond = false;
-    lab.meanwhile = async (activity) => {
+    lab.beforeActivity = async (activity) => {
       if (activity === 'service-growth.create') isSecond = true;
       if (activity !== 'service-withdrawal.create' || !isSecond) return;
       isSecond = false;
-      await lab.zone.fallIll(service, 4);
+      await lab.zone.makeUnready(service, 4);
       await control({ handle }, 'abort');
     };
     await assert.rejects(handle.result(), ({ cause }: Error) => /everything was undone/.test(String(cause)));
-    lab.meanwhile = async () => undefined;
+    lab.beforeActivity = async () => undefined;
     assert.deepEqual(new Set(lab.zone.routed(service)), new Set([1, 2, 3]));
   });
 });

@@ -5,7 +5,7 @@ import type { OperationView } from '../../clients/slack/blocks.ts';
 import { threadReplies } from '../../clients/slack/thread.ts';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { labelsOf } from './stand-in.ts';
-import type { Posted } from './stand-in.ts';
+import type { PostedMessage } from './stand-in.ts';
 
 const at = '2030-01-01T00:00:00.000Z';
 const blocked: Explanation = {
@@ -35,7 +35,7 @@ const view = (change: Partial<Explanation>, progress?: OperationView['progress']
   startedAt: at,
 });
 const render = (one: OperationView) =>
-  renderOperationMessage(one) as unknown as Pick<Posted, 'blocks' | 'text'>;
+  renderOperationMessage(one) as unknown as Pick<PostedMessage, 'blocks' | 'text'>;
 
 test('a message has one button per available action, without duplicate labels', () => {
   assert.deepEqual(labelsOf(render(view({}))), ['Wait', 'Skip budgets', 'Abort']);

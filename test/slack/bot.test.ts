@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { asked, eventually, explain, explained } from '../workflows/frame.ts';
-import { ALICE, GROUP_MEMBER, Laboratory, STARTER, STRANGER } from './laboratory.ts';
+import { waitForQuestion, eventually, explain, waitForExplanation } from '../workflows/frame.ts';
+import { ALICE, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './laboratory.ts';
 import { buttonOf, labelsOf } from './stand-in.ts';
-import type { Posted } from './stand-in.ts';
+import type { PostedMessage } from './stand-in.ts';
 
-let lab: Laboratory;
+let lab: SlackBotFixture;
 before(async () => {
-  lab = await Laboratory.open();
+  lab = await SlackBotFixture.open();
 });
 after(() => lab.close());
 
-const text = (message: Pick<Posted, 'blocks'> | Record<string, unknown>): string =>
+const text = (message: Pick<PostedMessage, 'blocks'> | Record<string, unknown>): string =>
   JSON.stringify(message['blocks']);
-const asksForApproval = (message: Posted): boolean => labelsOf(message).includes('Approve');
-const hasEnded = (message: Posted): boolean => message.metadata?.event_payload['ended'] === true;
+const asksForApproval = (message: PostedMessage): boolean => labelsOf(message).includes('Approve');
+const hasEnded = (message: PostedMessage): boolean => message.metadata?.event_payload['ended'] === true;
 
 test('an operation has one message that is updated in place, and its events go to the thread', async () => {
   const run = await lab.toy({ zone: 'zone03.toy', approval: true, reason: 'first <zone>' });
@@ -28,7 +28,7 @@ test('an operation has one message that is updated in place, and its events go t
     /https:\/\/temporal\.example\.com\/namespaces\/default\/workflows\/ToyZone-\d+\//,
   );
   assert.equal(await lab.slack.click(buttonOf(message, 'Approve'), { user: GROUP_MEMBER }), 200);
-  const answer = await lab.saidTo(async () => {
+  const answer = await lab.ephemeralReplyTo(async () => {
     await eventually(
       () => lab.slack.views.length,
       (count) => count > 0,
@@ -100,9 +100,9 @@ test('buttons pause and resume an operation', async () => {
       () => lab.slack.views.length,
       (count) => count > length,
     );
-    return (await lab.saidTo(() => lab.slack.submit(reason))).text;
+    return (await lab.ephemeralReplyTo(() => lab.slack.submit(reason))).text;
   };
-  const waits = (one: Posted): boolean => /waiting for \*the toy to settle\*/.test(text(one));
+  const waits = (one: PostedMessage): boolean => /waiting for \*the toy to settle\*/.test(text(one));
   // If the operation were paused earlier, the wait would never start.
   await lab.message(run.workflowId, waits);
   assert.equal(await press('Pause', 'lunch'), 'paused before its next step');
@@ -114,7 +114,7 @@ test('buttons pause and resume an operation', async () => {
 
 test('a button aborts an operation, and a later decision is refused in a private reply', async () => {
   const run = await lab.toy({ approval: true });
-  await asked(run);
+  await waitForQuestion(run);
   const message = await lab.message(run.workflowId, asksForApproval);
   const [abort, approve] = [buttonOf(message, 'Abort'), buttonOf(message, 'Approve')];
   await lab.slack.click(abort);
@@ -123,7 +123,7 @@ test('a button aborts an operation, and a later decision is refused in a private
     (form) => form.includes('"abort"'),
   );
   const form = lab.slack.views.at(-1);
-  const answer = await lab.saidTo(() => lab.slack.submit('wrong zone', {}, form));
+  const answer = await lab.ephemeralReplyTo(() => lab.slack.submit('wrong zone', {}, form));
   assert.match(answer.text, /^aborting/);
   await assert.rejects(run.handle.result());
   const { decisions } = await explain(run);
@@ -138,7 +138,7 @@ test('a button aborts an operation, and a later decision is refused in a private
     () => lab.slack.views.at(-1)?.private_metadata ?? '',
     (one) => one.includes('approve') && one.includes(run.workflowId),
   );
-  const late = await lab.saidTo(() => lab.slack.submit('too late'));
+  const late = await lab.ephemeralReplyTo(() => lab.slack.submit('too late'));
   assert.match(late.text, /^:no_entry: Cannot decide "ToyZone-\d+\.[0-9a-f]{8}": it has ended/);
   assert.equal((await explain(run)).decisions.length, 1);
 });
@@ -156,7 +156,7 @@ test('a second answer to a question is refused with the name of the user who ans
   await run.handle.executeUpdate('decide', {
     args: [{ actor: 'carol', reason: '', question: 'approve', choice: 'approve' }],
   });
-  const late = await lab.saidTo(() => lab.slack.submit('me too'));
+  const late = await lab.ephemeralReplyTo(() => lab.slack.submit('me too'));
   assert.match(late.text, /Cannot decide "approve": carol has already decided "approve"/);
   await run.handle.terminate();
 });
@@ -186,7 +186,7 @@ test('a user who is not in the policy cannot start, control or view operations',
     () => lab.slack.views.length,
     (count) => count > forms,
   );
-  const sent = await lab.saidTo(() => lab.slack.submit('let me', { user: STRANGER }));
+  const sent = await lab.ephemeralReplyTo(() => lab.slack.submit('let me', { user: STRANGER }));
   assert.match(sent.text, /You may not control/);
   assert.deepEqual((await explain(run)).decisions, []);
   await run.handle.terminate();
@@ -194,7 +194,7 @@ test('a user who is not in the policy cannot start, control or view operations',
 
 test('explain and list show the same status as the CLI', async () => {
   const run = await lab.toy({ approval: true, zone: 'zone07.toy' });
-  await asked(run);
+  await waitForQuestion(run);
   const answer = await lab.answerTo(() => lab.slack.command(`explain ${run.workflowId}`));
   assert.equal(answer['response_type'], 'ephemeral');
   assert.match(text(answer), /\*ToyZone\* `ToyZone-\d+` in \*zone07\.toy\*: \*blocked\*/);
@@ -220,7 +220,7 @@ test('a start command shows the plan, and repeated clicks start only one operati
   assert.equal(planned['response_type'], 'ephemeral');
   assert.match(text(planned), /Make zone21\?.*a toy zone/);
   assert.deepEqual(lab.starts, []);
-  const start = buttonOf(planned as unknown as Posted, 'Start');
+  const start = buttonOf(planned as unknown as PostedMessage, 'Start');
   const trigger = 'trigger-of-one-click';
   const statuses = await Promise.all([
     lab.slack.click(start, { trigger }),
@@ -277,7 +277,9 @@ test('a command that is delivered twice is answered once', async () => {
 test('a plan that has changed since it was shown is shown again instead of started', async () => {
   const planned = await lab.answerTo(() => lab.slack.command('toy make zone22'));
   lab.plan = 'a toy zone with one more machine';
-  const answer = await lab.answerTo(() => lab.slack.click(buttonOf(planned as unknown as Posted, 'Start')));
+  const answer = await lab.answerTo(() =>
+    lab.slack.click(buttonOf(planned as unknown as PostedMessage, 'Start')),
+  );
   assert.match(text(answer), /The plan has changed.*one more machine/);
   await assert.rejects(lab.frame.env.client.workflow.getHandle('make-zone22').describe());
 });
@@ -338,7 +340,7 @@ test('a message is not posted twice if the response to the first post is lost', 
     () => lab.slack.lost.size,
     (size) => size === 0,
   );
-  await explained(run, ({ question }) => question !== undefined);
+  await waitForExplanation(run, ({ question }) => question !== undefined);
   const message = await lab.message(run.workflowId, (one) => lab.slack.threadOf(one).length === 1);
   const mine = lab.slack.board.filter(({ metadata }) => metadata?.event_payload['id'] === run.workflowId);
   assert.deepEqual(mine, [message]);

@@ -1,16 +1,16 @@
 /** Runs the bot between a Slack stand-in and a real Temporal server with toy operations. */
 import { SlackBot } from '../../clients/slack/bot.ts';
-import type { StartCommand } from '../../clients/slack/commands.ts';
+import type { SlackStartCommand } from '../../clients/slack/commands.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import type { StartableRequest } from '../../clients/requests/request.ts';
 import type { StepView } from '../../domain/explain.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { Frame, eventually } from '../workflows/frame.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { ToyRuntime, eventually } from '../workflows/frame.ts';
 import type { Run } from '../workflows/frame.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
 import { CHANNEL, SlackStandIn } from './stand-in.ts';
-import type { Posted } from './stand-in.ts';
+import type { PostedMessage } from './stand-in.ts';
 
 export const ALICE = 'U0ALICE';
 export const GROUP_MEMBER = 'U0BOB';
@@ -26,8 +26,8 @@ const policy = policySchema.parse({
   ],
 });
 
-export class Laboratory {
-  readonly frame: Frame;
+export class SlackBotFixture {
+  readonly frame: ToyRuntime;
   readonly slack: SlackStandIn;
   readonly logged: string[] = [];
   /** Starts that reached Temporal, by workflow id. */
@@ -38,14 +38,14 @@ export class Laboratory {
   /** The operation records in these clouds stand in for the zone store. */
   readonly #clouds: ToyCloud[] = [];
 
-  private constructor(frame: Frame, slack: SlackStandIn) {
+  private constructor(frame: ToyRuntime, slack: SlackStandIn) {
     this.frame = frame;
     this.slack = slack;
     slack.groups.set(GROUP, [GROUP_MEMBER]);
   }
 
-  static async open(): Promise<Laboratory> {
-    const laboratory = new Laboratory(await Frame.openReal(), await SlackStandIn.open());
+  static async open(): Promise<SlackBotFixture> {
+    const laboratory = new SlackBotFixture(await ToyRuntime.openReal(), await SlackStandIn.open());
     await laboratory.startBot();
     return laboratory;
   }
@@ -94,7 +94,7 @@ export class Laboratory {
   }
 
   /** `/zonewright toy make <zone>` */
-  get #command(): StartCommand {
+  get #command(): SlackStartCommand {
     return {
       name: 'toy make',
       takes: '<zone>',
@@ -116,7 +116,7 @@ export class Laboratory {
       start: (client, requester, requestId) => {
         this.starts.push(id);
         return client.workflow.start('ToyZone', {
-          taskQueue: QUEUES.aws,
+          taskQueue: TASK_QUEUES.aws,
           workflowId: id,
           workflowIdConflictPolicy: 'FAIL',
           ...(requestId === undefined ? {} : { memo: { request: requestId } }),
@@ -142,10 +142,10 @@ export class Laboratory {
   }
 
   /** Waits until the operation's message exists and satisfies `wanted`. */
-  message(id: string, wanted: (message: Posted) => boolean = () => true): Promise<Posted> {
-    const mine = (): Posted | undefined =>
+  message(id: string, wanted: (message: PostedMessage) => boolean = () => true): Promise<PostedMessage> {
+    const mine = (): PostedMessage | undefined =>
       this.slack.board.find(({ metadata }) => metadata?.event_payload['id'] === id);
-    return eventually(mine, (found) => found !== undefined && wanted(found)) as Promise<Posted>;
+    return eventually(mine, (found) => found !== undefined && wanted(found)) as Promise<PostedMessage>;
   }
 
   /** Sends a request, and returns the reply that the bot posts to its response URL. */
@@ -160,7 +160,9 @@ export class Laboratory {
   }
 
   /** Sends a request, and returns the ephemeral message that the bot sends to the user. */
-  async saidTo(request: () => Promise<number>): Promise<{ readonly user: string; readonly text: string }> {
+  async ephemeralReplyTo(
+    request: () => Promise<number>,
+  ): Promise<{ readonly user: string; readonly text: string }> {
     const before = this.slack.ephemeral.length;
     await request();
     await eventually(

@@ -15,7 +15,7 @@ export interface Button {
   readonly text: { readonly text: string };
 }
 
-export interface Posted {
+export interface PostedMessage {
   readonly channel: string;
   readonly ts: string;
   readonly thread_ts?: string;
@@ -42,7 +42,7 @@ export class SlackStandIn {
   readonly token = 'xoxb-stand-in-token';
   readonly signingSecret = 'stand-in-signing-secret';
   /** Messages of the channel and of its threads, in order. */
-  readonly messages: Posted[] = [];
+  readonly messages: PostedMessage[] = [];
   readonly ephemeral: { readonly user: string; readonly text: string }[] = [];
   /** Replies that the bot posted to response URLs, in order. */
   readonly responses: Array<Record<string, unknown>> = [];
@@ -82,11 +82,11 @@ export class SlackStandIn {
   }
 
   /** The top-level messages, without thread replies. */
-  get board(): Posted[] {
+  get board(): PostedMessage[] {
     return this.messages.filter(({ thread_ts: thread }) => thread === undefined);
   }
 
-  threadOf({ ts }: Posted): Posted[] {
+  threadOf({ ts }: PostedMessage): PostedMessage[] {
     return this.messages.filter(({ thread_ts: thread }) => thread === ts);
   }
 
@@ -95,7 +95,7 @@ export class SlackStandIn {
   /** Types `/zonewright <text>`. */
   command(
     text: string,
-    { user = 'U0ALICE', trigger = this.#next('trigger'), ...how }: Sending & Person = {},
+    { user = 'U0ALICE', trigger = this.#next('trigger'), ...how }: DeliveryOptions & Sender = {},
   ) {
     const form = {
       command: '/zonewright',
@@ -114,7 +114,7 @@ export class SlackStandIn {
   /** Clicks a button. */
   click(
     button: Button,
-    { user = 'U0ALICE', trigger = this.#next('trigger'), ...how }: Sending & Person = {},
+    { user = 'U0ALICE', trigger = this.#next('trigger'), ...how }: DeliveryOptions & Sender = {},
   ) {
     return this.#interact(
       {
@@ -130,7 +130,11 @@ export class SlackStandIn {
   }
 
   /** Fills in and submits a modal, by default the most recently opened one. */
-  submit(reason: string, { user = 'U0ALICE', ...how }: Sending & Person = {}, view = this.views.at(-1)) {
+  submit(
+    reason: string,
+    { user = 'U0ALICE', ...how }: DeliveryOptions & Sender = {},
+    view = this.views.at(-1),
+  ) {
     assert.ok(view, 'no form was opened');
     return this.#interact(
       {
@@ -151,7 +155,7 @@ export class SlackStandIn {
     );
   }
 
-  #interact(payload: object, how: Sending) {
+  #interact(payload: object, how: DeliveryOptions) {
     const whole = {
       ...payload,
       team: { id: TEAM, domain: 'stand-in' },
@@ -163,7 +167,10 @@ export class SlackStandIn {
   }
 
   /** Delivers a body to the bot, signed as Slack signs it. */
-  async send(body: string, { secret = this.signingSecret, ageSeconds = 0, signature, retry }: Sending = {}) {
+  async send(
+    body: string,
+    { secret = this.signingSecret, ageSeconds = 0, signature, retry }: DeliveryOptions = {},
+  ) {
     const timestamp = String(Math.floor(Date.now() / 1000) - ageSeconds);
     const signed = createHmac('sha256', secret).update(`v0:${timestamp}:${body}`).digest('hex');
     const response = await fetch(`${this.botUrl}/slack/events`, {
@@ -286,11 +293,11 @@ export class SlackStandIn {
   }
 }
 
-export interface Person {
+export interface Sender {
   readonly user?: string;
   readonly trigger?: string;
 }
-export interface Sending {
+export interface DeliveryOptions {
   readonly secret?: string;
   readonly ageSeconds?: number;
   /** Overrides the correct signature; null omits the header. */
@@ -299,11 +306,15 @@ export interface Sending {
   readonly retry?: number;
 }
 
-const shown = ({ updates: _updates, ...message }: Posted) => ({ ...message, type: 'message', bot_id: BOT });
+const shown = ({ updates: _updates, ...message }: PostedMessage) => ({
+  ...message,
+  type: 'message',
+  bot_id: BOT,
+});
 
 /** Enforces Slack's limits on the number of blocks and the length of texts and values. */
 function contentOf(form: Args) {
-  const blocks = JSON.parse(form['blocks'] ?? '[]') as Posted['blocks'];
+  const blocks = JSON.parse(form['blocks'] ?? '[]') as PostedMessage['blocks'];
   assert.ok(blocks.length <= 50);
   for (const block of blocks) {
     const { text } = block as { text?: { text: string } };
@@ -320,18 +331,20 @@ function contentOf(form: Args) {
   return {
     text: form['text'] ?? '',
     blocks,
-    ...(metadata === undefined ? {} : { metadata: JSON.parse(metadata) as NonNullable<Posted['metadata']> }),
+    ...(metadata === undefined
+      ? {}
+      : { metadata: JSON.parse(metadata) as NonNullable<PostedMessage['metadata']> }),
   };
 }
 
 /** Returns the message's button with this label. */
-export function buttonOf({ blocks }: Pick<Posted, 'blocks'>, label: string): Button {
+export function buttonOf({ blocks }: Pick<PostedMessage, 'blocks'>, label: string): Button {
   const all = blocks.flatMap(({ type, elements = [] }) => (type === 'actions' ? elements : []));
   const found = all.find(({ text }) => text.text === label);
   assert.ok(found, `no button "${label}" among ${all.map(({ text }) => text.text).join(', ')}`);
   return found;
 }
-export const labelsOf = ({ blocks }: Pick<Posted, 'blocks'>): string[] =>
+export const labelsOf = ({ blocks }: Pick<PostedMessage, 'blocks'>): string[] =>
   blocks.flatMap(({ type, elements = [] }) =>
     type === 'actions' ? elements.map(({ text }) => text.text) : [],
   );

@@ -14,9 +14,9 @@ import { parse, parseDocument } from 'yaml';
 import { adminArn } from '../../sandbox/aws/iam/identity.ts';
 import { stopSandboxLocked } from '../../sandbox/down.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { SERVERS } from '../../sandbox/services.ts';
+import { SANDBOX_SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
-import { up } from '../../sandbox/up.ts';
+import { bringSandboxUp } from '../../sandbox/up.ts';
 import { zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import '../aws-environment.ts';
 import { installCommands, readGuide } from './guide.ts';
@@ -37,9 +37,9 @@ after(async () => {
 
 mkdirSync(SANDBOX_HOME, { recursive: true });
 await stopSandboxLocked(SANDBOX_HOME);
-const state = await up({
+const state = await bringSandboxUp({
   home: SANDBOX_HOME,
-  servers: SERVERS,
+  servers: SANDBOX_SERVERS,
   workers: [],
   environment: async () => undefined,
 });

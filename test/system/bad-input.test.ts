@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, describe, test, type TestContext } from 'node:test';
 import { stringify } from 'yaml';
-import { isAlive, markedProcesses } from '../../sandbox/processes.ts';
-import { readState, type SandboxState } from '../../sandbox/state.ts';
-import { up } from '../../sandbox/up.ts';
+import { isAlive, findSandboxProcesses } from '../../sandbox/processes.ts';
+import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
+import { bringSandboxUp } from '../../sandbox/up.ts';
 import { zonewright, type CliResult } from '../cli/cli.ts';
-import { obtain, SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
+import { obtainToolByName, SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { root } from './person.ts';
 
 /** Creates an empty sandbox home and an empty user configuration, which are deleted when the test ends. */
@@ -36,7 +36,7 @@ function assertRefused({ code, stdout, stderr }: CliResult, expected: RegExp): v
 
 /** Asserts that there are no sandbox processes and no state file. An empty folder may remain. */
 function assertNothingStarted(home: string): void {
-  assert.deepEqual(markedProcesses(home), []);
+  assert.deepEqual(findSandboxProcesses(home), []);
   assert.ok(!existsSync(join(home, 'sandbox.json')));
 }
 
@@ -115,8 +115,8 @@ test('commands in the sandbox context report that no sandbox is up', async (t) =
 describe('commands report invalid AWS credentials', { skip: !isRoot && 'needs root' }, () => {
   let sandbox: SandboxState;
   before(async () => {
-    const existing = readState();
-    sandbox = existing?.processes.some(isAlive) ? existing : await up();
+    const existing = readSandboxState();
+    sandbox = existing?.processes.some(isAlive) ? existing : await bringSandboxUp();
   });
   const commands = [
     ['image', 'list'],
@@ -148,7 +148,7 @@ describe('commands report invalid AWS credentials', { skip: !isRoot && 'needs ro
 /** Runs the command line as the user `nobody`. */
 async function asNobody(args: readonly string[], env: Readonly<Record<string, string>>): Promise<CliResult> {
   // The running Node can have libraries in root's cache, which this user cannot read.
-  const node = await obtain('node');
+  const node = await obtainToolByName('node');
   const credentials = ['--reuid=65534', '--regid=65534', '--clear-groups'];
   const main = join(root, 'clients/cli/main.ts');
   const { status, stdout, stderr } = spawnSync('setpriv', [...credentials, node, main, ...args], {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
-import { readState } from '../../sandbox/state.ts';
+import { readSandboxState } from '../../sandbox/state.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
 import { zonewright } from '../cli/cli.ts';
 
@@ -170,7 +170,7 @@ describe('npm start', { timeout: 1_200_000 }, () => {
   });
 
   test('the suggested "sandbox down" leaves nothing running', async () => {
-    const index = readState(HOME)?.addresses.index;
+    const index = readSandboxState(HOME)?.addresses.index;
     assert.equal(await runHint('sandbox down'), 'The sandbox is down\n');
     assert.deepEqual(await findLeftovers({ home: HOME, index, instances: [] }), []);
     assert.ok(!existsSync(join(HOME, 'context.json')));

@@ -1,7 +1,7 @@
 /** Shared by the tests that run the commands of a page in `docs/`. */
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -31,6 +31,6 @@ export async function installCommands(folder: string): Promise<string> {
   mkdirSync(bin);
   const launcher = `#!/bin/sh\nexec '${process.execPath}' '${join(ROOT, 'clients/cli/main.ts')}' "$@"\n`;
   writeFileSync(join(bin, 'zonewright'), launcher, { mode: 0o755 });
-  symlinkSync(await obtain('kubectl'), join(bin, 'kubectl'));
+  symlinkSync(await obtainToolByName('kubectl'), join(bin, 'kubectl'));
   return bin + delimiter + process.env['PATH'];
 }

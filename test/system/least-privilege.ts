@@ -4,7 +4,7 @@ import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { askAws, inside, kubectl } from './machines.ts';
+import { callAwsFrom, inside, kubectl } from './machines.ts';
 import type { Machine } from './machines.ts';
 import { sandbox } from './person.ts';
 
@@ -30,7 +30,7 @@ async function checkCredentials(slot: string, machine: Machine, machines: readon
   const { bucket } = sandbox();
   const others = await Promise.all(machines.map((other) => prefixOf(other)));
   const key = (name: string, service: string, key: string) => ({ name, service, bucket, key });
-  const { identity, ...results } = await askAws(machine, [
+  const { identity, ...results } = await callAwsFrom(machine, [
     key('write own', 's3:put', '<own>/probe'),
     key('read own', 's3:get', '<own>/probe'),
     key('write a sibling prefix', 's3:put', '<own>-not/probe'),

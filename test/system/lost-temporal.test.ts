@@ -7,13 +7,13 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { deleteObject, writeText } from '../../connections/zone-store.ts';
+import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
 import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { sharedSandbox } from '../zone/shared-zone.ts';
 import { good, json, keysBelow, run, until } from './person.ts';
-import { plantNetwork } from './planted.ts';
+import { createStrayVpc } from './planted.ts';
 import { copyTemporal, loseTemporal } from './temporal-database.ts';
 
 const ZONE = 'zone13';
@@ -34,8 +34,13 @@ suite('a zone whose Temporal database is lost', { timeout: 1_200_000 }, () => {
       const environmentHostedZoneId = HostedZones[0]?.Id?.replace('/hostedzone/', '');
       const planned = activeZone({ zone: 13, environment: { name, domain, index: 0 } });
       const facts = { ...planned.facts, environmentHostedZoneId };
-      await writeText(aws, context.store.bucket, manifestKey(ZONE), JSON.stringify({ ...planned, facts }));
-      await plantNetwork(aws, { zone: ZONE, environment: domain });
+      await writeObjectText(
+        aws,
+        context.store.bucket,
+        manifestKey(ZONE),
+        JSON.stringify({ ...planned, facts }),
+      );
+      await createStrayVpc(aws, { zone: ZONE, environment: domain });
     });
     await good('zone', 'watch', ZONE, '--after', '1h', '--most', '2');
     await good('etcd', 'backup', ZONE, '--every', '6h');

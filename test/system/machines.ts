@@ -9,11 +9,11 @@ import {
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadContext } from '../../connections/contexts.ts';
-import { diskOf } from '../../sandbox/machines/disk.ts';
+import { machineDiskPaths } from '../../sandbox/machines/disk.ts';
 import { containerInitPid } from '../../sandbox/machines/processes.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { machineName, namespacePath } from '../../sandbox/network/names.ts';
+import { machineNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { sandbox } from './person.ts';
 import { collectPages } from '../../domain/pagination.ts';
@@ -72,8 +72,13 @@ export async function withEc2<T>(body: (ec2: EC2Client) => Promise<T>): Promise<
 }
 
 /** Returns the command line that runs `command` in the namespaces of a machine. */
-export function entering({ id }: Machine, ...command: string[]): readonly [program: string, args: string[]] {
-  const { pid } = JSON.parse(readFileSync(diskOf(sandboxHome(), id).record, 'utf8')) as { pid: number };
+export function nsenterCommand(
+  { id }: Machine,
+  ...command: string[]
+): readonly [program: string, args: string[]] {
+  const { pid } = JSON.parse(readFileSync(machineDiskPaths(sandboxHome(), id).record, 'utf8')) as {
+    pid: number;
+  };
   const init = containerInitPid(pid);
   if (init === undefined) throw new Error(`Cannot enter ${id}: it is not running`);
   return ['nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]];
@@ -81,10 +86,10 @@ export function entering({ id }: Machine, ...command: string[]): readonly [progr
 
 /** Runs a command inside a machine and returns what it printed. */
 export const inside = async (machine: Machine, ...command: string[]): Promise<string> =>
-  run(...entering(machine, ...command));
+  runHostCommand(...nsenterCommand(machine, ...command));
 
 /** Returns the start time of the machine's init process, in the host's clock ticks. */
-export const bornAt = async (machine: Machine): Promise<string> =>
+export const bootTime = async (machine: Machine): Promise<string> =>
   (await inside(machine, 'cut', '-d', ' ', '-f', '22', '/proc/1/stat')).trim();
 
 /** Runs `kubectl` on the border, with the credentials of the zone's Temporal worker. */
@@ -115,13 +120,16 @@ export interface Answer {
 }
 
 /** Calls AWS from a machine's network namespace, with only its instance profile's credentials. */
-export async function askAws(machine: Machine, calls: readonly object[]): Promise<Record<string, string>> {
+export async function callAwsFrom(
+  machine: Machine,
+  calls: readonly object[],
+): Promise<Record<string, string>> {
   const { addresses, region } = sandbox();
-  const namespace = namespacePath(machineName(addresses.index, machine.interfaceId));
+  const namespace = namespacePath(machineNamespaceName(addresses.index, machine.interfaceId));
   const probe = join(import.meta.dirname, 'aws-probe.ts');
   const bare = ['-i', 'PATH=/usr/bin:/bin', 'HOME=/nonexistent', `AWS_REGION=${region}`];
   const endpoint = `AWS_ENDPOINT_URL=http://${AWS_SERVICE_ADDRESS}`;
-  const printed = await run('nsenter', [
+  const printed = await runHostCommand('nsenter', [
     `--net=${namespace}`,
     'env',
     ...bare,

@@ -3,8 +3,8 @@ import { realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { ensureCacheFolder, packageFolder } from '../../toolchain/cache.ts';
-import { environmentVariable } from '../../toolchain/engine.ts';
-import { obtainAll } from '../../toolchain/index.ts';
+import { toolPathVariable } from '../../toolchain/engine.ts';
+import { obtainAllTools } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -78,11 +78,11 @@ async function unpack(release: Release, folder: string): Promise<void> {
 /** The `ZONEWRIGHT_<TOOL>` variables, so that the release builds no tool itself, and a cache folder of its own. */
 export async function toolVariables(release: Release): Promise<Record<string, string>> {
   const paths = {
-    ...(await obtainAll(SANDBOX_TOOLS)),
-    ...(await obtainAll(IMAGE_TOOLS, { pinned: true, kubernetes: OLD_KUBERNETES })),
+    ...(await obtainAllTools(SANDBOX_TOOLS)),
+    ...(await obtainAllTools(IMAGE_TOOLS, { pinned: true, kubernetes: OLD_KUBERNETES })),
   };
   return {
-    ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [environmentVariable(tool), path])),
+    ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [toolPathVariable(tool), path])),
     ZONEWRIGHT_CACHE: join(cacheRoot(), 'releases', release),
   };
 }

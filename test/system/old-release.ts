@@ -17,15 +17,21 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxContextFile } from '../../domain/context.ts';
 import { adminArn } from '../../sandbox/aws/iam/identity.ts';
-import { SOURCE_OWNER } from '../../sandbox/aws/ec2/images.ts';
-import { launchService, waitUntilReady } from '../../sandbox/launch.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { SOURCE_IMAGE_OWNER } from '../../sandbox/aws/ec2/images.ts';
+import { launchService, waitForServiceReady } from '../../sandbox/launch.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { internetName } from '../../sandbox/network/names.ts';
-import { zoneProxy } from '../../sandbox/own-processes.ts';
+import { internetNamespaceName } from '../../sandbox/network/names.ts';
+import { zoneProxyService } from '../../sandbox/own-processes.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
-import type { Service } from '../../sandbox/services.ts';
-import { logFolder, readState, type SandboxState, statePath, writePrivate } from '../../sandbox/state.ts';
+import type { SandboxService } from '../../sandbox/services.ts';
+import {
+  logFolder,
+  readSandboxState,
+  type SandboxState,
+  sandboxStatePath,
+  writePrivateJson,
+} from '../../sandbox/state.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import '../aws-environment.ts';
 import type { CliResult } from '../cli/cli.ts';
@@ -117,7 +123,7 @@ export class OldRelease {
 
   /** 0.1.0 has no `zoneProxy` and no `workerMetrics`. */
   get state(): SandboxState {
-    const state = readState(this.home);
+    const state = readSandboxState(this.home);
     if (state === undefined)
       throw new Error(`Cannot read the sandbox in "${this.home}": expected it to be up`);
     return state;
@@ -128,8 +134,8 @@ export class OldRelease {
     await this.down();
     await this.oldCli.good('sandbox', 'up');
     if (existsSync(sandboxContextFile(this.home))) return;
-    writePrivate(sandboxContextFile(this.home), firstReleaseContext(this.state));
-    await run('python3', [
+    writePrivateJson(sandboxContextFile(this.home), firstReleaseContext(this.state));
+    await runHostCommand('python3', [
       '-c',
       SET_BUCKET_OWNER,
       join(this.home, 's3', this.state.bucket),
@@ -154,7 +160,7 @@ export class OldRelease {
     await this.#stop('workers');
     await Promise.all([
       this.#start(worker('new-activities', this.newCli, 'aws,pki,keeper')),
-      this.#has(zoneProxy.name) && this.#start(zoneProxy),
+      this.#has(zoneProxyService.name) && this.#start(zoneProxyService),
     ]);
     await this.#start(worker('new-workflows', this.newCli, 'workflows'));
   }
@@ -168,7 +174,7 @@ export class OldRelease {
     const listen = `${addresses.computer}:${PROXY_PORT}`;
     const forward = `ip daddr ${TEMPORAL_SERVICE_ADDRESS} tcp dport ${PROXY_PORT} dnat to ${listen}`;
     const table = `table ip zone-proxy { chain in { type nat hook prerouting priority dstnat - 1; ${forward}; }; }`;
-    await run('ip', ['netns', 'exec', internetName(addresses.index), 'nft', table]);
+    await runHostCommand('ip', ['netns', 'exec', internetNamespaceName(addresses.index), 'nft', table]);
     createZoneProxyCertificate(this.home, TEMPORAL_SERVICE_ADDRESS);
     const files = zoneProxyFiles(this.home);
     const proxy = {
@@ -177,9 +183,9 @@ export class OldRelease {
       ...files,
       caFile: files.certFile,
     };
-    writePrivate(sandboxContextFile(this.home), { ...firstReleaseContext(this.state), zoneProxy: proxy });
-    writePrivate(statePath(this.home), { ...this.state, zoneProxy: listen });
-    await this.#start(zoneProxy);
+    writePrivateJson(sandboxContextFile(this.home), { ...firstReleaseContext(this.state), zoneProxy: proxy });
+    writePrivateJson(sandboxStatePath(this.home), { ...this.state, zoneProxy: listen });
+    await this.#start(zoneProxyService);
   }
 
   /** Step 4 of docs/upgrading.md. */
@@ -192,13 +198,13 @@ export class OldRelease {
   }
 
   /** Replaces the process of that name, and lists it in the state file for `sandbox status` and `sandbox down`. */
-  async #start(service: Service): Promise<void> {
+  async #start(service: SandboxService): Promise<void> {
     await this.#stop(service.name);
     const context = { home: this.home, state: this.state, tools: {} };
     const running = await launchService(service, context);
     const { state } = this;
-    writePrivate(statePath(this.home), { ...state, processes: [...state.processes, running] });
-    await waitUntilReady(service, running, context);
+    writePrivateJson(sandboxStatePath(this.home), { ...state, processes: [...state.processes, running] });
+    await waitForServiceReady(service, running, context);
   }
 
   async #stop(name: string): Promise<void> {
@@ -206,12 +212,12 @@ export class OldRelease {
     await terminateProcesses(named, STOP_GRACE_MS);
     const { state } = this;
     const processes = state.processes.filter((running) => running.name !== name);
-    writePrivate(statePath(this.home), { ...state, processes });
+    writePrivateJson(sandboxStatePath(this.home), { ...state, processes });
   }
 }
 
 /** A Temporal worker from the checkout of `cli`. It logs to `<home>/log/<name>.log`. */
-function worker(name: string, cli: Cli, hosts: string): Service {
+function worker(name: string, cli: Cli, hosts: string): SandboxService {
   return {
     name,
     tools: [],
@@ -238,7 +244,7 @@ function firstReleaseContext(state: SandboxState): ContextFile {
     store: { bucket: state.bucket },
     environment: { name: namespace, domain: state.environmentDomain },
     people: { 'sandbox-admin': { aws: adminArn(state.accountId), may: 'cluster-admin' } },
-    sourceImage: `${SOURCE_OWNER}/${state.sourceImageName}`,
+    sourceImage: `${SOURCE_IMAGE_OWNER}/${state.sourceImageName}`,
     dns: { resolvers: [state.addresses.resolver] },
   };
 }

@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { listObjects } from '../../connections/zone-store.ts';
-import { readState, type SandboxState } from '../../sandbox/state.ts';
+import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
 import { zonewright, type CliResult } from '../cli/cli.ts';
-import { Front } from '../operations/harness/front.ts';
+import { AwsProxyControl } from '../operations/harness/front.ts';
 
 export { until } from './until.ts';
 
 /** Isolates the CLI from the real user's configuration: an empty home, the sandbox context and a fixed actor. */
-export const PERSON = {
+export const USER_ENV = {
   ZONEWRIGHT_HOME: mkdtempSync(join(tmpdir(), 'zonewright-person-')),
   ZONEWRIGHT_CONTEXT: 'sandbox',
   ZONEWRIGHT_ACTOR: 'alice@example.com',
@@ -22,7 +22,7 @@ export const PERSON = {
 export const root = join(import.meta.dirname, '../..');
 
 /** Runs `zonewright <args>` and returns the result, whatever the exit code. */
-export const run = (...args: string[]): Promise<CliResult> => zonewright(args, { env: PERSON });
+export const run = (...args: string[]): Promise<CliResult> => zonewright(args, { env: USER_ENV });
 
 /** Like `run`, but fails with the command's output unless it exits with 0. */
 export async function good(...args: string[]): Promise<CliResult> {
@@ -38,12 +38,12 @@ export async function json<T>(...args: string[]): Promise<T> {
 
 /** @throws {Error} when the sandbox is not up */
 export function sandbox(): SandboxState {
-  const state = readState();
+  const state = readSandboxState();
   if (state === undefined) throw new Error('Cannot read the state of the sandbox: it is not up');
   return state;
 }
 
-export const front = (): Front => new Front(sandbox());
+export const awsProxy = (): AwsProxyControl => new AwsProxyControl(sandbox());
 
 /** Lists the keys under a prefix of the zone store, relative to that prefix. */
 export async function keysBelow(prefix: string): Promise<string[]> {
@@ -54,7 +54,7 @@ export async function keysBelow(prefix: string): Promise<string[]> {
 
 /** Lists every resource in the account. A zone store prefix is listed with its number of objects. */
 export async function inventory(): Promise<string[]> {
-  const items = await front().inventory();
+  const items = await awsProxy().inventory();
   return items.map(({ kind, id, count }) => `${kind} ${id}${count === undefined ? '' : ` (${count})`}`);
 }
 

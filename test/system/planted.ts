@@ -4,7 +4,7 @@ import { tagList } from '../../activities/cloud/aws/tags.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ownerTags } from '../../domain/resources/resource.ts';
 
-export async function plantNetwork(
+export async function createStrayVpc(
   { ec2 }: Pick<AwsClients, 'ec2'>,
   { zone, environment }: { readonly zone: string; readonly environment: string },
 ): Promise<{ readonly kind: 'vpc'; readonly id: string }> {

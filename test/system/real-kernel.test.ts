@@ -9,14 +9,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { obtainAll, SANDBOX_KUBERNETES, TOOLS } from '../../toolchain/index.ts';
+import { obtainAllTools, SANDBOX_KUBERNETES, TOOLS } from '../../toolchain/index.ts';
 import { openDirector, type Director } from '../agents/director-fixture.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';
 import { BUCKET, REGION } from '../machine/stand-ins.ts';
 import { bake } from './kernel/bake.ts';
-import { switchOn, type Computer } from './kernel/computer.ts';
-import { GIB, makeDisk, type Disk } from './kernel/disk.ts';
-import { NODE, nodeOf, type ZoneNode } from './kernel/node.ts';
+import { startVm, type VirtualMachine } from './kernel/computer.ts';
+import { GIB, createDisk, type Disk } from './kernel/disk.ts';
+import { NODE, observeNode, type ZoneNode } from './kernel/node.ts';
 import * as around from './kernel/surroundings.ts';
 import { until } from './until.ts';
 
@@ -28,7 +28,7 @@ const SHORT_LIFE_DAYS = 10 / 1440;
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
   test('a worker node runs on its own kernel in QEMU', { timeout: 60 * MINUTE }, async () => {
-    await obtainAll(['qemu', 'kernel-root', 'official-containerd']);
+    await obtainAllTools(['qemu', 'kernel-root', 'official-containerd']);
     const inside = ['--net', process.execPath, '--test', import.meta.filename];
     const env = { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined };
     const { status, stdout } = spawnSync('unshare', inside, { env, encoding: 'utf8', maxBuffer: 2 ** 28 });
@@ -47,18 +47,18 @@ function stopwatch(t: TestContext): (what: string) => void {
 
 function insideNamespace(): void {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-kernel-'));
-  let vpc: around.Surroundings;
+  let vpc: around.SimulatedVpc;
   let director: Director;
   let disk: Disk;
-  let vm: Computer | undefined;
+  let vm: VirtualMachine | undefined;
   let node: ZoneNode;
   let certificate: string;
 
   before(async () => {
-    await around.makeNetwork();
-    vpc = await around.openSurroundings();
+    await around.createNetwork();
+    vpc = await around.openSimulatedVpc();
     director = await openDirector(around.DIRECTOR);
-    node = nodeOf(vpc, director, JOIN_SECONDS);
+    node = observeNode(vpc, director, JOIN_SECONDS);
   });
   after(async () => {
     vm?.kill();
@@ -68,7 +68,7 @@ function insideNamespace(): void {
   });
 
   test('a builder boots and bakes the image', { timeout: 20 * MINUTE }, async () => {
-    disk = await makeDisk(folder, vpc);
+    disk = await createDisk(folder, vpc);
     vpc.serveNames(disk.root);
     await bake(folder, disk, vpc, JOIN_SECONDS);
     // The worker's root volume is larger than the image.
@@ -80,7 +80,7 @@ function insideNamespace(): void {
     const config = { ...machineConfig('worker'), region: REGION, bucket: BUCKET };
     const cluster = { ...config.cluster, versions: { kubernetes: SANDBOX_KUBERNETES } };
     vpc.serveMetadata(around.WORKER_INSTANCE, nodeUserData({ ...config, cluster, disks: ['data'] }));
-    vm = await switchOn(folder, disk, around.WORKER_INSTANCE);
+    vm = await startVm(folder, disk, around.WORKER_INSTANCE);
     await director.join();
     await until(
       'the machine to request certificates',
@@ -136,7 +136,7 @@ function insideNamespace(): void {
         stops.toSorted((a, b) => a - b),
         consoleOutput.slice(-4000),
       );
-      vm = await switchOn(folder, disk, around.WORKER_INSTANCE, { withVolume: true });
+      vm = await startVm(folder, disk, around.WORKER_INSTANCE, { withVolume: true });
       const again = async () => {
         await node.sign().catch(() => undefined); // Needed only if the certificates expired while it was off.
         const now = await node.report();

@@ -5,21 +5,21 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { findLeftovers } from '../../sandbox/leftovers.ts';
-import { run as runCommand } from '../../sandbox/network/commands.ts';
+import { runHostCommand as runCommand } from '../../sandbox/network/commands.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
 import { checkLeastPrivilege } from './least-privilege.ts';
-import { bornAt, inside, isReady, kubectl, machinesOf, nodes, reboot } from './machines.ts';
+import { bootTime, inside, isReady, kubectl, machinesOf, nodes, reboot } from './machines.ts';
 import type { Machine } from './machines.ts';
 import {
-  front,
+  awsProxy,
   good,
   inventory,
   json,
   keysBelow,
   operations,
-  PERSON,
+  USER_ENV,
   root,
   run,
   sandbox,
@@ -44,7 +44,7 @@ const stepsOf = async (id: string): Promise<readonly Step[]> =>
 
 /** Returns the AWS calls so far that launch an instance or create a resource. */
 const bakingCalls = async (): Promise<string[]> =>
-  (await front().calls())
+  (await awsProxy().calls())
     .filter(({ service, action }) => service !== 's3' && /^(Run|Create|Copy|Register)/.test(action))
     .map(({ action }) => action);
 
@@ -76,7 +76,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
 
   before(() => good('sandbox', 'down'));
   after(() => {
-    for (const folder of [...folders, PERSON.ZONEWRIGHT_HOME]) rmSync(folder, { recursive: true });
+    for (const folder of [...folders, USER_ENV.ZONEWRIGHT_HOME]) rmSync(folder, { recursive: true });
   });
 
   test('sandbox up starts every process, and refuses to start twice', async () => {
@@ -113,7 +113,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
     const runs = (await operations('--all', '--type', 'BakeAmi')).filter(({ id }) => id === asJson.operation);
     assert.deepEqual(
       runs.map(({ state, actor }) => [state, actor]),
-      [['done', PERSON.ZONEWRIGHT_ACTOR]],
+      [['done', USER_ENV.ZONEWRIGHT_ACTOR]],
     );
     const work = await bakingCalls();
     assert.ok(work.includes('RunInstances') && work.includes('CreateImage'), work.join());
@@ -186,7 +186,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
     assert.equal(silent.from, 'memo');
     assert.deepEqual(
       [silent.explanation.actor, silent.explanation.reason, silent.explanation.zone],
-      [PERSON.ZONEWRIGHT_ACTOR, 'for a test', ZONE],
+      [USER_ENV.ZONEWRIGHT_ACTOR, 'for a test', ZONE],
     );
     assert.match((await good('sandbox', 'status')).stdout, /^sandbox +partly$/m);
     await good('sandbox', 'up');
@@ -284,7 +284,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
 
   test('rebooted machines recover without a Temporal worker', async () => {
     const machines = [slot('director-0'), slot('worker-0')];
-    const bootTimes = await Promise.all(machines.map(bornAt));
+    const bootTimes = await Promise.all(machines.map(bootTime));
     const names = async () => {
       const ready = (await nodes(slot('border-0'))).filter(isReady);
       return ready.map(({ metadata }) => metadata.name).toSorted();
@@ -292,7 +292,7 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
     const before = await names();
     await reboot(machines);
     await until('the machines to reboot', 60, async () => {
-      const now = await Promise.all(machines.map(bornAt));
+      const now = await Promise.all(machines.map(bootTime));
       return now.every((time, n) => time !== bootTimes[n]);
     });
     await until('the same nodes to be Ready', 180, async () => String(await names()) === String(before));

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import type { OldOperation } from '../../clients/requests/migrate-zone.ts';
+import type { UnversionedOperation } from '../../clients/requests/migrate-zone.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
@@ -136,7 +136,7 @@ suite('a zone of 0.1.0 under the current control plane', () => {
     const { stdout } = await newCli.good('migrate', ZONE, '--image', recipe('first'), '--plan');
     for (const line of [/ZoneKeeper/, /pki\/ssh-hosts, pki\/ssh-people, pki\/services/, /replace border-0/])
       assert.match(stdout, line);
-    type Planned = { schedules: string[]; oldOperations: OldOperation[] };
+    type Planned = { schedules: string[]; oldOperations: UnversionedOperation[] };
     const plan = await newCli.json<Planned>('migrate', ZONE, '--image', recipe('first'), '--plan');
     assert.deepEqual([plan.schedules, plan.oldOperations.map(({ id }) => id)], [[SCHEDULE], [ROLL]]);
     const client = await connectTemporal(loadContext('sandbox'));

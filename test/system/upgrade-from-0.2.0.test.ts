@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { readWatch } from '../../clients/zones/watch.ts';
+import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
@@ -228,6 +228,6 @@ suite('a zone of 0.2.0 under the current control plane', () => {
     assert.deepEqual(left, []);
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
-    await until('the watch to end', 60, async () => (await readWatch(client, ZONE)) === null);
+    await until('the watch to end', 60, async () => (await readZoneWatchStatus(client, ZONE)) === null);
   });
 });

@@ -23,13 +23,13 @@ import { fetchJars, parseJarList, readJarList } from '../../toolchain/maven.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { condaPackage } from '../../toolchain/conda.ts';
 import { thisPlatform } from '../../toolchain/platform.ts';
-import { type Package, type Progress, READY, type Tool } from '../../toolchain/tool.ts';
+import { type ToolPackage, type ToolProgress, PROGRESS_READY, type Tool } from '../../toolchain/tool.ts';
 import { toyFrom, toyScript, toyTool } from './toy.ts';
 
 const OTHER = { os: 'linux', arch: process.arch === 'x64' ? 'arm64' : 'amd64' };
 const OTHER_VARIABLE = `ZONEWRIGHT_TOY_LINUX_${OTHER.arch.toUpperCase()}`;
 
-const failing = (script: string): Package => ({
+const failing = (script: string): ToolPackage => ({
   name: 'toy',
   version: '2.1.0',
   from: 'Go build',
@@ -268,14 +268,14 @@ describe('an official release', () => {
     const downloads = [{ url: address, sha256: sha256(), to }];
     server.close();
     await once(server, 'close');
-    const events: Progress[] = [];
+    const events: ToolProgress[] = [];
     const tool = toyTool({ journal, downloads });
     const got = await obtainTool(tool, none, { onProgress: (progress) => events.push(progress) });
     assert.equal(await runCommand(got, []), 'toy version 2.1.0\n');
     assert.equal(buildCount(), 1);
     assert.ok(events.every(({ tool: name }) => name === 'toy'));
     assert.ok(events.some(({ message }) => message === 'downloading release 2.1.0'));
-    assert.equal(events.at(-1)?.message, READY);
+    assert.equal(events.at(-1)?.message, PROGRESS_READY);
     assert.ok(events.every(({ elapsedMs }, at) => elapsedMs >= (events[at - 1]?.elapsedMs ?? 0)));
   });
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createProgressEstimator } from '../../toolchain/progress-estimate.ts';
-import { type Progress, READY, WAITING } from '../../toolchain/tool.ts';
+import { type ToolProgress, PROGRESS_READY, PROGRESS_QUEUED } from '../../toolchain/tool.ts';
 
 /** Creates an estimator for two processors with a fake clock, and collects its output. */
 function createEstimator() {
@@ -16,18 +16,18 @@ function createEstimator() {
     said: lines,
     at: (seconds: number, tool: string, message: string, usual: number): void => {
       now = seconds * 1000;
-      onProgress({ tool, message, elapsedMs: now, seconds: usual } satisfies Progress);
+      onProgress({ tool, message, elapsedMs: now, seconds: usual } satisfies ToolProgress);
     },
   };
 }
 
 test('progress lines show the number of ready tools, the current step and the estimated time left', () => {
   const { said: lines, at } = createEstimator();
-  at(0, 'kubernetes', WAITING, 640);
+  at(0, 'kubernetes', PROGRESS_QUEUED, 640);
   at(0, 'moto', 'installing moto from PyPI', 60);
   at(0, 'etcd', 'downloading Go modules', 90);
   at(59, 'etcd', 'downloading Go modules', 90);
-  at(60, 'moto', READY, 60);
+  at(60, 'moto', PROGRESS_READY, 60);
   at(60, 'kubernetes', 'building with Go', 640);
   assert.deepEqual(lines, [
     '0 of 2 ready; moto: installing moto from PyPI; about 6 minutes left',

@@ -2,13 +2,19 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { environmentVariable } from '../../toolchain/engine.ts';
-import { obtain, obtainAll, OPTIONAL_TOOLS, status, TOOLS } from '../../toolchain/index.ts';
+import { toolPathVariable } from '../../toolchain/engine.ts';
+import {
+  obtainToolByName,
+  obtainAllTools,
+  OPTIONAL_TOOLS,
+  getToolStatuses,
+  TOOLS,
+} from '../../toolchain/index.ts';
 import type { GoPackage } from '../../toolchain/go-module.ts';
 import { kubernetesTools } from '../../toolchain/kubernetes.ts';
 import type { ReleasePackage } from '../../toolchain/release.ts';
 import { runCommand } from '../../toolchain/run.ts';
-import { SUPPLIERS, type Tool } from '../../toolchain/tool.ts';
+import { TOOL_SUPPLIERS, type Tool } from '../../toolchain/tool.ts';
 
 const folder = join(import.meta.dirname, '../../toolchain');
 const read = (...parts: string[]) => readFileSync(join(folder, ...parts), 'utf8');
@@ -98,7 +104,7 @@ test('a zone’s default tools have pinned checksums for both architectures', ()
 
 test("a tool's sources are in order of preference, and a long build is never the first", () => {
   for (const tool of tools) {
-    const ranks = packagesOf(tool).map(({ from }) => SUPPLIERS.indexOf(from));
+    const ranks = packagesOf(tool).map(({ from }) => TOOL_SUPPLIERS.indexOf(from));
     assert.deepEqual(
       ranks,
       ranks.toSorted((a, b) => a - b),
@@ -111,14 +117,14 @@ test("a tool's sources are in order of preference, and a long build is never the
 });
 
 test('every tool has its own environment variable', () => {
-  const variables = Object.keys(TOOLS).map((name) => environmentVariable(name));
+  const variables = Object.keys(TOOLS).map((name) => toolPathVariable(name));
   assert.equal(new Set(variables).size, variables.length);
-  assert.equal(environmentVariable('kube-apiserver'), 'ZONEWRIGHT_KUBE_APISERVER');
+  assert.equal(toolPathVariable('kube-apiserver'), 'ZONEWRIGHT_KUBE_APISERVER');
   for (const [key, tool] of Object.entries(TOOLS)) assert.equal(tool.name, key);
 });
 
 test('status() lists every tool and obtains none', async () => {
-  const tools = await status();
+  const tools = await getToolStatuses();
   assert.deepEqual(
     tools.map(({ name }) => name),
     Object.keys(TOOLS),
@@ -126,12 +132,12 @@ test('status() lists every tool and obtains none', async () => {
 });
 
 test('containerd has the version that machines run, and unbound runs with its own libraries', async () => {
-  const { containerd, unbound } = await obtainAll(['containerd', 'unbound']);
+  const { containerd, unbound } = await obtainAllTools(['containerd', 'unbound']);
   const { version } = TOOLS.containerd;
   assert.ok((await runCommand(containerd, ['--version'])).includes(` ${version}`));
   assert.match(await runCommand(unbound, ['-V']), /^Version 1\.(1[7-9]|[2-9]\d)\./);
 });
 
 test('the Node for images is the pinned version', async () => {
-  assert.equal(await runCommand(await obtain('node'), ['--version']), `v${TOOLS.node.version}\n`);
+  assert.equal(await runCommand(await obtainToolByName('node'), ['--version']), `v${TOOLS.node.version}\n`);
 });

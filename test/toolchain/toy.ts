@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { obtainTool } from '../../toolchain/engine.ts';
 import { type Download, releasePackage } from '../../toolchain/release.ts';
-import type { Package, Tool } from '../../toolchain/tool.ts';
+import type { ToolPackage, Tool } from '../../toolchain/tool.ts';
 
 export interface ToyOptions {
   readonly downloads?: readonly Download[];
@@ -17,7 +17,7 @@ export interface ToyOptions {
 export const toyScript = (version: string): string => `#!/bin/sh\necho "toy version ${version}"\n`;
 
 export function toyTool({ downloads = [], journal, delayMs = 0, flavour = 'plain' }: ToyOptions = {}): Tool {
-  const build: Package = {
+  const build: ToolPackage = {
     name: 'toy',
     version: '2.1.0',
     from: 'Go build',
@@ -35,7 +35,7 @@ export function toyTool({ downloads = [], journal, delayMs = 0, flavour = 'plain
   return toyFrom(...(downloads.length > 0 ? [releasePackage('toy', '2.1.0', () => downloads)] : []), build);
 }
 
-export const toyFrom = (...packages: Package[]): Tool => ({
+export const toyFrom = (...packages: ToolPackage[]): Tool => ({
   name: 'toy',
   version: '2.1.0',
   onPath: {

@@ -4,11 +4,11 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { freePort } from '../../clients/access/free-port.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { MetricsExporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { zonewright } from '../cli/cli.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
@@ -44,7 +44,7 @@ suite('a worker', () => {
       match: { service: 'ec2', action: 'DescribeVpcs', times: 2 },
       effect: throttled,
     });
-    const address = `127.0.0.1:${await freePort()}`;
+    const address = `127.0.0.1:${await findFreeLocalPort()}`;
     const worker = await startWorker(['--metrics', address], toys.env);
     t.after(() => worker.stop());
     const { code, stderr } = await zonewright(['op', 'clean-up'], { env: toys.env });
@@ -59,7 +59,7 @@ suite('a worker', () => {
     assert.equal(scraped.value('temporal_workflow_completed', { workflow_type: 'CleanUp' }), 1);
 
     // A workflow task that fails repeatedly is what the alert "OperationBroken" detects.
-    const broken = { workflowId: 'broken', taskQueue: QUEUES.workflows };
+    const broken = { workflowId: 'broken', taskQueue: TASK_QUEUES.workflows };
     const handle = await toys.client.workflow.start('NoSuchOperation', broken);
     await eventually(
       () => Scrape.of(address),
@@ -110,15 +110,15 @@ suite('a worker', () => {
     t.after(() => Promise.all([asking, waiting].map(({ handle }) => handle.terminate())));
 
     Object.assign(process.env, toys.env);
-    const exporter = `127.0.0.1:${await freePort()}`;
+    const exporter = `127.0.0.1:${await findFreeLocalPort()}`;
     const session = { client: toys.client, context: loadContext() };
     const server = await serveMetrics(new MetricsExporter(session, assert.fail), exporter);
     t.after(() => server.close());
-    const address = `127.0.0.1:${await freePort()}`;
+    const address = `127.0.0.1:${await findFreeLocalPort()}`;
     const worker = await startWorker(['--metrics', address], toys.env);
     t.after(() => worker.stop());
     const ask = await startPrometheus(t, { exporter, worker: address });
-    const broken = { workflowId: 'broken-too', taskQueue: QUEUES.workflows };
+    const broken = { workflowId: 'broken-too', taskQueue: TASK_QUEUES.workflows };
     const failing = await toys.client.workflow.start('NoSuchOperation', broken);
     t.after(() => failing.terminate());
 

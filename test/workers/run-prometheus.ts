@@ -1,15 +1,15 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { freePort } from '../../clients/access/free-port.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { eventually } from '../workflows/frame.ts';
 
 export interface RunningPrometheus {
   /** `http://127.0.0.1:40123` */
   readonly url: string;
   /** Fetches a path of the HTTP API, e.g. `query?query=up`, and returns the JSON response. */
-  readonly ask: <T>(path: string) => Promise<T>;
+  readonly fetchApi: <T>(path: string) => Promise<T>;
   readonly stop: () => Promise<void>;
 }
 
@@ -19,10 +19,10 @@ export interface RunningPrometheus {
  * @param folder contains `prometheus.yml` and the files that it references; also receives the data
  */
 export async function runPrometheus(folder: string): Promise<RunningPrometheus> {
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = `127.0.0.1:${await findFreeLocalPort()}`;
   const url = `http://${address}`;
   // The wrapper in the parent folder starts Prometheus with its bundled libraries.
-  const program = join(await obtain('prometheus'), '../../prometheus');
+  const program = join(await obtainToolByName('prometheus'), '../../prometheus');
   const args = [
     '--log.level=error',
     '--config.file=prometheus.yml',
@@ -41,5 +41,5 @@ export async function runPrometheus(folder: string): Promise<RunningPrometheus> 
       () => false,
     );
   await eventually(isReady, Boolean, 60_000);
-  return { url, stop, ask: async (path) => (await fetch(`${url}/api/v1/${path}`)).json() as never };
+  return { url, stop, fetchApi: async (path) => (await fetch(`${url}/api/v1/${path}`)).json() as never };
 }

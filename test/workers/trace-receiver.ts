@@ -50,7 +50,7 @@ export class TraceReceiver {
   }
 
   /** Returns the span names from the trace's root down to the first span with this name. */
-  wayTo(name: string): string[] {
+  pathTo(name: string): string[] {
     const first = this.spans.find((span) => span.name === name);
     assert.ok(first, `no span "${name}" among ${this.spans.map((span) => span.name).join(', ')}`);
     const path: string[] = [];

@@ -24,7 +24,7 @@ suite('tracing', () => {
     const { code, stderr } = await zonewright(['op', 'clean-up'], { env });
     assert.equal(code, 0, stderr + worker.log());
     await worker.stop();
-    assert.deepEqual(receiver.wayTo('EC2.DescribeVpcs'), [
+    assert.deepEqual(receiver.pathTo('EC2.DescribeVpcs'), [
       'zonewright op clean-up',
       'StartWorkflow:CleanUp',
       'RunWorkflow:CleanUp',

@@ -9,21 +9,26 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import type { Diagnosis } from '../../clients/doctor/doctor.ts';
+import type { DoctorReport } from '../../clients/doctor/doctor.ts';
 import { QueueMetrics } from '../../clients/metrics/exporter.ts';
 import { explainOperation, queryFinalProgress, pollOperation } from '../../clients/operations/explain.ts';
 import { startWorkflow } from '../../clients/requests/start.ts';
-import { canBeQueried, isPolled } from '../../connections/pollers.ts';
+import { canBeQueried, isTaskQueuePolled } from '../../connections/pollers.ts';
 import { deleteOldVersions } from '../../connections/version-changes.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { deploymentOptions, registerVersion, shouldBecomeCurrent, versionOf } from '../../workers/version.ts';
-import { freshPerson, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
-import { eventually, quieten } from '../workflows/frame.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import {
+  pinnedDeploymentOptions,
+  registerVersion,
+  shouldBecomeCurrent,
+  workflowBundleVersion,
+} from '../../workers/version.ts';
+import { createTestUser, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
+import { eventually, silenceSdkLogs } from '../workflows/frame.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 
-const QUEUE = QUEUES.workflows;
+const QUEUE = TASK_QUEUES.workflows;
 
 /** The search attributes and memo that a real operation sets in its first workflow task. */
 const AS_OPERATION = {
@@ -59,7 +64,7 @@ suite('releases side by side', () => {
   const open = new Set<Release>();
 
   before(async () => {
-    quieten();
+    silenceSdkLogs();
     const settings = ['VisibilityGracePeriod', 'RefreshInterval'].flatMap((name) => [
       '--dynamic-config-value',
       `matching.wv.VersionDrainageStatus${name}="1s"`,
@@ -70,7 +75,7 @@ suite('releases side by side', () => {
     settings.push(
       ...Object.values(SEARCH_ATTRIBUTES).flatMap((name) => ['--search-attribute', `${name}=Keyword`]),
     );
-    const executable = { type: 'existing-path' as const, path: await obtain('temporal') };
+    const executable = { type: 'existing-path' as const, path: await obtainToolByName('temporal') };
     env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs: settings } });
   });
   after(async () => {
@@ -80,12 +85,12 @@ suite('releases side by side', () => {
 
   async function release(name: 'old' | 'new'): Promise<Release> {
     const bundle = await toyBundle(`test/workflows/toys-release-${name}.ts`);
-    const version = versionOf(bundle);
+    const version = workflowBundleVersion(bundle);
     const worker = await Worker.create({
       connection: env.nativeConnection,
       taskQueue: QUEUE,
       workflowBundle: bundle,
-      workerDeploymentOptions: deploymentOptions(version),
+      workerDeploymentOptions: pinnedDeploymentOptions(version),
     });
     const running = worker.run();
     await registerVersion(env.client, version);
@@ -117,7 +122,7 @@ suite('releases side by side', () => {
   };
   const workers = (t: TestContext, ...args: string[]) => cli(t, 'workers', ...args);
   async function cli(t: TestContext, ...args: string[]): Promise<CliResult> {
-    const { env: userEnv } = freshPerson(t);
+    const { env: userEnv } = createTestUser(t);
     useTemporal(userEnv, env.address);
     return zonewright(args, { env: userEnv });
   }
@@ -132,7 +137,7 @@ suite('releases side by side', () => {
   /** Returns the problems that `doctor` reports for worker versions. */
   async function diagnosed(t: TestContext): Promise<string[]> {
     const { stdout } = await cli(t, 'doctor', '--json');
-    const { checks, shortfalls } = JSON.parse(stdout) as Diagnosis;
+    const { checks, shortfalls } = JSON.parse(stdout) as DoctorReport;
     const found = shortfalls.filter(({ check }) => check === 'worker versions');
     assert.equal(checks.find(({ check }) => check === 'worker versions')?.passed, found.length === 0);
     return found.map(({ value, expected }) => `${String(value)}: ${expected}`);
@@ -158,8 +163,8 @@ suite('releases side by side', () => {
     );
     assert.deepEqual(both, { [old.version]: 'draining', [next.version]: 'current' });
     assert.equal(await endOf(await begin('ToyOperation')), 'new');
-    assert.equal(await isPolled(env.client, QUEUE, 'workflows', old.version), true);
-    assert.equal(await isPolled(env.client, QUEUE, 'workflows', 'no such version'), false);
+    assert.equal(await isTaskQueuePolled(env.client, QUEUE, 'workflows', old.version), true);
+    assert.equal(await isTaskQueuePolled(env.client, QUEUE, 'workflows', 'no such version'), false);
     assert.equal(await endOf(operation), 'old');
     assert.equal(await endOf(keeper), 'new', 'a long-lived workflow moves to the new release');
   });
@@ -285,12 +290,12 @@ test('the same code has the same version regardless of the build directory', asy
     env: { ...process.env, ZONEWRIGHT_CACHE: cache },
   });
   const elsewhere = { codePath: stdout.trim() };
-  const version = versionOf(elsewhere);
+  const version = workflowBundleVersion(elsewhere);
   const code = readFileSync(elsewhere.codePath, 'utf8');
   assert.ok(!code.includes('"../'), 'module names are relative to the checkout');
   // The source map contains a file name that differs between directories.
   writeFileSync(elsewhere.codePath, code.replace(/(sourceMappingURL=.{100})./, '$1_'));
-  assert.equal(versionOf(elsewhere), version);
+  assert.equal(workflowBundleVersion(elsewhere), version);
 });
 
 test('a version becomes current only if it is the newest and has never been current', () => {

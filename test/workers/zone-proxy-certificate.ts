@@ -3,11 +3,11 @@ import { generateKeyPairSync } from 'node:crypto';
 import { newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { signingRequest } from '../../agents/host/key-pairs.ts';
+import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { DAY } from '../../domain/durations.ts';
 
 /** Issues a 90-day certificate with a new key. @param daysLeft negative for an expired certificate */
-export function proxyPair(
+export function issueProxyCertificate(
   authority: KeyPair,
   daysLeft: number,
 ): { readonly cert: string; readonly key: string } {
@@ -23,6 +23,6 @@ export function proxyPair(
     ipAddresses: ['127.0.0.1'],
   };
   const notBefore = new Date(Date.now() + (daysLeft - 90) * DAY);
-  const csrPem = signingRequest(key, profile.id);
+  const csrPem = createSigningRequest(key, profile.id);
   return { key, cert: signCsr({ csrPem, profile, authority, notBefore, serial: newSerial() }) };
 }

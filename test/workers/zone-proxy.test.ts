@@ -15,20 +15,20 @@ import { after, before, suite, test } from 'node:test';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { signingRequest } from '../../agents/host/key-pairs.ts';
+import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { zoneQueue } from '../../domain/queues.ts';
-import { servedCertificate } from '../../connections/served-certificate.ts';
-import { TokenSecrets } from '../../workers/zone-proxy/identity.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { fetchServerCertificate } from '../../connections/served-certificate.ts';
+import { TaskTokenSecrets } from '../../workers/zone-proxy/identity.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { until } from '../system/until.ts';
-import { quieten } from '../workflows/frame.ts';
-import { proxyPair } from './zone-proxy-certificate.ts';
+import { silenceSdkLogs } from '../workflows/frame.ts';
+import { issueProxyCertificate } from './zone-proxy-certificate.ts';
 
 const NAMESPACE = 'default';
 /** Temporal requires a deadline for long polls. */
@@ -43,7 +43,7 @@ function certificateOf(authority: KeyPair, zone: string, role: MachineRole, id: 
   const facts = { domain: domainOf(zone), role, slot: 0, instanceId: 'i-0b', privateIp: '172.16.0.4' };
   const profile = certificateProfiles({ ...facts, serviceCidr: '10.96.0.0/16' }).find((one) => one.id === id);
   assert.ok(profile);
-  const csrPem = signingRequest(key, id);
+  const csrPem = createSigningRequest(key, id);
   return signCsr({ csrPem, profile, authority, notBefore: new Date(), serial: newSerial() });
 }
 
@@ -58,8 +58,8 @@ suite('the zone proxy', { timeout: 120_000 }, () => {
   const authorities = new Map<string, KeyPair>();
 
   before(async () => {
-    quieten();
-    const executable = { type: 'existing-path', path: await obtain('temporal') } as const;
+    silenceSdkLogs();
+    const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
     env = await TestWorkflowEnvironment.createLocal({ server: { executable } });
     for (const zone of ['zone03', 'zone04', 'zone05'])
       authorities.set(zone, await createSelfSignedCa(authorityProfile('kubernetes', domainOf(zone)), 1));
@@ -226,13 +226,13 @@ suite('the zone proxy', { timeout: 120_000 }, () => {
   test('reloads its certificate without breaking a running activity, and its health check detects expiry', async () => {
     const { certFile, keyFile } = zoneProxyFiles(home);
     const served = async (): Promise<string> =>
-      (await servedCertificate(`127.0.0.1:${port}`, 5_000)).fingerprint;
+      (await fetchServerCertificate(`127.0.0.1:${port}`, 5_000)).fingerprint;
     const first = await served();
     assert.equal(healthCheck().status, 0);
     const connection = await connectAs('zone03');
 
     // The certificate is replaced first, so it does not match the key yet.
-    const expired = proxyPair(authorities.get('zone05')!, -1);
+    const expired = issueProxyCertificate(authorities.get('zone05')!, -1);
     writeFileSync(certFile, expired.cert);
     await until('a warning', 30, async () => log.includes('is not the key of'), 100);
     assert.equal(await served(), first);
@@ -257,8 +257,8 @@ suite('the zone proxy', { timeout: 120_000 }, () => {
 test('accepts a new token key immediately, seals with it after a minute, and still accepts the old key', (t) => {
   t.mock.timers.enable({ apis: ['Date'] });
   const identity = (key: string) => ({ certificate: Buffer.alloc(0), privateKey: Buffer.from(key) });
-  const secrets = new TokenSecrets(identity('old'));
-  const [old, renewed] = [secrets.current, new TokenSecrets(identity('new')).current];
+  const secrets = new TaskTokenSecrets(identity('old'));
+  const [old, renewed] = [secrets.current, new TaskTokenSecrets(identity('new')).current];
   secrets.add(identity('new'));
   assert.deepEqual([secrets.current, secrets.accepted], [old, [renewed, old]]);
   t.mock.timers.tick(60_000);

@@ -10,16 +10,16 @@ import { parse as parseYaml, stringify } from 'yaml';
 import { openEtcd } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
-import { LOCAL_METRICS } from '../../domain/machines/monitoring.ts';
+import { LOCAL_METRICS_ADDRESSES } from '../../domain/machines/monitoring.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { NAMESPACE, statefulSet } from '../../domain/services/kubernetes/objects.ts';
+import { SERVICES_NAMESPACE, statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import {
   serviceDefinitionOf,
-  serviceShapeOf,
+  servicePodSettingsOf,
   serviceVersionOf,
 } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { serveTargets } from '../../workers/zone-targets.ts';
+import { serveScrapeTargets } from '../../workers/zone-targets.ts';
 import { startControlPlane } from '../activities/control-plane.ts';
 import { eventually } from '../agents/router-fixture.ts';
 import { runPrometheus } from './run-prometheus.ts';
@@ -44,18 +44,18 @@ test(
     const specs = parse(servicesSchema, file, 'test');
     const api = connectKubernetes(plane.access.kubernetes, AbortSignal.timeout(200_000));
     await eventually(
-      () => api.core.readNamespace({ name: NAMESPACE }).catch(() => undefined),
+      () => api.core.readNamespace({ name: SERVICES_NAMESPACE }).catch(() => undefined),
       'the API server is ready',
       120_000,
     );
     const etcd = await openEtcd(plane.access.discovery);
     for (const [service, spec] of Object.entries(specs)) {
-      const shape = serviceShapeOf(spec);
+      const shape = servicePodSettingsOf(spec);
       await etcd.put(definitionKey(service)).value(JSON.stringify(serviceDefinitionOf(spec, shape)));
       const set = statefulSet({ service, generation: 1, version: serviceVersionOf(shape), first: 7, shape });
       const body = { ...set, spec: { ...set.spec, replicas: 2 } };
       await api.apps.createNamespacedStatefulSet({
-        namespace: NAMESPACE,
+        namespace: SERVICES_NAMESPACE,
         body: structuredClone(body) as never,
       });
     }
@@ -63,13 +63,13 @@ test(
     await etcd.put('/services/web/hosts/8').value('10.0.0.8:80');
     etcd.close();
 
-    const server = serveTargets(plane.access, 'zone03', '127.0.0.1:0');
+    const server = serveScrapeTargets(plane.access, 'zone03', '127.0.0.1:0');
     t.after(() => server.close());
     await once(server, 'listening');
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-targets-'));
     t.after(() => rmSync(folder, { recursive: true }));
     const text = readFileSync(PROMETHEUS, 'utf8').replace(
-      LOCAL_METRICS.targets,
+      LOCAL_METRICS_ADDRESSES.targets,
       `127.0.0.1:${(server.address() as AddressInfo).port}`,
     );
     const { scrape_configs: jobs } = parseYaml(text) as { scrape_configs: { job_name: string }[] };
@@ -82,7 +82,7 @@ test(
         readonly activeTargets: { scrapeUrl: string; labels: { job: string; service: string } }[];
       };
     }
-    const found = async () => (await prometheus.ask<Found>('targets')).data.activeTargets;
+    const found = async () => (await prometheus.fetchApi<Found>('targets')).data.activeTargets;
     await eventually(async () => (await found()).length > 0, 'targets are found', 60_000);
     assert.deepEqual(
       (await found())

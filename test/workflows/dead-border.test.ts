@@ -2,11 +2,20 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { asked, control, explain, explained, failureOf, Frame, refusal, type Run } from './frame.ts';
+import {
+  waitForQuestion,
+  control,
+  explain,
+  waitForExplanation,
+  failureOf,
+  ToyRuntime,
+  refusal,
+  type Run,
+} from './frame.ts';
 
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.openReal([join(import.meta.dirname, 'impatient.ts')]);
+  frame = await ToyRuntime.openReal([join(import.meta.dirname, 'impatient.ts')]);
 });
 after(() => frame.close());
 
@@ -34,9 +43,9 @@ async function countTimeouts({ handle }: Run): Promise<number> {
 }
 
 const chooseRollBack = async (run: Run) => {
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await control(run, 'decide', { question: id, choice: 'roll-back' });
-  const { question, ...seen } = await explained(run, (now) => now.question !== undefined);
+  const { question, ...seen } = await waitForExplanation(run, (now) => now.question !== undefined);
   assert.ok(question);
   return { ...seen, question };
 };

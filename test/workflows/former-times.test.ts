@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { staleOperationDetector } from '../../activities/lock/temporal-namespace.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
-import { KeeperStage, openStore, type Store } from './keeper-stage.ts';
+import { LockHarness, openStore, type Store } from './keeper-stage.ts';
 
 suite('a zone whose Temporal server is lost or restored', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-former-times-'));
@@ -31,8 +31,8 @@ suite('a zone whose Temporal server is lost or restored', () => {
     return error instanceof Error ? String(error.cause) : String(error);
   };
   /** Runs `body` against a Temporal server on the named database, which is kept afterwards. */
-  const withServer = async <T>(name: string, body: (stage: KeeperStage) => Promise<T>): Promise<T> => {
-    const stage = await KeeperStage.open(store, database(name));
+  const withServer = async <T>(name: string, body: (stage: LockHarness) => Promise<T>): Promise<T> => {
+    const stage = await LockHarness.open(store, database(name));
     try {
       return await body(stage);
     } finally {
@@ -41,7 +41,7 @@ suite('a zone whose Temporal server is lost or restored', () => {
   };
 
   test('can be changed again after adoption, but not by operations of the old server', async () => {
-    await withServer('former', async (stage) => stage.holds(await stage.begin('lost', 'former')));
+    await withServer('former', async (stage) => stage.waitUntilHolding(await stage.begin('lost', 'former')));
     await withServer('new', async (stage) => {
       const refused = await stage.begin('lost', 'too-early');
       assert.match(
@@ -50,19 +50,19 @@ suite('a zone whose Temporal server is lost or restored', () => {
       );
       assert.deepEqual(await stage.holders('lost'), ['lost-former'], 'nothing has changed');
       const adoption = await stage.begin('lost', 'adoption', undefined, 'AdoptZone');
-      stage.letAct(adoption);
+      stage.release(adoption);
       assert.equal(await adoption.result(), 3);
       assert.equal((await stage.holding('lost')).epoch, 2);
       const next = await stage.begin('lost', 'next');
-      stage.letAct(next);
+      stage.release(next);
       assert.equal(await next.result(), 5);
-      await stage.isLetGo('lost');
+      await stage.waitUntilUnlocked('lost');
     });
     // The old server comes back.
     await withServer('former', async (stage) => {
       const before_ = await stage.holding('lost');
       const former = stage.client.workflow.getHandle('lost-former');
-      stage.letAct(former);
+      stage.release(former);
       assert.match(await endOf(former), /"lost-former\.\w+" has lost its lease on zone "lost"/);
       assert.match(await endOf(await stage.begin('lost', 'more')), /another Temporal namespace manages it/);
       assert.deepEqual(await stage.holding('lost'), before_);
@@ -72,24 +72,24 @@ suite('a zone whose Temporal server is lost or restored', () => {
   test('refuses operations that ended after the backup, whether they held the lock or were queued', async () => {
     await withServer('whole', async (stage) => {
       const first = await stage.begin('older', 'first');
-      await stage.holds(first);
-      await stage.waitsFor('older', await stage.begin('older', 'second'));
+      await stage.waitUntilHolding(first);
+      await stage.waitUntilQueued('older', await stage.begin('older', 'second'));
     });
     copyFileSync(database('whole'), database('older'));
     await withServer('whole', async (stage) => {
       const both = ['older-first', 'older-second'].map((id) => stage.client.workflow.getHandle(id));
-      for (const one of both) stage.letAct(one);
+      for (const one of both) stage.release(one);
       assert.deepEqual(await Promise.all(both.map((one) => one.result())), [1, 3]);
-      await stage.isLetGo('older');
+      await stage.waitUntilUnlocked('older');
     });
     await withServer('older', async (stage) => {
       const both = ['older-first', 'older-second'].map((id) => stage.client.workflow.getHandle(id));
-      for (const one of both) stage.letAct(one);
+      for (const one of both) stage.release(one);
       const [first = '', second = ''] = await Promise.all(both.map(endOf));
       assert.match(first, /"older-first\.\w+" has lost its lease on zone "older"/);
       assert.match(second, /this operation has already ended/);
       const next = await stage.begin('older', 'next');
-      stage.letAct(next);
+      stage.release(next);
       assert.equal(await next.result(), 5, 'the zone is free');
     });
   });
@@ -112,12 +112,14 @@ suite('a zone whose Temporal server is lost or restored', () => {
   });
 
   test('lets an operation that was still running at the restore continue under its lease', async () => {
-    await withServer('middle', async (stage) => stage.holds(await stage.begin('middle', 'one')));
+    await withServer('middle', async (stage) => stage.waitUntilHolding(await stage.begin('middle', 'one')));
     copyFileSync(database('middle'), database('copy'));
-    await withServer('middle', async (stage) => stage.holds(stage.client.workflow.getHandle('middle-one')));
+    await withServer('middle', async (stage) =>
+      stage.waitUntilHolding(stage.client.workflow.getHandle('middle-one')),
+    );
     await withServer('copy', async (stage) => {
       const one = stage.client.workflow.getHandle('middle-one');
-      stage.letAct(one);
+      stage.release(one);
       assert.equal(await one.result(), 1);
     });
   });
@@ -125,11 +127,11 @@ suite('a zone whose Temporal server is lost or restored', () => {
   test('is no longer bound to a namespace once it is destroyed', async () => {
     await withServer('last', async (stage) => {
       const last = await stage.begin('gone', 'last', undefined, 'ToyLast');
-      await stage.holds(last);
+      await stage.waitUntilHolding(last);
       assert.notEqual((await stage.holding('gone')).namespace, undefined);
-      stage.letAct(last);
+      stage.release(last);
       await last.result();
-      await stage.isLetGo('gone');
+      await stage.waitUntilUnlocked('gone');
       assert.equal((await stage.holding('gone')).namespace, undefined);
     });
   });
@@ -137,12 +139,12 @@ suite('a zone whose Temporal server is lost or restored', () => {
   test('refuses operations that were queued before its adoption', async () => {
     await withServer('line', async (stage) => {
       const first = await stage.begin('line', 'first');
-      await stage.holds(first);
+      await stage.waitUntilHolding(first);
       const second = await stage.begin('line', 'second');
-      await stage.waitsFor('line', second);
+      await stage.waitUntilQueued('line', second);
       const adoption = await stage.begin('line', 'adoption', undefined, 'AdoptZone');
-      await stage.waitsFor('line', adoption);
-      for (const one of [first, second, adoption]) stage.letAct(one);
+      await stage.waitUntilQueued('line', adoption);
+      for (const one of [first, second, adoption]) stage.release(one);
       assert.deepEqual(await Promise.all([first.result(), adoption.result()]), [1, 3]);
       assert.match(await endOf(second), /it was adopted at .*, after this operation had been started/);
     });

@@ -12,12 +12,12 @@ import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
 import { GRPC_INTERCEPTORS } from '../../connections/temporal.ts';
 import { DAY } from '../../domain/durations.ts';
-import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
+import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { kinds } from '../../domain/resources/index.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { QUERY_GUARD } from '../../workers/bundle.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
@@ -64,13 +64,14 @@ export async function refusal(update: Promise<unknown>): Promise<string> {
 
 export const explain = ({ handle }: Pick<Run, 'handle'>): Promise<Explanation> =>
   handle.query<Explanation>('explain');
-export const progress = ({ handle }: Run): Promise<Progress> => handle.query<Progress>('progress');
+export const progress = ({ handle }: Run): Promise<OperationProgress> =>
+  handle.query<OperationProgress>('progress');
 
 export const control = ({ handle }: Pick<Run, 'handle'>, name: string, args: object = {}): Promise<string> =>
   handle.executeUpdate<string, [object]>(name, { args: [{ actor: 'bob', reason: 'because', ...args }] });
 
 /** The steps whose creation was scheduled, including those cancelled before a worker started them. */
-export async function askedFor({ handle }: Run): Promise<string[]> {
+export async function scheduledSteps({ handle }: Run): Promise<string[]> {
   const { events } = await handle.fetchHistory();
   return (events ?? []).flatMap(({ activityTaskScheduledEventAttributes: scheduled }) => {
     if (scheduled?.activityType?.name?.endsWith('.create') !== true) return [];
@@ -95,25 +96,27 @@ export async function eventually<T>(
   }
 }
 
-export const explained = (
+export const waitForExplanation = (
   run: Pick<Run, 'handle'>,
   wanted: (explanation: Explanation) => boolean,
 ): Promise<Explanation> => eventually(() => explain(run), wanted);
 
-export const untilStep = (run: Run, step: string, state: StepView['state']): Promise<Progress> =>
+export const untilStep = (run: Run, step: string, state: StepView['state']): Promise<OperationProgress> =>
   eventually(
     () => progress(run),
     ({ steps }) => steps.some((view) => view.step === step && view.state === state),
   );
 
-export const asked = async (run: Pick<Run, 'handle'>): Promise<NonNullable<Explanation['question']>> => {
-  const { question } = await explained(run, (explanation) => explanation.question !== undefined);
+export const waitForQuestion = async (
+  run: Pick<Run, 'handle'>,
+): Promise<NonNullable<Explanation['question']>> => {
+  const { question } = await waitForExplanation(run, (explanation) => explanation.question !== undefined);
   assert.ok(question);
   return question;
 };
 
 /** A Temporal server and a worker that runs toy operations against toy clouds. Use one per test file. */
-export class Frame {
+export class ToyRuntime {
   readonly env: TestWorkflowEnvironment;
   readonly #clouds = new Map<string, ToyCloud>();
   #stopWorker: () => Promise<void> = () => Promise.resolve();
@@ -124,8 +127,8 @@ export class Frame {
   }
 
   /** Uses the time-skipping server, which skips time while a result is awaited. */
-  static async open(): Promise<Frame> {
-    return new Frame(await skippingServer()).#ready();
+  static async open(): Promise<ToyRuntime> {
+    return new ToyRuntime(await skippingServer()).#ready();
   }
 
   /**
@@ -139,9 +142,9 @@ export class Frame {
     entry?: string,
     longAt = 4_096,
     uiPort?: number,
-  ): Promise<Frame> {
+  ): Promise<ToyRuntime> {
     const limit = ['--dynamic-config-value', `limit.historyCount.suggestContinueAsNew=${longAt}`];
-    return new Frame(await realServer(limit, uiPort)).#ready(interceptors, entry);
+    return new ToyRuntime(await realServer(limit, uiPort)).#ready(interceptors, entry);
   }
 
   async #ready(interceptors: readonly string[] = [], entry?: string): Promise<this> {
@@ -162,8 +165,8 @@ export class Frame {
   ): Promise<void> {
     const worker = await Worker.create({
       connection: this.env.nativeConnection,
-      taskQueue: QUEUES.aws,
-      workflowBundle: await toyBundle(entry, [QUERY_GUARD, ...interceptors]),
+      taskQueue: TASK_QUEUES.aws,
+      workflowBundle: await toyBundle(entry, [QUERY_GUARD_INTERCEPTOR_PATH, ...interceptors]),
       activities: { ...this.#activities(), ...others },
       maxHeartbeatThrottleInterval: '50 milliseconds',
     });
@@ -210,7 +213,7 @@ export class Frame {
     workflowId = `${type}-${++this.#runs}`,
   ): Promise<Run> {
     const cloud = this.cloudFor(workflowId, prepare);
-    const options = { taskQueue: QUEUES.aws, workflowId, args: [input] };
+    const options = { taskQueue: TASK_QUEUES.aws, workflowId, args: [input] };
     const handle = await this.env.client.workflow.start(type, options);
     setImmediate(() => cloud.open()); // lets the test register holds first
     return { handle, cloud, workflowId };
@@ -257,8 +260,8 @@ const withoutPings: ConnectionPlugin = {
 
 /** Starts a time-skipping server with zonewright's search attributes. */
 export async function skippingServer(): Promise<TestWorkflowEnvironment> {
-  quieten();
-  const server = { executable: existing(await obtain('temporal-test-server')) };
+  silenceSdkLogs();
+  const server = { executable: existing(await obtainToolByName('temporal-test-server')) };
   const env = await startWithRetries(() =>
     TestWorkflowEnvironment.createTimeSkipping({ server, plugins: [withoutPings, closable] }),
   );
@@ -279,8 +282,8 @@ export async function realServer(
   uiPort?: number,
   database?: string,
 ): Promise<TestWorkflowEnvironment> {
-  quieten();
-  const executable = existing(await obtain('temporal'));
+  silenceSdkLogs();
+  const executable = existing(await obtainToolByName('temporal'));
   const attributes = Object.values(SEARCH_ATTRIBUTES).map((name) => `--search-attribute=${name}=Keyword`);
   const ui = uiPort === undefined ? {} : { ui: true, uiPort };
   const kept = database === undefined ? [] : ['--db-filename', database];
@@ -309,7 +312,7 @@ async function startWithRetries(
 const existing = (path: string) => ({ type: 'existing-path' as const, path });
 
 /** Keeps the SDK's logs out of the test output. */
-export function quieten(): void {
+export function silenceSdkLogs(): void {
   Runtime.install({
     logger: new DefaultLogger('ERROR', () => undefined),
     telemetryOptions: { logging: { filter: makeTelemetryFilterString({ core: 'ERROR', other: 'ERROR' }) } },

@@ -11,11 +11,15 @@ import { fenceReader, createLeaseCheck } from '../../activities/cloud/fences.ts'
 import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { keeperId, type LockState } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, KEEPER_TYPE, type QueuePosition } from '../../domain/lock/messages.ts';
+import { lockManagerWorkflowId, type LockState } from '../../domain/lock/leases.ts';
+import {
+  LOCK_MANAGER_MESSAGES,
+  LOCK_MANAGER_WORKFLOW_TYPE,
+  type QueuePosition,
+} from '../../domain/lock/messages.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { deploymentOptions, registerVersion, versionOf } from '../../workers/version.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
@@ -34,7 +38,7 @@ export const openStore = async (): Promise<Store> => {
   return { cloud, bucket: await cloud.bucket('keeper') };
 };
 
-export class KeeperStage {
+export class LockHarness {
   readonly #env: TestWorkflowEnvironment;
   readonly #cloud: Cloud;
   readonly #bucket: string;
@@ -57,9 +61,9 @@ export class KeeperStage {
    * @param store an existing store; default: a new one
    * @param database Temporal's database file; default: an empty database in memory
    */
-  static async open(store?: Store, database?: string): Promise<KeeperStage> {
+  static async open(store?: Store, database?: string): Promise<LockHarness> {
     const env = await realServer([], undefined, database);
-    const stage = new KeeperStage(env, store ?? (await openStore()), store === undefined);
+    const stage = new LockHarness(env, store ?? (await openStore()), store === undefined);
     await stage.#start();
     return stage;
   }
@@ -76,14 +80,14 @@ export class KeeperStage {
     this.#workers = await Promise.all([
       Worker.create({
         ...common,
-        taskQueue: QUEUES.workflows,
+        taskQueue: TASK_QUEUES.workflows,
         workflowBundle,
-        workerDeploymentOptions: deploymentOptions(versionOf(workflowBundle)),
+        workerDeploymentOptions: pinnedDeploymentOptions(workflowBundleVersion(workflowBundle)),
         activities: { 'toy.act': this.#act() },
       }),
       Worker.create({
         ...common,
-        taskQueue: QUEUES.keeper,
+        taskQueue: TASK_QUEUES.keeper,
         activities: {
           ...lockManagerMutations({ s3 }, env.client, settings),
           ...lockRequestMutations({ s3 }, env.client, settings),
@@ -91,12 +95,12 @@ export class KeeperStage {
       }),
       Worker.create({
         ...common,
-        taskQueue: QUEUES.aws,
+        taskQueue: TASK_QUEUES.aws,
         activities: { 'record.write': storeMutations({ s3 }, settings)['record.write'] },
       }),
     ]);
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));
-    await registerVersion(env.client, versionOf(workflowBundle));
+    await registerVersion(env.client, workflowBundleVersion(workflowBundle));
   }
 
   /** The toy mutation. It blocks until the test releases it, and then checks its lease. */
@@ -126,26 +130,26 @@ export class KeeperStage {
   /** Starts an operation that locks a zone, or one service of it. */
   begin(zone: string, name: string, service?: string, type = 'ToyHolder'): Promise<WorkflowHandle> {
     return this.client.workflow.start(type, {
-      taskQueue: QUEUES.workflows,
+      taskQueue: TASK_QUEUES.workflows,
       workflowId: `${zone}-${name}`,
       args: [{ actor: 'alice', environment: 'test', onFailure: 'roll-back', zone, service }],
     });
   }
 
   /** Waits until the operation holds the lock. */
-  holds({ workflowId }: WorkflowHandle): Promise<void> {
+  waitUntilHolding({ workflowId }: WorkflowHandle): Promise<void> {
     return this.#acting.opened(workflowId);
   }
 
   /** Waits until the operation is queued for the lock. */
-  async waitsFor(zone: string, handle: WorkflowHandle): Promise<void> {
+  async waitUntilQueued(zone: string, handle: WorkflowHandle): Promise<void> {
     const operation = operationIdOf(handle.workflowId, firstRunOf(await handle.describe()));
-    const keeper = this.client.workflow.getHandle(keeperId(zone));
-    while (!(await keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
+    const keeper = this.client.workflow.getHandle(lockManagerWorkflowId(zone));
+    while (!(await keeper.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
   }
 
-  letAct({ workflowId }: WorkflowHandle): void {
+  release({ workflowId }: WorkflowHandle): void {
     this.#let.open(workflowId);
   }
 
@@ -160,16 +164,16 @@ export class KeeperStage {
   }
 
   /** Waits until the zone is unlocked. */
-  async isLetGo(zone: string): Promise<void> {
+  async waitUntilUnlocked(zone: string): Promise<void> {
     const readFence = fenceReader(this.#cloud.clients.s3, this.#bucket);
     while ((await readFence(zone, new AbortController().signal))?.operation !== '') await sleep(50);
   }
 
   /** Starts a zone's lock manager before any request, and returns its first run. */
   startKeeper(zone: string, maxEvents: number): Promise<WorkflowHandleWithFirstExecutionRunId> {
-    return this.client.workflow.start(KEEPER_TYPE, {
-      taskQueue: QUEUES.workflows,
-      workflowId: keeperId(zone),
+    return this.client.workflow.start(LOCK_MANAGER_WORKFLOW_TYPE, {
+      taskQueue: TASK_QUEUES.workflows,
+      workflowId: lockManagerWorkflowId(zone),
       followRuns: false,
       args: [{ zone, maxEvents }],
     });

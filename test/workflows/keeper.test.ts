@@ -4,15 +4,15 @@ import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
-import { keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
-import { KEEPER_MESSAGES, type Release, type QueuePosition } from '../../domain/lock/messages.ts';
+import { lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
+import { LOCK_MANAGER_MESSAGES, type LockRelease, type QueuePosition } from '../../domain/lock/messages.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
-import { KeeperStage, QUIET_MS } from './keeper-stage.ts';
+import { LockHarness, QUIET_MS } from './keeper-stage.ts';
 
 suite('the zone lock manager', () => {
-  let stage: KeeperStage;
+  let stage: LockHarness;
   before(async () => {
-    stage = await KeeperStage.open();
+    stage = await LockHarness.open();
   });
   after(() => stage.close());
 
@@ -24,19 +24,19 @@ suite('the zone lock manager', () => {
   test('continues as new on its own and keeps its queue', async () => {
     const keeper = await stage.startKeeper('long', 20);
     const first = await stage.begin('long', 'first');
-    await stage.holds(first);
+    await stage.waitUntilHolding(first);
     const second = await stage.begin('long', 'second');
     // No further signal is sent until then.
     await assert.rejects(keeper.result(), WorkflowContinuedAsNewError);
-    for (const handle of [first, second]) stage.letAct(handle);
+    for (const handle of [first, second]) stage.release(handle);
     assert.deepEqual(await Promise.all([first.result(), second.result()]), [1, 3]);
   });
 
   test('refuses the mutations of an operation that is reset after its end, even if the zone is unlocked', async () => {
     const handle = await stage.begin('reset', 'again');
-    stage.letAct(handle);
+    stage.release(handle);
     assert.equal(await handle.result(), 1);
-    await stage.isLetGo('reset');
+    await stage.waitUntilUnlocked('reset');
     await reset(handle);
     assert.match(
       await failureOf(stage.client.workflow.getHandle(handle.workflowId)),
@@ -50,22 +50,22 @@ suite('the zone lock manager', () => {
       asking.query<Explanation>('explain').then((explanation) => explanation.question?.id);
     while ((await question()) === undefined) await sleep(50);
     const other = await stage.begin('thought', 'other');
-    stage.letAct(other);
+    stage.release(other);
     assert.equal(await other.result(), 1);
     const decision = { actor: 'bob', reason: '', question: await question(), choice: 'approve' };
     await asking.executeUpdate('decide', { args: [decision] });
-    stage.letAct(asking);
+    stage.release(asking);
     assert.equal(await asking.result(), 3);
   });
 
   test('waits for the in-flight requests of a terminated holder before granting the lock again', async () => {
     const lost = await stage.begin('lost', 'first');
-    await stage.holds(lost);
+    await stage.waitUntilHolding(lost);
     const next = await stage.begin('lost', 'next');
-    stage.letAct(next);
+    stage.release(next);
     await lost.terminate('as a person may do it in the UI');
     assert.equal(await next.result(), 3);
-    const timers = await timersOf(stage.client.workflow.getHandle(keeperId('lost')));
+    const timers = await timersOf(stage.client.workflow.getHandle(lockManagerWorkflowId('lost')));
     assert.ok(
       timers.some((ms) => ms > QUIET_MS / 2 && ms <= QUIET_MS),
       `timers of ${timers.join(', ')} ms`,
@@ -75,43 +75,43 @@ suite('the zone lock manager', () => {
   test('runs operations on different services concurrently, and a zone-wide operation after all of them', async () => {
     const web = await stage.begin('shared', 'web', 'web');
     const api = await stage.begin('shared', 'api', 'api');
-    await Promise.all([stage.holds(web), stage.holds(api)]);
+    await Promise.all([stage.waitUntilHolding(web), stage.waitUntilHolding(api)]);
     const again = await stage.begin('shared', 'web-again', 'web');
-    stage.letAct(web);
+    stage.release(web);
     assert.equal(await web.result(), 1);
-    await stage.holds(again);
+    await stage.waitUntilHolding(again);
     const zone = await stage.begin('shared', 'zone');
-    await stage.waitsFor('shared', zone);
+    await stage.waitUntilQueued('shared', zone);
     const later = await stage.begin('shared', 'later', 'later');
-    for (const one of [again, zone, later]) stage.letAct(one);
+    for (const one of [again, zone, later]) stage.release(one);
     assert.equal(await again.result(), 1);
-    stage.letAct(api);
+    stage.release(api);
     // A later request does not overtake the queued zone-wide one.
     assert.deepEqual(await Promise.all([api.result(), zone.result(), later.result()]), [1, 3, 5]);
   });
 
   test('waits for the in-flight requests of a terminated service operation without affecting other services', async () => {
     const [lost, other] = [await stage.begin('part', 'web', 'web'), await stage.begin('part', 'api', 'api')];
-    await Promise.all([stage.holds(lost), stage.holds(other)]);
+    await Promise.all([stage.waitUntilHolding(lost), stage.waitUntilHolding(other)]);
     const next = await stage.begin('part', 'next', 'web');
-    stage.letAct(next);
+    stage.release(next);
     const since = Date.now();
     await lost.terminate('as a person may do it in the UI');
     assert.equal(await next.result(), 1);
     assert.ok(Date.now() - since >= QUIET_MS, `${Date.now() - since} ms`);
-    stage.letAct(other);
+    stage.release(other);
     assert.equal(await other.result(), 1);
   });
 
   test('refuses a request to share the lease of an operation that is not its parent', async () => {
     const holder = await stage.begin('forged', 'holder');
     const thief = await stage.begin('elsewhere', 'thief');
-    await Promise.all([stage.holds(holder), stage.holds(thief)]);
+    await Promise.all([stage.waitUntilHolding(holder), stage.waitUntilHolding(thief)]);
     const firstRunId = firstRunOf(await thief.describe());
     const { workflowId } = thief;
     const operation = operationIdOf(workflowId, firstRunId);
-    const keeper = stage.client.workflow.getHandle(keeperId('forged'));
-    await keeper.signal(KEEPER_MESSAGES.ask, {
+    const keeper = stage.client.workflow.getHandle(lockManagerWorkflowId('forged'));
+    await keeper.signal(LOCK_MANAGER_MESSAGES.ask, {
       operation,
       workflowId,
       firstRunId,
@@ -120,16 +120,16 @@ suite('the zone lock manager', () => {
       askedAt: '2026-01-01T00:00:00.000Z',
       wait: true,
       under: holder.workflowId,
-    } satisfies AdmissionRequest);
-    while ((await keeper.query<QueuePosition, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
+    } satisfies LockRequest);
+    while ((await keeper.query<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
     assert.deepEqual(await stage.holders('forged'), [holder.workflowId]);
     // A forged release does not unlock the zone either.
-    await keeper.signal(KEEPER_MESSAGES.release, {
+    await keeper.signal(LOCK_MANAGER_MESSAGES.release, {
       operation: operationIdOf(holder.workflowId, firstRunOf(await holder.describe())),
       last: true,
-    } satisfies Release);
-    for (const one of [holder, thief]) stage.letAct(one);
+    } satisfies LockRelease);
+    for (const one of [holder, thief]) stage.release(one);
     assert.deepEqual(await Promise.all([holder.result(), thief.result()]), [1, 1]);
   });
 

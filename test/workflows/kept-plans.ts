@@ -1,6 +1,6 @@
 /** The activities that compute and store plans, with an in-memory zone store. */
 import { planMutations } from '../../activities/operation/plan-mutations.ts';
-import type { PageWrite } from '../../activities/store/store-mutations.ts';
+import type { WritePageInput } from '../../activities/store/store-mutations.ts';
 import type { PlanStore } from '../../activities/cloud/store/plans.ts';
 import { planQueries } from '../../activities/operation/plan-queries.ts';
 import { pageKey } from '../../domain/store/operation-text.ts';
@@ -19,7 +19,7 @@ const SOURCES = {
 };
 const USER_DATA = { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData };
 
-export function keptPlans(
+export function planActivities(
   { sources = SOURCES, userData = USER_DATA }: Partial<PlannerDependencies> = {},
   kept = new Map<string, string>(),
 ) {
@@ -28,6 +28,6 @@ export function keptPlans(
     read: async (key) => kept.get(key),
     write: async (key, text) => !kept.has(key) && kept.set(key, text).size > 0,
   };
-  const write = async ({ text, ...name }: PageWrite) => void kept.set(pageKey(name), text);
+  const write = async ({ text, ...name }: WritePageInput) => void kept.set(pageKey(name), text);
   return { ...planMutations(store, { userData, sources }), ...planQueries(store), 'page.write': write };
 }

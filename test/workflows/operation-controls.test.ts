@@ -2,14 +2,14 @@ import { WorkflowFailedError } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import {
-  asked,
-  askedFor,
+  waitForQuestion,
+  scheduledSteps,
   control,
   eventually,
   explain,
-  explained,
+  waitForExplanation,
   failureOf,
-  Frame,
+  ToyRuntime,
   progress,
   refusal,
   untilStep,
@@ -18,9 +18,9 @@ import {
 import { toyPlan } from './toys.ts';
 
 const HOUR = 3_600_000;
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.openReal();
+  frame = await ToyRuntime.openReal();
 });
 after(() => frame.close());
 
@@ -28,7 +28,7 @@ async function assertAborted(run: Run, why = ' (bob: because)'): Promise<void> {
   const failure = await failureOf(run);
   assert.deepEqual([failure.type, failure.message], ['Aborted', `Aborted; everything was undone${why}`]);
   assert.deepEqual([...run.cloud.things], []);
-  assert.deepEqual(run.cloud.steps('delete').toSorted(), [...new Set(await askedFor(run))].toSorted());
+  assert.deepEqual(run.cloud.steps('delete').toSorted(), [...new Set(await scheduledSteps(run))].toSorted());
   assert.ok(run.cloud.count('sweep') >= 2);
   assert.deepEqual(
     run.cloud.records.map(({ content }) => content['outcome']),
@@ -50,12 +50,12 @@ describe('controls', { concurrency: 6 }, () => {
       const held = run.cloud.hold(create);
       await held.began;
       assert.match(await control(run, 'abort'), /^aborting/);
-      const begun = await askedFor(run);
+      const begun = await scheduledSteps(run);
       await new Promise((resolve) => setTimeout(resolve, 100));
       assert.deepEqual(run.cloud.steps('delete'), [], 'undone while the step was still running');
       held.release();
       await assertAborted(run);
-      assert.deepEqual(await askedFor(run), begun, 'a step started after the abort');
+      assert.deepEqual(await scheduledSteps(run), begun, 'a step started after the abort');
       const at = (event: string) => run.cloud.events.indexOf(event);
       assert.ok(at(`ended ${create}`) < at(`began ${kind}.delete ${step}`));
     });
@@ -77,7 +77,7 @@ describe('controls', { concurrency: 6 }, () => {
         { wait: { giveUpMs: 100 * HOUR, progressMs: HOUR } },
         (cloud) => cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: HOUR }),
       );
-      await explained(run, (seen) => seen.waits.length > 0);
+      await waitForExplanation(run, (seen) => seen.waits.length > 0);
       await eventually(
         () => run.cloud.count('toy.settled'),
         (count) => count === 1,
@@ -91,7 +91,7 @@ describe('controls', { concurrency: 6 }, () => {
       const run = await frame.start('ToyZone', {}, (cloud) =>
         cloud.fail('security-group.create group', { type: 'CloudRefused' }),
       );
-      await asked(run);
+      await waitForQuestion(run);
       await end(run);
       await assertAborted(run, why);
       assert.equal((await explain(run)).question, undefined);
@@ -188,7 +188,7 @@ describe('controls', { concurrency: 6 }, () => {
       cloud.fail('role.create role', { type: 'CloudRefused' }),
     );
     const vpc = run.cloud.hold('vpc.create vpc');
-    const { id } = await asked(run);
+    const { id } = await waitForQuestion(run);
     await control(run, 'pause');
     vpc.release();
     await untilStep(run, 'vpc', 'done');

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { asked, control, failureOf, Frame, progress, untilStep, type Run } from './frame.ts';
-import { dependenciesOf, layersOf } from '../../domain/plan.ts';
+import { waitForQuestion, control, failureOf, ToyRuntime, progress, untilStep, type Run } from './frame.ts';
+import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
 import { toyPlan } from './toys.ts';
 
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.open();
+  frame = await ToyRuntime.open();
 });
 after(() => frame.close());
 
-const layers = layersOf(toyPlan).map((layer) => layer.map(({ step }) => step));
+const layers = dependencyLayers(toyPlan).map((layer) => layer.map(({ step }) => step));
 const layerOf = (step: string): number => layers.findIndex((layer) => layer.includes(step));
 const needs = (step: string, other: string): boolean => {
   const planned = toyPlan.find((one) => one.step === step);
@@ -199,7 +199,7 @@ test('the rollback starts only after all running steps have ended', async () => 
 for (const type of ['MachineFailed', 'Broken'])
   test(`a resource whose readiness check fails with ${type} is deleted before it is recreated`, async () => {
     const run = await frame.start('ToyZone', {}, (cloud) => cloud.fail('instance.ready machine', { type }));
-    const question = await asked(run);
+    const question = await waitForQuestion(run);
     assert.deepEqual(run.cloud.calls.slice(-1), ['instance.delete machine']);
     await control(run, 'decide', { question: question.id, choice: 'retry' });
     await run.handle.result();
@@ -217,7 +217,7 @@ test('a machine failure found by a query is handled by the enclosing step that c
   const run = await frame.start('ToyBake', {}, (cloud) =>
     cloud.fail('toy.look', { type: 'MachineFailed', times: 1 }),
   );
-  const question = await asked(run);
+  const question = await waitForQuestion(run);
   assert.equal(question.text, '"bake" failed: toy.look: MachineFailed');
   await control(run, 'decide', { question: question.id, choice: 'retry' });
   await run.handle.result();

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { control, explain, failureOf, Frame } from './frame.ts';
+import { control, explain, failureOf, ToyRuntime } from './frame.ts';
 
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.open();
+  frame = await ToyRuntime.open();
 });
 after(() => frame.close());
 

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { getOperationLiveness, markAbandonedAsLost } from '../../activities/lock/operation-liveness.ts';
-import { control, explained, failureOf, Frame, progress, refusal, type Run } from './frame.ts';
+import { control, waitForExplanation, failureOf, ToyRuntime, progress, refusal, type Run } from './frame.ts';
 
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
   // The low history limit gives each resource a run of its own.
-  frame = await Frame.openReal([], undefined, 10);
+  frame = await ToyRuntime.openReal([], undefined, 10);
 });
 after(() => frame.close());
 
@@ -20,7 +20,7 @@ const recorded = ({ cloud }: Run) => {
 /** Blocks the operation inside the commit point of the named resource. */
 async function holdAtCommit(run: Run, name: string) {
   const look = run.cloud.hold('toy.look');
-  const { noReturn } = await explained(run, (seen) => seen.noReturn === `${name} has taken over`);
+  const { noReturn } = await waitForExplanation(run, (seen) => seen.noReturn === `${name} has taken over`);
   assert.ok(noReturn);
   await look.began;
   return look;

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import {
-  asked,
+  waitForQuestion,
   control,
   explain,
-  explained,
+  waitForExplanation,
   failureOf,
-  Frame,
+  ToyRuntime,
   progress,
   refusal,
   tookMs,
@@ -16,15 +16,15 @@ import { toyPlan } from './toys.ts';
 
 const HOUR = 3_600_000;
 const REFUSED = { type: 'CloudRefused' };
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.open();
+  frame = await ToyRuntime.open();
 });
 after(() => frame.close());
 
 test('a failed step asks a question, and a retry continues from that step', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => cloud.fail('security-group.create group', REFUSED));
-  const question = await asked(run);
+  const question = await waitForQuestion(run);
   assert.equal(question.text, '"group" failed: security-group.create group: CloudRefused');
   assert.deepEqual(question.choices, ['retry', 'roll-back', 'keep']);
   assert.equal(question.default, 'roll-back');
@@ -51,7 +51,7 @@ test('a failed step asks a question, and a retry continues from that step', asyn
 
 test('roll-back undoes everything', async () => {
   const run = await frame.start('ToyZone', {}, (cloud) => cloud.fail('instance.create machine', REFUSED));
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await control(run, 'decide', { question: id, choice: 'roll-back' });
   const failure = await failureOf(run);
   assert.deepEqual([failure.type, [...run.cloud.things]], ['CloudRefused', []]);
@@ -61,7 +61,7 @@ test('keep leaves the created resources in place and says so', async () => {
   const run = await frame.start('ToyZone', { scaffold: true }, (cloud) =>
     cloud.fail('instance.create machine', REFUSED),
   );
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await control(run, 'decide', { question: id, choice: 'keep' });
   const failure = await failureOf(run);
   assert.equal(failure.type, 'CloudRefused');
@@ -77,7 +77,7 @@ test('keep still applies if another step fails after the decision', async () => 
     cloud.fail('role.create role', REFUSED);
   });
   const vpc = run.cloud.hold('vpc.create vpc');
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await control(run, 'decide', { question: id, choice: 'keep' });
   vpc.release();
   const failure = await failureOf(run);
@@ -102,7 +102,7 @@ test('an unanswered approval is a rejection, and no step starts', async () => {
 
 test('an approval lets the plan begin', async () => {
   const run = await frame.start('ToyZone', { approval: true });
-  await asked(run);
+  await waitForQuestion(run);
   assert.deepEqual(run.cloud.calls, []);
   await control(run, 'decide', { question: 'approve', choice: 'approve' });
   await run.handle.result();
@@ -130,7 +130,7 @@ test('onFailure answers the question in advance', async () => {
 
 test('an answer is refused if it is malformed, names another question or choice, or comes too late', async () => {
   const run = await frame.start('ToyZone', { approval: true });
-  await asked(run);
+  await waitForQuestion(run);
   const decide = (args: object) => refusal(control(run, 'decide', args));
   assert.equal(
     await decide({ question: 'failure-1', choice: 'retry' }),
@@ -163,7 +163,7 @@ test('steps that fail at the same time ask one after the other, each with its ow
   for (const step of ['subnet-a', 'subnet-b', 'group']) await untilStep(run, step, 'failed');
   const ids: string[] = [];
   for (const _call of calls) {
-    const { question } = await explained(
+    const { question } = await waitForExplanation(
       run,
       (seen) => seen.question !== undefined && !ids.includes(seen.question.id),
     );
@@ -181,7 +181,7 @@ test('after a roll-back is chosen, other failed steps ask no question', async ()
     for (const call of ['subnet.create subnet-a', 'subnet.create subnet-b']) cloud.fail(call, REFUSED);
   });
   for (const step of ['subnet-a', 'subnet-b']) await untilStep(run, step, 'failed');
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await control(run, 'decide', { question: id, choice: 'roll-back' });
   assert.equal((await failureOf(run)).type, 'CloudRefused');
   assert.ok(tookMs(run) < HOUR, 'it waited for another answer');

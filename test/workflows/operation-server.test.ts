@@ -1,16 +1,25 @@
 import { Runtime } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { LONGEST_MS } from '../../domain/durations.ts';
+import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { storedScheduleSchema, scheduleOptions } from '../../domain/schedules.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { asked, control, eventually, explain, failureOf, Frame, untilStep, type Run } from './frame.ts';
+import {
+  waitForQuestion,
+  control,
+  eventually,
+  explain,
+  failureOf,
+  ToyRuntime,
+  untilStep,
+  type Run,
+} from './frame.ts';
 
 const TASK_FAILED = 9;
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.openReal();
+  frame = await ToyRuntime.openReal();
 });
 after(() => frame.close());
 
@@ -31,7 +40,7 @@ test('an operation can be listed by its current state', async () => {
   const run = await frame.start('ToyZone', { approval: true, zone: 'zone07' });
   await listedAs(run, 'blocked');
   const vpc = run.cloud.hold('vpc.create vpc');
-  await asked(run);
+  await waitForQuestion(run);
   await control(run, 'decide', { question: 'approve', choice: 'approve' });
   await listedAs(run, 'running');
   await control(run, 'pause');
@@ -69,7 +78,7 @@ test("a deprecated input field is noted once in the worker's log", async (t) => 
 
 test('the explanation is readable without a worker, and only one of two concurrent answers is accepted', async () => {
   const run = await frame.start('ToyZone', { approval: true });
-  const question = await asked(run);
+  const question = await waitForQuestion(run);
   await frame.stopWorker();
   const explanation = (await run.handle.describe()).memo?.['explain'] as Explanation;
   assert.deepEqual(explanation.question, question);
@@ -127,8 +136,8 @@ test('deadlines and intervals of any length neither fire at once nor block an op
   const run = await frame.start('ToyZone', input, (cloud) =>
     cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 100, times: 3 }),
   );
-  const { id, askedAt, deadline } = await asked(run);
-  assert.equal(Date.parse(deadline) - Date.parse(askedAt), LONGEST_MS);
+  const { id, askedAt, deadline } = await waitForQuestion(run);
+  assert.equal(Date.parse(deadline) - Date.parse(askedAt), MAX_DURATION_MS);
   await control(run, 'decide', { question: id, choice: 'approve' });
   await run.handle.result();
   assert.equal(run.cloud.count('toy.settled'), 4);
@@ -137,7 +146,7 @@ test('deadlines and intervals of any length neither fire at once nor block an op
     format: 1,
     type: 'ToyZone',
     zone: 'zone03',
-    everyMs: LONGEST_MS,
+    everyMs: MAX_DURATION_MS,
     input: {},
   });
   const schedule = await frame.env.client.schedule.create(scheduleOptions(kept));

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { explain, failureOf, Frame, progress } from './frame.ts';
+import { explain, failureOf, ToyRuntime, progress } from './frame.ts';
 import { toyPlan } from './toys.ts';
 
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.open();
+  frame = await ToyRuntime.open();
 });
 after(() => frame.close());
 

@@ -2,13 +2,22 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { asked, control, explain, explained, failureOf, Frame, progress, tookMs } from './frame.ts';
+import {
+  waitForQuestion,
+  control,
+  explain,
+  waitForExplanation,
+  failureOf,
+  ToyRuntime,
+  progress,
+  tookMs,
+} from './frame.ts';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.open();
+  frame = await ToyRuntime.open();
 });
 after(() => frame.close());
 
@@ -64,7 +73,7 @@ test('a wait reports its subject, its start, its deadline and what happens then'
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR } }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
   );
-  const { state, headline, waits } = await explained(run, isSettling);
+  const { state, headline, waits } = await waitForExplanation(run, isSettling);
   assert.deepEqual([state, headline], ['waiting', 'waits for the toy to settle']);
   const [wait] = waits;
   assert.equal(wait?.what, 'the toy to settle');
@@ -80,9 +89,9 @@ test('a wait without progress blocks the operation, which runs again once the wa
   const run = await frame.start('ToyZone', { wait, look: true }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
   );
-  await explained(run, isSettling);
+  await waitForExplanation(run, isSettling);
   await frame.env.sleep(2 * HOUR);
-  const { state, question } = await explained(run, (seen) => seen.state !== 'waiting');
+  const { state, question } = await waitForExplanation(run, (seen) => seen.state !== 'waiting');
   assert.deepEqual([state, question], ['blocked', undefined]);
   run.cloud.heal('toy.settled');
   const look = run.cloud.hold('toy.look');
@@ -101,9 +110,9 @@ test('a wait that times out asks a question, and a retry waits again', async () 
   const run = await frame.start('ToyZone', { wait: { giveUpMs: HOUR } }, (cloud) =>
     cloud.fail('toy.settled', notYet(60_000)),
   );
-  await explained(run, isSettling);
+  await waitForExplanation(run, isSettling);
   await frame.env.sleep(2 * HOUR);
-  const question = await asked(run);
+  const question = await waitForQuestion(run);
   assert.equal(question.text, 'Gave up waiting for the toy to settle after 1 h 0 min: toy.settled: NotYet');
   run.cloud.heal('toy.settled');
   await control(run, 'decide', { question: question.id, choice: 'retry' });
@@ -148,7 +157,7 @@ test('a failed query asks a question, like a failed step', async () => {
   const run = await frame.start('ToyZone', { look: true }, (cloud) =>
     cloud.fail('toy.look', { type: 'GateFailed' }),
   );
-  const question = await asked(run);
+  const question = await waitForQuestion(run);
   assert.match(question.text, /^"looking at the toy" failed/);
   run.cloud.heal('toy.look');
   await control(run, 'decide', { question: question.id, choice: 'retry' });

@@ -10,8 +10,8 @@ import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { asked, control, failureOf, Frame, refusal, untilStep } from './frame.ts';
-import { keptPlans } from './kept-plans.ts';
+import { waitForQuestion, control, failureOf, ToyRuntime, refusal, untilStep } from './frame.ts';
+import { planActivities } from './kept-plans.ts';
 
 const kept = new Map<string, string>();
 
@@ -23,16 +23,16 @@ function release(more: string) {
     builder: bakeUserData,
     tester: bootTestUserData,
   };
-  return { activities: keptPlans({ userData }, kept), rendered: () => rendered };
+  return { activities: planActivities({ userData }, kept), rendered: () => rendered };
 }
 
 const [spec, facts] = [zoneSpec(), zoneFacts()];
 const approved = planZone(spec, facts, nodeUserData);
 const input = { zone: 'zone03', spec, facts, approvedPlan: approved.hash };
 
-let frame: Frame;
+let frame: ToyRuntime;
 before(async () => {
-  frame = await Frame.openReal();
+  frame = await ToyRuntime.openReal();
   await frame.stopWorker();
 });
 after(() => frame.close());
@@ -41,7 +41,7 @@ test('an approved operation keeps its plan even if the next release renders diff
   const [old, next] = [release(''), release('\n')];
   await frame.startWorker(undefined, [], old.activities);
   const run = await frame.startRaw('ToyPlanned', { actor: 'alice', environment: 'test', ...input });
-  const { id } = await asked(run);
+  const { id } = await waitForQuestion(run);
   await frame.stopWorker();
 
   await frame.startWorker(undefined, [], next.activities);
@@ -60,10 +60,10 @@ test('an approval for an earlier run does not answer the question of the next ru
   const { approvedPlan: _, ...unapproved } = { actor: 'alice', environment: 'test', ...input };
   const start = () => frame.startRaw('ToyPlanned', unapproved, undefined, 'create-zone03');
   const first = await start();
-  const { id: stale } = await asked(first);
+  const { id: stale } = await waitForQuestion(first);
   await first.handle.terminate();
   const next = await start();
-  const { id } = await asked(next);
+  const { id } = await waitForQuestion(next);
   const approve = { question: stale, choice: 'approve' };
   assert.match(await refusal(control(next, 'decide', approve)), /the open question is "approve-\w{12}"/);
   assert.equal(await control(next, 'decide', { ...approve, question: id }), 'decided: approve');

@@ -8,8 +8,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { obtain } from '../../toolchain/index.ts';
-import { eventually, quieten } from './frame.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { eventually, silenceSdkLogs } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { endSignal, stopSignal, tellSignal, toldQuery, type ToyListener } from './toys-listener.ts';
 
@@ -29,8 +29,8 @@ const hold = (): Promise<void> =>
 const noted = (): Promise<void> => Promise.resolve();
 
 before(async () => {
-  quieten();
-  const path = await obtain('temporal');
+  silenceSdkLogs();
+  const path = await obtainToolByName('temporal');
   env = await TestWorkflowEnvironment.createLocal({
     server: { executable: { type: 'existing-path', path } },
   });

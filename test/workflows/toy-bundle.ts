@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { QUERY_GUARD } from '../../workers/bundle.ts';
+import { QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 
 const root = join(import.meta.dirname, '../..');
 const SOURCES = ['{workflows,domain}/**/*.ts', 'test/{workflows,replay}/toys*.ts', 'package-lock.json'];
@@ -13,7 +13,7 @@ const quiet = { log: nothing, trace: nothing, debug: nothing, info: nothing, war
 /** Path of the bundle of a file of toy operations, built once for this code and shared by the test files. */
 export async function toyBundle(
   entry = 'test/workflows/toys.ts',
-  workflowInterceptorModules = [QUERY_GUARD],
+  workflowInterceptorModules = [QUERY_GUARD_INTERCEPTOR_PATH],
 ): Promise<{ readonly codePath: string }> {
   const hash = createHash('sha256')
     .update(entry)

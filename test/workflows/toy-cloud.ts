@@ -1,11 +1,11 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
-import type { PageWrite } from '../../activities/store/store-mutations.ts';
-import { pageKey, type PageName } from '../../domain/store/operation-text.ts';
+import type { WritePageInput } from '../../activities/store/store-mutations.ts';
+import { pageKey, type TextPageId } from '../../domain/store/operation-text.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 
 /** A failure to inject into a call. */
-export interface Trouble {
+export interface InjectedFailure {
   /** Whether the call fails before or after it has taken effect. Default: before. */
   readonly when?: 'before' | 'after';
   readonly type: string;
@@ -55,7 +55,7 @@ export class ToyCloud {
   sweepAgainMs = 60_000;
   /** If true, sweeps find resources but cannot delete them. */
   sticky = false;
-  readonly #troubles = new Map<string, { trouble: Trouble; left: number }>();
+  readonly #troubles = new Map<string, { trouble: InjectedFailure; left: number }>();
   readonly #gates = new Map<string, { began: () => void; open: Promise<void>; heedsCancel: boolean }>();
   readonly #meetings: Array<{ readonly expected: ReadonlySet<string>; readonly come: Set<string> }> = [];
   readonly #now: () => Promise<number>;
@@ -72,7 +72,7 @@ export class ToyCloud {
     this.#open.resolve();
   }
 
-  fail(call: string, trouble: Trouble): void {
+  fail(call: string, trouble: InjectedFailure): void {
     this.#troubles.set(call, { trouble, left: trouble.times ?? Infinity });
   }
 
@@ -164,7 +164,7 @@ export class ToyCloud {
 
   #effect(activity: string, input: unknown): unknown {
     if (activity === 'sweep') return this.#sweep(input as SweepInput);
-    if (activity === 'page.write') return void this.#pages.set(keyOf(input), (input as PageWrite).text);
+    if (activity === 'page.write') return void this.#pages.set(keyOf(input), (input as WritePageInput).text);
     if (activity === 'page.read') return this.#pages.get(keyOf(input));
     if (activity === 'record.write') return void this.records.push(input as (typeof this.records)[number]);
     const [kind, verb] = activity.split('.') as [Kind, string];
@@ -198,7 +198,7 @@ export class ToyCloud {
   }
 }
 
-const keyOf = (input: unknown): string => pageKey(input as PageName);
+const keyOf = (input: unknown): string => pageKey(input as TextPageId);
 
 function nameOf(activity: string, input: unknown): string {
   const owner = (input as Partial<HandlerInput> | undefined)?.owner;

@@ -4,20 +4,20 @@ import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
 import { approve } from '../../workflows/runtime/approval.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
-import { SHORT_OPTIONS } from '../../workflows/runtime/retries.ts';
-import { toyRowOf } from './toys-row.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../../workflows/runtime/retries.ts';
+import { toyDefinitionOf } from './toys-row.ts';
 
 export { zoneKeeper as ZoneKeeper } from '../../workflows/lock/zone-keeper.ts';
 
 const input = operationInput.extend({ zone: z.string(), service: z.string().optional() });
-const row = { ...toyRowOf(input), conflicts: 'services' as const };
+const row = { ...toyDefinitionOf(input), conflicts: 'services' as const };
 
 /** Like `ToyHolder`, but waits for approval first. */
 export const ToyAsker = (raw: unknown): Promise<number> =>
   runOperation({ ...row, approval: true }, raw, async (operation) => {
     await approve(operation, 'a plan', 'act');
     return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
-      ...SHORT_OPTIONS,
+      ...SHORT_ACTIVITY_OPTIONS,
       summary: 'acting',
     });
   });
@@ -26,7 +26,7 @@ export const ToyAsker = (raw: unknown): Promise<number> =>
 export const ToyHolder = (raw: unknown): Promise<number> =>
   runOperation(row, raw, (operation) =>
     scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
-      ...SHORT_OPTIONS,
+      ...SHORT_ACTIVITY_OPTIONS,
       summary: 'acting',
     }),
   );
@@ -39,7 +39,7 @@ export const ToyLast = (raw: unknown): Promise<number> =>
   runOperation(row, raw, (operation) => {
     operation.markZoneEnded();
     return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
-      ...SHORT_OPTIONS,
+      ...SHORT_ACTIVITY_OPTIONS,
       summary: 'acting',
     });
   });

@@ -23,7 +23,7 @@ const toyInput = operationInput.extend({
 });
 export type ToyInput = z.input<typeof toyInput>;
 
-export const toyRowOf = <S extends InputSchema>(input: S): OperationDefinition<S> => ({
+export const toyDefinitionOf = <S extends InputSchema>(input: S): OperationDefinition<S> => ({
   summary: 'A toy',
   conflicts: 'nothing',
   again: 'refused',
@@ -33,4 +33,4 @@ export const toyRowOf = <S extends InputSchema>(input: S): OperationDefinition<S
   input,
 });
 
-export const toyRow = toyRowOf(toyInput);
+export const toyDefinition = toyDefinitionOf(toyInput);

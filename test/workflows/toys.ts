@@ -3,12 +3,12 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import { operations } from '../../domain/operations.ts';
 import { output, type PlannedStep } from '../../domain/plan.ts';
 import { approve } from '../../workflows/runtime/approval.ts';
-import type { Operation, WaitOptions } from '../../workflows/runtime/operation.ts';
+import type { Operation, OperationWaitOptions } from '../../workflows/runtime/operation.ts';
 import { makePlan } from '../../workflows/runtime/plan.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { continueAsNewIfLong } from '../../workflows/runtime/continue-as-new.ts';
 import { applyPlan } from '../../workflows/runtime/steps.ts';
-import { toyRow, toyRowOf, type ToyInput } from './toys-row.ts';
+import { toyDefinition, toyDefinitionOf, type ToyInput } from './toys-row.ts';
 
 const toy = { name: 'toy' };
 const network = { vpcId: output('vpc'), availabilityZone: 'eu-central-1a' };
@@ -85,13 +85,15 @@ const sharedStep: readonly PlannedStep[] = [
 /** The toy activities are not in the product's tables, so they need types of their own. */
 interface ToyOperation {
   readonly read: { readonly 'toy.look': (input: unknown, summary: string) => Promise<unknown> };
-  readonly waitFor: { readonly 'toy.settled': (input: unknown, options: WaitOptions) => Promise<unknown> };
+  readonly waitFor: {
+    readonly 'toy.settled': (input: unknown, options: OperationWaitOptions) => Promise<unknown>;
+  };
 }
 const asToy = (operation: Operation): ToyOperation => operation as unknown as ToyOperation;
 
 /** Runs the six-step plan, with an optional approval before it and an optional wait and query after it. */
 export function ToyZone(raw: unknown): Promise<{ machine: string | undefined }> {
-  return runOperation(toyRow, raw, async (operation, input) => {
+  return runOperation(toyDefinition, raw, async (operation, input) => {
     if (input.approval) await approved(operation);
     if (input.scaffold) await applyPlan(operation, scaffold, { temporary: true });
     if (input.shared) await applyPlan(operation, sharedStep);
@@ -124,7 +126,7 @@ async function waitForToy(operation: Operation, wait: NonNullable<ToyInput['wait
 
 /** Applies two plans concurrently. */
 export function ToyTwins(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const left = toyPlan.filter(({ step }) => step === 'vpc');
     const right = toyPlan.filter(({ step }) => step === 'role');
     await Promise.all([applyPlan(operation, left), applyPlan(operation, right)]);
@@ -133,7 +135,7 @@ export function ToyTwins(raw: unknown): Promise<void> {
 
 /** Creates the VPC of a real zone plan, asks whether to continue, and creates the subnets. */
 export function ToyPlanned(raw: unknown): Promise<string> {
-  return runOperation(toyRowOf(operations.CreateZone.input), raw, async (operation, input) => {
+  return runOperation(toyDefinitionOf(operations.CreateZone.input), raw, async (operation, input) => {
     const plan = await makePlan(operation, 'CreateZone', input);
     await approve(operation, plan.hash, 'make a planned toy');
     const begun = plan.steps.filter(({ kind }) => kind === 'vpc');
@@ -147,7 +149,7 @@ export function ToyPlanned(raw: unknown): Promise<string> {
 
 /** Has a bug after its first layer; `toys-fixed.ts` holds the fixed code. */
 export function ToyBroken(raw: unknown): Promise<string> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const refs = await applyPlan(operation, toyPlan.slice(0, 2));
     return (refs.get('no such step') as { id: string }).id;
   });
@@ -155,7 +157,7 @@ export function ToyBroken(raw: unknown): Promise<string> {
 
 /** Its second step uses what the first one does not return. */
 export function ToyAstray(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const [vpc] = toyPlan;
     assertStep(vpc);
     const plan = { roleName: { ...output('vpc'), field: 'arn' }, statements: [] };
@@ -169,7 +171,7 @@ function assertStep(step: PlannedStep | undefined): asserts step is PlannedStep 
 
 /** Has a bug in its ledger callback, for use with a step that fails at the same time. */
 export function ToyBug(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const note = ({ step }: { readonly step: string }) => {
       if (step === 'role') throw new TypeError('a bug in workflow code');
     };
@@ -180,7 +182,7 @@ export function ToyBug(raw: unknown): Promise<void> {
 
 /** Like a bake: a query finds that the machine failed, the enclosing step asks, and a retry creates a new one. */
 export function ToyBake(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, (operation) =>
+  return runOperation(toyDefinition, raw, (operation) =>
     operation.askOnFailure('bake', async (retries) => {
       await applyPlan(operation, scaffold, { temporary: true, incarnation: retries + 1 });
       await asToy(operation).read['toy.look']({}, 'reading the result');
@@ -190,7 +192,7 @@ export function ToyBake(raw: unknown): Promise<void> {
 
 /** Its only step runs on the zone's Temporal worker. */
 export function ToyAdmission(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const plan = { node: 'i-toy', instanceId: 'i-toy', labels: {} };
     const step = {
       ...toy,
@@ -205,7 +207,7 @@ export function ToyAdmission(raw: unknown): Promise<void> {
 
 /** Needs approval but never asks for it. Schedules may not start it. */
 export function ToyHasty(raw: unknown): Promise<void> {
-  const row = { ...toyRow, approval: true, startedBy: ['person'] as const };
+  const row = { ...toyDefinition, approval: true, startedBy: ['person'] as const };
   return runOperation(row, raw, async (operation, { hasty }) => {
     const probe = { zone: 'zone03', name: 'probe' } as never;
     if (hasty === 'waitFor') await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer' });
@@ -216,7 +218,7 @@ export function ToyHasty(raw: unknown): Promise<void> {
 
 /** Creates a VPC and two in-cluster resources in sequence, and then runs a query. */
 export function ToyBorder(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const [vpc] = toyPlan;
     assertStep(vpc);
     const node = { node: 'i-toy', instanceId: 'i-toy' };
@@ -238,7 +240,7 @@ export function ToyBorder(raw: unknown): Promise<void> {
 
 /** Creates two resources in sequence, with a commit point after each. */
 export function ToySeries(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     const names = (operation.carriedState ?? ['first', 'second']) as readonly string[];
     for (const [at, name] of names.entries()) {
       const plan = { cidr: '10.0.0.0/24' };
@@ -254,7 +256,7 @@ export function ToySeries(raw: unknown): Promise<void> {
 
 /** Runs five waits in sequence. */
 export function ToyWaits(raw: unknown): Promise<void> {
-  return runOperation(toyRow, raw, async (operation) => {
+  return runOperation(toyDefinition, raw, async (operation) => {
     for (let thing = 1; thing <= 5; thing++)
       await asToy(operation).waitFor['toy.settled']({}, { what: `thing ${thing}`, giveUpMs: 60_000 });
   });

@@ -5,15 +5,19 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import type { ClusterWatchInput } from '../../activities/zone/health-queries.ts';
 import type { MachineWatchInput } from '../../activities/machine/machine-queries.ts';
-import { readWatch } from '../../clients/zones/watch.ts';
+import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { healthKey, layerHealth, type ClusterHealth } from '../../domain/zone/state/health.ts';
-import { WATCH_TYPE, watchId, type WatchStatus } from '../../domain/zone/operations/watch.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { healthChangeKey, layerHealth, type ClusterHealth } from '../../domain/zone/state/health.ts';
+import {
+  ZONE_WATCH_WORKFLOW_TYPE,
+  zoneWatchWorkflowId,
+  type WatchStatus,
+} from '../../domain/zone/operations/watch.ts';
 import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../system/until.ts';
-import { deploymentOptions, registerVersion, versionOf } from '../../workers/version.ts';
+import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
 import { realServer } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
 
@@ -56,20 +60,20 @@ suite('the zone watch', () => {
           layers: [layerHealth('kubelets', Object.keys(reported.silent))],
           silent: reported.silent,
         };
-        if (healthKey(health) !== known) return health;
+        if (healthChangeKey(health) !== known) return health;
         await Context.current().sleep(20);
       }
     };
   before(async () => {
     env = await realServer();
     const workflowBundle = await toyBundle('test/workflows/toys-watch.ts');
-    const version = versionOf(workflowBundle);
+    const version = workflowBundleVersion(workflowBundle);
     const worker = await Worker.create({
       connection: env.nativeConnection,
-      taskQueue: QUEUES.aws,
+      taskQueue: TASK_QUEUES.aws,
       workflowBundle,
       activities: { 'machines.watch': machines },
-      workerDeploymentOptions: deploymentOptions(version),
+      workerDeploymentOptions: pinnedDeploymentOptions(version),
     });
     working = worker.runUntil(over.promise);
     await registerVersion(env.client, version);
@@ -91,11 +95,11 @@ suite('the zone watch', () => {
       activities: { 'cluster.watch': cluster(reported) },
     });
     const options = {
-      taskQueue: QUEUES.aws,
-      workflowId: watchId(zone),
+      taskQueue: TASK_QUEUES.aws,
+      workflowId: zoneWatchWorkflowId(zone),
       args: [{ ...RULES, zone, ...rules }],
     };
-    const ended = border.runUntil((await client.workflow.start(WATCH_TYPE, options)).result());
+    const ended = border.runUntil((await client.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, options)).result());
     t.after(() => {
       reported.active = false;
       return ended;
@@ -105,7 +109,7 @@ suite('the zone watch', () => {
         String(holds),
         100,
         async () => {
-          const watched = await readWatch(client, zone);
+          const watched = await readZoneWatchStatus(client, zone);
           return watched !== null && holds(watched) && watched;
         },
         50,
@@ -185,7 +189,7 @@ suite('the zone watch', () => {
     reported.off = ['worker-0'];
     await says(({ off }) => off.length === 1);
     const pendingQueries = async () =>
-      (await env.client.workflow.getHandle(watchId('zone08')).describe()).raw.pendingActivities;
+      (await env.client.workflow.getHandle(zoneWatchWorkflowId('zone08')).describe()).raw.pendingActivities;
     const allStarted = async () => (await pendingQueries())?.every(({ lastStartedTime }) => lastStartedTime);
     await until('its queries to start', 60, allStarted, 200);
     Object.assign(reported, { deaths: 1, off: ['worker-0', 'worker-1'], silent: { border: ['i-worker-1'] } });

@@ -9,11 +9,11 @@ import { seal } from '../../activities/cloud/store/sealing.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { run } from '../../sandbox/network/commands.ts';
-import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
-import { front, good, root, until } from '../system/person.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
+import { nsenterCommand, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
+import { awsProxy, good, root, until } from '../system/person.ts';
 import { skipWithout } from '../optional-tools.ts';
-import { addOnsOf, carryImages, DIARY } from './add-ons.ts';
+import { sandboxAddOns, importImages, DIARY } from './add-ons.ts';
 import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
@@ -50,7 +50,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     return kubectl(border, 'exec', 'diary-0', '--', 'sh', '-c', script);
   };
   const clusterOwnedKinds = async () =>
-    (await front().inventory())
+    (await awsProxy().inventory())
       .filter(({ tags }) => tags[`kubernetes.io/cluster/${zone.domain}`] === 'owned')
       .map(({ kind }) => kind)
       .toSorted();
@@ -79,13 +79,13 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     writeFileSync(join(folder, 'data.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
     const resources = [
       { name: 'data', path: join(folder, 'data.json') },
-      ...(await addOnsOf(zone.domain, folder)),
+      ...(await sandboxAddOns(zone.domain, folder)),
       { name: 'web', path: join(root, 'examples/resources/team-web.yaml') },
       greeter('closed', 'web'),
       greeter('friend', 'web'),
       greeter('open', 'default'),
     ];
-    [worker] = await Promise.all([carryImages(zone, 'worker-0'), zone.create({ resources })]);
+    [worker] = await Promise.all([importImages(zone, 'worker-0'), zone.create({ resources })]);
     workers.push(worker.id);
     border = await zone.machine('border-0');
   });
@@ -134,8 +134,8 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
   /** The controller filters through an nftables queue, which some kernels do not support. */
   const kernelCanQueue = async (): Promise<boolean> => {
     const rule = 'table ip probe { chain probe { queue num 1; }; }';
-    const args = [...entering(worker)[1].slice(0, 2), '--net', 'nft', '--check', rule];
-    return run('nsenter', args).then(
+    const args = [...nsenterCommand(worker)[1].slice(0, 2), '--net', 'nft', '--check', rule];
+    return runHostCommand('nsenter', args).then(
       () => true,
       (error: unknown) => {
         assert.match(String(error), /No such file or directory|not supported/);
@@ -200,7 +200,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
   test('the volume follows its pod when the worker node is replaced', async () => {
     await inDiary('echo second >>/data/page');
     [worker] = await Promise.all([
-      carryImages(zone, 'worker-3'),
+      importImages(zone, 'worker-3'),
       good('node', 'replace', zone.name, 'worker-0', '--yes', '--on-failure', 'keep'),
     ]);
     workers.push(worker.id);
@@ -213,7 +213,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     assert.deepEqual(await clusterOwnedKinds(), ['loadbalancer', 'targetgroup', 'volume']);
     await zone.destroy();
     assert.deepEqual(await clusterOwnedKinds(), []);
-    const calls = (await front().calls()).filter(
+    const calls = (await awsProxy().calls()).filter(
       ({ identity, service }) => service !== 's3' && workers.some((id) => identity?.endsWith(id)),
     );
     const refused = calls.filter(({ status }) => status === 403).map(({ action }) => action);

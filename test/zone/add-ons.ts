@@ -6,10 +6,10 @@ import { parse } from 'yaml';
 import { renderChart } from '../../clients/zones/charts.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { obtain, TOOLS } from '../../toolchain/index.ts';
-import { entering, type Machine } from '../system/machines.ts';
+import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
+import { nsenterCommand, type Machine } from '../system/machines.ts';
 import { root, until } from '../system/person.ts';
 import type { OwnZone } from './own-zone.ts';
 
@@ -17,8 +17,8 @@ const env = [{ name: 'AWS_ENDPOINT_URL', value: `http://${AWS_SERVICE_ADDRESS}` 
 const image = (name: string) => ({ repository: `zonewright.dev/${name}`, tag: 'unpacked' });
 
 /** Returns the example's add-ons, with locally built images and the sandbox's AWS endpoint. */
-export async function addOnsOf(domain: string, folder: string): Promise<ResourceSource[]> {
-  const charts = dirname(await obtain('add-ons'));
+export async function sandboxAddOns(domain: string, folder: string): Promise<ResourceSource[]> {
+  const charts = dirname(await obtainToolByName('add-ons'));
   const text = readFileSync(join(root, 'examples/add-ons.yaml'), 'utf8')
     .replace(/zone03\.\S+/, domain)
     .replaceAll('chart: ', `chart: ${charts}/`)
@@ -49,7 +49,7 @@ export async function addOnsOf(domain: string, folder: string): Promise<Resource
 
 /** Removes the resizer sidecar, whose image is not built and which the chart cannot disable. */
 async function withoutResizer(source: ResourceSource, path: string): Promise<ResourceSource> {
-  const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS.kubelet.version };
+  const helm = { program: () => obtainToolByName('helm'), kubernetesVersion: TOOLS.kubelet.version };
   const { objects } = await renderChart(source, root, helm);
   const items = objects.map(({ object }) => object) as V1Deployment[];
   for (const pod of items.flatMap(({ spec }) => spec?.template?.spec ?? []))
@@ -65,12 +65,12 @@ for name in $(ctr -n k8s.io images ls -q | grep '^zonewright.dev/.*:1$'); do
 done`;
 
 /** Imports the add-on images into a worker node as soon as it is up, because tests cannot reach a registry. */
-export async function carryImages(zone: OwnZone, name: string): Promise<Machine> {
-  const images = await obtain('add-ons');
+export async function importImages(zone: OwnZone, name: string): Promise<Machine> {
+  const images = await obtainToolByName('add-ons');
   const tryImport = async () => {
     const worker = await zone.machine(name);
-    const command = entering(worker, 'sh', '-c', IMPORT).flat();
-    await run('sh', ['-c', 'exec "$@" <"$0"', images, ...command]);
+    const command = nsenterCommand(worker, 'sh', '-c', IMPORT).flat();
+    await runHostCommand('sh', ['-c', 'exec "$@" <"$0"', images, ...command]);
     return worker;
   };
   return until(`${name} to have the images`, 1_200, tryImport, 3_000);

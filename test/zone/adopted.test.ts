@@ -4,9 +4,9 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
-import { watchId } from '../../domain/zone/operations/watch.ts';
+import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
 import { kubectl, powerCut } from '../system/machines.ts';
-import { front, good, json, operations, run, until } from '../system/person.ts';
+import { awsProxy, good, json, operations, run, until } from '../system/person.ts';
 import { copyTemporal, loseTemporal } from '../system/temporal-database.ts';
 import { assertRequests } from '../request-loss.ts';
 import { OwnZone } from './own-zone.ts';
@@ -25,7 +25,9 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
 
   /** Lists the account's resources, except for the zone store. */
   const listResources = async () =>
-    (await front().inventory()).flatMap(({ kind, id, count }) => (count ? [] : `${kind} ${id}`)).toSorted();
+    (await awsProxy().inventory())
+      .flatMap(({ kind, id, count }) => (count ? [] : `${kind} ${id}`))
+      .toSorted();
   const assertNoDrift = async () =>
     assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
   const pods = async () => {
@@ -78,12 +80,14 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
 
   test('is not changed by a completed join that an older database revives', async (t) => {
     const join = `join-${zone.name}-worker-1`;
-    t.after(() => front().clearFaults());
-    await front().fault([{ match: { service: 'ec2', action: 'CreateRoute' }, effect: { kind: 'throttle' } }]);
+    t.after(() => awsProxy().clearFaults());
+    await awsProxy().fault([
+      { match: { service: 'ec2', action: 'CreateRoute' }, effect: { kind: 'throttle' } },
+    ]);
     await good('node', 'join', zone.name, '--yes', '--on-failure', 'roll-back', '--detach');
     await until('the new machine to run', 120, () => zone.machine('worker-1'));
     const restoreCopy = await copyTemporal();
-    await front().clearFaults();
+    await awsProxy().clearFaults();
     const ended = async () => (await run('op', 'show', join, '--follow', '--json')).stdout;
     assert.match(await ended(), /"state": "done"/);
     const original = await listResources();
@@ -91,7 +95,7 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
     assert.match(await ended(), /"state": "failed"/);
     assert.deepEqual(await listResources(), original);
     await assertNoDrift();
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test('has no machine replaced by a stopped watch that an older database revives', async (t) => {
@@ -102,7 +106,7 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
     await restoreCopy();
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
-    await client.workflow.getHandle(watchId(zone.name)).result();
+    await client.workflow.getHandle(zoneWatchWorkflowId(zone.name)).result();
     const replacements = (await operations('--all')).filter(({ id }) =>
       id.startsWith(`replace-${zone.name}`),
     );

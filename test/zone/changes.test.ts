@@ -36,7 +36,7 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
   };
 
   test('is healthy in every layer, and matches its manifest', async () => {
-    await zone.heals();
+    await zone.waitUntilHealthy();
     assert.match(await drift(), NO_DRIFT);
   });
 
@@ -134,7 +134,7 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     await until('both addresses', 20, async () => (await fromOutside(`border.${zone.domain}`)).length === 2);
     assert.match((await good('etcd', 'backups', zone.name)).stdout, /before-update.*proven/);
     assert.match((await zone.update({}, '--plan')).stdout, /needs no changes: its manifest matches the file/);
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test('keeps serving when one border loses power, and its watch replaces that border', async (t) => {
@@ -144,7 +144,7 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     t.after(() => load.stop());
     const fromMs = load.report().seconds * 1_000;
     await powerCut(old);
-    const seconds = await zone.watchSays('one replacement', ({ done }) => done.length === 1);
+    const seconds = await zone.waitForWatch('one replacement', ({ done }) => done.length === 1);
     const report = await load.stop();
     t.diagnostic(
       `replaced after ${seconds} s; of ${report.sent} requests failed: ${JSON.stringify(report.failures)}`,

@@ -10,12 +10,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { Agent, fetch } from 'undici';
-import { freePort } from '../../clients/access/free-port.ts';
-import { obtain } from '../../toolchain/index.ts';
-import { read } from '../agents/acme-fixture.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import { fetchHttps } from '../agents/acme-fixture.ts';
 import { Browser, type Page } from '../agents/browser.ts';
 import { good, root, until } from '../system/person.ts';
-import { Outside } from './outside.ts';
+import { InternetServices } from './outside.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone10';
@@ -32,7 +32,7 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
   const apply = (path: string, ...more: string[]) =>
     good('service', 'apply', path, '--zone', ZONE, '--yes', '--soak', '1s', ...more);
   const example = (name: string) => apply(join(EXAMPLES, 'services', `${name}.yml`));
-  let outside: Outside;
+  let outside: InternetServices;
   let acmeRoot: string;
   let images: string;
 
@@ -51,8 +51,8 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
 
   before(async () => {
     await sharedSandbox();
-    images = await obtain('example-images');
-    outside = await Outside.start(folder, {
+    images = await obtainToolByName('example-images');
+    outside = await InternetServices.start(folder, {
       clients: [{ ...CLIENT, redirect_uris: [`https://handbook.${DOMAIN}/oauth2/callback`] }],
       features: {
         registration: { enabled: true },
@@ -72,7 +72,7 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
       .concat(`\nhttps: ${JSON.stringify(https)}\nsignIn: ${JSON.stringify(signIn)}\n`);
     await good('zone', 'create', file('zone.yaml', text), '--yes');
     await good('secret', 'set', `${ZONE}-sign-in`, '--file', file('client', CLIENT.client_secret));
-    acmeRoot = await read(outside.roots, authority);
+    acmeRoot = await fetchHttps(outside.roots, authority);
   });
   after(async () => {
     await good('zone', 'destroy', ZONE, '--yes');
@@ -128,8 +128,8 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
 
   test('nodes run an image pushed to the registry, which keeps it across a roll', async () => {
     await example('registry');
-    const port = String(await freePort());
-    const skopeo = [await obtain('skopeo'), '--insecure-policy'];
+    const port = String(await findFreeLocalPort());
+    const skopeo = [await obtainToolByName('skopeo'), '--insecure-policy'];
     const repository = `docker://localhost:${port}/team/shop`;
     const through = ['zone', 'tunnel', ZONE, '--to', 'worker-0:5000', '--port', port, '--', ...skopeo];
     const copy = ['copy', '--dest-tls-verify=false', `docker-archive:${images}:caddy:2`];
@@ -168,10 +168,10 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
     await example('handbook');
     const alice = browser();
     await shows('handbook', /^For alice@example\.test only$/, alice);
-    const stranger = await browser().ask(`https://handbook.${DOMAIN}/`);
+    const stranger = await browser().request(`https://handbook.${DOMAIN}/`);
     assert.equal(stranger.status, 302);
     assert.ok(stranger.headers.location?.startsWith(`${outside.issuer}/auth?`), stranger.headers.location);
-    outside.strangersCome();
+    outside.switchToForeignUser();
     const mallory = await until('the provider to switch users', 10, async () => {
       const page = await openService('handbook');
       return page.status !== 200 && page;

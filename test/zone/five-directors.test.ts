@@ -11,7 +11,7 @@ suite('a zone of five directors', { timeout: 1_800_000 }, () => {
   after(() => zone.destroy());
 
   test("serves the API at the directors' shared name and at the name of one slot", async () => {
-    await zone.heals();
+    await zone.waitUntilHealthy();
     const border = await zone.machine('border-0');
     for (const name of ['director', 'director-4']) {
       const server = `--server=https://${name}.${zone.domain}:6443`;

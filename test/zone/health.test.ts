@@ -1,14 +1,14 @@
 /** Breaks each layer of a zone in turn. `zone health` must report that layer as the first unhealthy one. */
 import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
-import { RENEW_AT } from '../../agents/host/systemd.ts';
+import { RENEWAL_TIME_FILE } from '../../agents/host/systemd.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
-import { bornAt, inside, reboot, type Machine } from '../system/machines.ts';
+import { bootTime, inside, reboot, type Machine } from '../system/machines.ts';
 import { json, until } from '../system/person.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
-import { nft, send } from './mishaps.ts';
-import { illsOf } from './own-zone.ts';
+import { nft, signalUnits } from './mishaps.ts';
+import { healthProblems } from './own-zone.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 /** @returns a function that repairs the fault */
@@ -17,8 +17,8 @@ type Break = (machine: Machine) => Promise<() => Promise<unknown>>;
 const frozen =
   (unit: string): Break =>
   async (machine) => {
-    await send('STOP', machine, unit);
-    return () => send('CONT', machine, unit);
+    await signalUnits('STOP', machine, unit);
+    return () => signalUnits('CONT', machine, unit);
   };
 
 /** Drops the machine's outgoing packets that match an nftables expression. */
@@ -46,7 +46,7 @@ const LAYERS: readonly (readonly [first: RegExp, machine: string, broken: Break]
 suite('zone health', { timeout: 2_400_000 }, () => {
   let machines: Map<string, Machine>;
   const waitUntilHealthy = () =>
-    until('the zone to be healthy', 300, async () => (await illsOf(ZONE)).length === 0, 2_000);
+    until('the zone to be healthy', 300, async () => (await healthProblems(ZONE)).length === 0, 2_000);
   before(async () => {
     machines = await sharedZone();
     await waitUntilHealthy();
@@ -73,7 +73,7 @@ suite('zone health', { timeout: 2_400_000 }, () => {
     const check = (): Promise<string> =>
       inside(worker, 'systemctl', 'start', 'zonewright-join-again.service');
     const dueInDays = async (): Promise<number> =>
-      Math.round((Number(await inside(worker, 'cat', RENEW_AT)) * 1_000 - Date.now()) / DAY);
+      Math.round((Number(await inside(worker, 'cat', RENEWAL_TIME_FILE)) * 1_000 - Date.now()) / DAY);
     const isScheduled = async (): Promise<boolean> =>
       (await dueInDays()) === 243 && (await timer('SubState')) === 'waiting';
     async function assertDaily(): Promise<void> {
@@ -95,17 +95,17 @@ suite('zone health', { timeout: 2_400_000 }, () => {
     assert.equal(await show('zonewright-join-again.service', 'Result'), 'success');
     assert.equal(await joinRun(), first, 'nothing is due');
 
-    await inside(worker, 'sh', '-c', `date +%s > ${RENEW_AT}`);
+    await inside(worker, 'sh', '-c', `date +%s > ${RENEWAL_TIME_FILE}`);
     await check();
     await until('the join to run again', 60, async () => (await joinRun()) !== first, 500);
     await assertDaily();
 
-    const bootedAt = await bornAt(worker);
+    const bootedAt = await bootTime(worker);
     await reboot([worker]);
     await until(
       'the worker to reboot',
       120,
-      async () => (await bornAt(worker).catch(() => bootedAt)) !== bootedAt,
+      async () => (await bootTime(worker).catch(() => bootedAt)) !== bootedAt,
       500,
     );
     await assertDaily();
@@ -123,7 +123,7 @@ suite('zone health', { timeout: 2_400_000 }, () => {
         const problem = await until(
           'the zone to be unhealthy',
           120,
-          async () => (await illsOf(ZONE))[0],
+          async () => (await healthProblems(ZONE))[0],
           2_000,
         );
         assert.match(problem, first);

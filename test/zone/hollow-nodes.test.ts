@@ -8,9 +8,9 @@ import { after, before, suite, test } from 'node:test';
 import { ownCalls } from '../../bench/calls.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { mustBeSmall } from '../decisions/histories.ts';
+import { assertSmallHistories } from '../decisions/histories.ts';
 import { kubectl, powerCut, withEc2 } from '../system/machines.ts';
-import { front, good, run, until } from '../system/person.ts';
+import { awsProxy, good, run, until } from '../system/person.ts';
 import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
@@ -23,9 +23,9 @@ const KEEP = ['--yes', '--on-failure', 'keep'];
 
 /** Runs `body` and returns the number of its AWS calls outside S3, not counting the machines' own calls. */
 async function callsOf(what: string, body: () => Promise<unknown>) {
-  const [since, began] = [(await front().calls()).at(-1)?.sequence, Date.now()];
+  const [since, began] = [(await awsProxy().calls()).at(-1)?.sequence, Date.now()];
   await body();
-  const { s3, others } = ownCalls(await front().calls(since));
+  const { s3, others } = ownCalls(await awsProxy().calls(since));
   console.log(
     `${what}: ${Math.round((Date.now() - began) / 1_000)} s, ${others} calls outside S3, ${s3} to S3`,
   );
@@ -49,7 +49,7 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
 
   before(async () => {
     await sharedSandbox();
-    await front().hollow(HOLLOW);
+    await awsProxy().hollow(HOLLOW);
     const border = until('a border', 900, () => zone.machine('border-0'), 2_000);
     void border.then((machine) => runFleet(machine, ending.signal));
     await zone.create({
@@ -60,12 +60,12 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
   });
   after(async () => {
     ending.abort();
-    await front().hollow(undefined);
+    await awsProxy().hollow(undefined);
   });
 
   test("refuses more workers than the account's route quota allows", async (t) => {
-    await front().quotas({ routes: 12 });
-    t.after(() => front().quotas({ routes: UNLIMITED_QUOTA }));
+    await awsProxy().quotas({ routes: 12 });
+    t.after(() => awsProxy().quotas({ routes: UNLIMITED_QUOTA }));
     const file = zone.file({ 'workers.0.count': 20 });
     for (const words of [
       ['zone', 'update', file],
@@ -96,7 +96,7 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
   });
 
   test('restores etcd while one worker is powered off', async () => {
-    await zone.heals();
+    await zone.waitUntilHealthy();
     await good('etcd', 'backup', zone.name);
     await powerCut(await zone.machine('worker-2'));
     await callsOf('restore', () => good('etcd', 'restore', zone.name, 'latest', ...KEEP));
@@ -105,28 +105,28 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
 
   test('has that worker replaced by its watch, but none when half of them are partitioned', async () => {
     await good('zone', 'watch', zone.name, '--after', '20s');
-    await zone.watchSays('one replacement', ({ done, off }) => done.length === 1 && off.length === 0);
-    const half = (await front().runningHollow()).filter((_, at) => at % 2 === 0);
-    await front().links(half, false);
-    const seconds = await zone.watchSays('a partition', ({ because = '' }) => /off at once/.test(because));
+    await zone.waitForWatch('one replacement', ({ done, off }) => done.length === 1 && off.length === 0);
+    const half = (await awsProxy().runningHollow()).filter((_, at) => at % 2 === 0);
+    await awsProxy().links(half, false);
+    const seconds = await zone.waitForWatch('a partition', ({ because = '' }) => /off at once/.test(because));
     console.log(`a partition was noticed after ${seconds} s`);
-    await zone.watchSays('that Kubernetes sees them as down', ({ off }) =>
+    await zone.waitForWatch('that Kubernetes sees them as down', ({ off }) =>
       off.some((one) => one.witnesses?.includes('Kubernetes')),
     );
-    await front().links(half, true);
-    await zone.watchSays('that all are back', ({ done, off }) => done.length === 1 && off.length === 0);
+    await awsProxy().links(half, true);
+    await zone.waitForWatch('that all are back', ({ done, off }) => done.length === 1 && off.length === 0);
   });
 
   test('is destroyed, and no workflow had a long history or a large payload', async (t) => {
     ending.abort();
     await callsOf('destroy', () => zone.destroy());
-    assert.deepEqual(await front().runningHollow(), []);
+    assert.deepEqual(await awsProxy().runningHollow(), []);
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
     const longest: Record<string, number> = {};
     for await (const { type, workflowId, runId } of client.workflow.list()) {
       const history = await client.workflow.getHandle(workflowId, runId).fetchHistory();
-      assert.doesNotThrow(() => mustBeSmall([history]), workflowId);
+      assert.doesNotThrow(() => assertSmallHistories([history]), workflowId);
       longest[type] = Math.max(longest[type] ?? 0, history.events?.length ?? 0);
     }
     console.log(`events of the longest run: ${JSON.stringify(longest)}`);

@@ -17,11 +17,11 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { deleteObject, listObjects } from '../../connections/zone-store.ts';
 import { GROUP_LABEL_PREFIX } from '../../domain/zone/spec/node-labels.ts';
-import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
-import { front, good, run, until } from '../system/person.ts';
+import { nsenterCommand, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
+import { awsProxy, good, run, until } from '../system/person.ts';
 import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
-import { killOwn } from './web-service.ts';
+import { killAndRestart } from './web-service.ts';
 
 const ADDRESS = '192.168.10.5';
 const PAGE = {
@@ -65,7 +65,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
       ...more,
     );
   const copyToHost = (out: string) =>
-    cpSync(join(folder, out), `/proc/${entering(host)[1][1]}/root/root/${out}`, { recursive: true });
+    cpSync(join(folder, out), `/proc/${nsenterCommand(host)[1][1]}/root/root/${out}`, { recursive: true });
   const onHost = (command: string) =>
     inside(host, 'env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'sh', '-ec', command);
   const servePage = async () => {
@@ -90,7 +90,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     await zone.create({
       hosts: { cidr: '192.168.10.0/24', proxy: { url: 'http://proxy.example.com:3128' }, packages: ['tar'] },
     });
-    const subnet = (await front().inventory()).find(
+    const subnet = (await awsProxy().inventory()).find(
       ({ kind, tags }) => kind === 'subnet' && tags['Name'] === `${zone.domain}-public-c`,
     );
     // This network interface stands for the VPC end of a VPN.
@@ -112,11 +112,11 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
       );
       return NetworkInterfaceId;
     });
-    await front().bootHost(interfaceId, ADDRESS);
+    await awsProxy().bootHost(interfaceId, ADDRESS);
     host = { id: interfaceId.replace('eni-', 'host-'), interfaceId, privateIp: ADDRESS, publicIp: undefined };
   });
   after(async () => {
-    await front().removeHosts();
+    await awsProxy().removeHosts();
     await withEc2(async (ec2) => {
       await ec2.send(new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: host.interfaceId }));
       await ec2.send(new DeleteSecurityGroupCommand({ GroupId }));
@@ -143,7 +143,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     assert.match(stderr, /run "\.\/join"/);
     assert.equal(statSync(join(folder, 'ours/join')).mode & 0o777, 0o700);
     copyToHost('ours');
-    await killOwn('workers');
+    await killAndRestart('workers');
     assert.match(await onHost('cd /root/ours; sha256sum -c SHA256SUMS; ./join'), /this host is ready/);
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());
@@ -158,7 +158,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
       /https_proxy=http:\/\/proxy.example.com:3128/,
     );
     assert.match((await good('node', 'list', zone.name)).stdout, /^worker-1 .* ready .* host +192.168.10.5/m);
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test('can run its script again, but another host cannot reuse the token', async () => {
@@ -207,7 +207,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     t.after(() => client.connection.close());
     await client.workflow.getHandle(`join-${zone.name}-worker-1`).result();
     await servePage();
-    await front().removeHosts();
+    await awsProxy().removeHosts();
     const removal = `remove-${zone.name}-worker-1`;
     await good('node', 'remove', zone.name, 'worker-1', '--yes', '--drain-deadline', '10s', '--detach');
     const asks = async () =>
@@ -218,7 +218,7 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
     await good('service', 'rm', zone.name, 'page', '--yes');
     assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test('gets no script while the store lacks the recipe, which an image update uploads again', async () => {

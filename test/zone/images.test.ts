@@ -5,7 +5,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { machineName, namespacePath } from '../../sandbox/network/names.ts';
+import { machineNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { inside, kubectl, type Machine } from '../system/machines.ts';
 import { good, run, sandbox, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
@@ -69,7 +69,7 @@ suite('a registry that requires credentials', { timeout: 600_000 }, () => {
       http: { addr: `${home.privateIp}:${PORT}` },
       auth: { htpasswd: { realm: 'images of the test', path: put('htpasswd', `AWS:${hash}\n`) } },
     };
-    const namespace = namespacePath(machineName(addresses.index, home.interfaceId));
+    const namespace = namespacePath(machineNamespaceName(addresses.index, home.interfaceId));
     const program = registryProgram();
     registry = spawn(
       'nsenter',

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, suite, test } from 'node:test';
 import type { LogLine } from '../../domain/logs/logs.ts';
-import { good, json, PERSON, root, run, until } from '../system/person.ts';
+import { good, json, USER_ENV, root, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-logs-'));
@@ -75,7 +75,7 @@ suite('logs', { timeout: 600_000 }, () => {
   test('service logs --follow continues with the instances that a roll starts', async () => {
     const command = ['service', 'logs', ZONE, 'talker', '--follow', '--tail', '1'];
     const child = spawn(process.execPath, [join(root, 'clients/cli/main.ts'), ...command], {
-      env: { ...process.env, ...PERSON },
+      env: { ...process.env, ...USER_ENV },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const ended = new Promise((resolve) => child.once('close', resolve));

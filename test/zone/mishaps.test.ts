@@ -7,7 +7,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
 import { inside, machinesOf } from '../system/machines.ts';
 import { good, until } from '../system/person.ts';
-import { bootWithoutMetadata, MISHAPS, reached, type Machines } from './mishaps.ts';
+import { bootWithoutMetadata, OUTAGES, waitForEvent, type Machines } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 
 suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
@@ -37,13 +37,13 @@ suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
   ];
 
   // The three operations of an outage depend on each other: the last removes the worker that the first joined.
-  const chosen = sample('mishaps', Object.keys(MISHAPS), 1);
-  for (const [outage, inject] of Object.entries(MISHAPS))
+  const chosen = sample('mishaps', Object.keys(OUTAGES), 1);
+  for (const [outage, inject] of Object.entries(OUTAGES))
     for (const { type, command, by, running } of OPERATIONS)
       test(`${type}: ${outage}`, onlyIfSampled(chosen.includes(outage)), async (t) => {
         const [event = by] = drawPoints(t.name, 1, 15, by);
         const disturb = async () => {
-          const handle = await reached(client, type, event);
+          const handle = await waitForEvent(client, type, event);
           const since = new Date();
           await inject(machines);
           await until('Temporal to answer', 120, () => handle.describe());
@@ -54,14 +54,14 @@ suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
         };
         await Promise.all([disturb(), good(...command, '--on-failure', 'roll-back', '--detach')]);
         assert.equal((await machinesOf(zone.name)).size, running);
-        await zone.heals();
+        await zone.waitUntilHealthy();
       });
 
   test('a machine joins even if cloud-init has given up on the metadata service', async () => {
     await bootWithoutMetadata(machines.worker);
     const isActive = () => inside(machines.worker, 'systemctl', 'is-active', 'zonewright-presence');
     assert.equal(await until('its agents to run', 300, isActive, 1_000), 'active\n');
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test('the zone has no duplicate or missing resources afterwards', async () => {

@@ -3,11 +3,11 @@ import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MACHINE_CONFIG_PATH } from '../../domain/machine-config.ts';
-import { run } from '../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { readSandboxProxySettings, sandboxHome } from '../../sandbox/state.ts';
-import { bornAt, entering, inside, reboot, type Machine } from '../system/machines.ts';
-import { front, good, sandbox, until } from '../system/person.ts';
+import { bootTime, nsenterCommand, inside, reboot, type Machine } from '../system/machines.ts';
+import { awsProxy, good, sandbox, until } from '../system/person.ts';
 
 export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine>>;
 
@@ -16,15 +16,15 @@ const OUTAGE_MS = 15_000;
 
 const processes = (...names: string[]) => sandbox().processes.filter(({ name }) => names.includes(name));
 const emulator = () => readSandboxProxySettings(sandboxHome()).motoUrl;
-export const send = (signal: string, machine: Machine, ...units: string[]) =>
+export const signalUnits = (signal: string, machine: Machine, ...units: string[]) =>
   inside(machine, 'systemctl', 'kill', `--signal=${signal}`, '--kill-whom=main', ...units);
-const kill = (machine: Machine, ...units: string[]) => send('KILL', machine, ...units);
+const kill = (machine: Machine, ...units: string[]) => signalUnits('KILL', machine, ...units);
 
 /** Runs the host's `nft` in a machine's network namespace. */
 export const nft = (machine: Machine, commands: string) =>
-  run('nsenter', [...entering(machine)[1].slice(0, 2), '--net', 'nft', commands]);
+  runHostCommand('nsenter', [...nsenterCommand(machine)[1].slice(0, 2), '--net', 'nft', commands]);
 
-export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<unknown>>> = {
+export const OUTAGES: Readonly<Record<string, (machines: Machines) => Promise<unknown>>> = {
   'Temporal and S3 are killed': async () => {
     await terminateProcesses(processes('temporal', 's3'), 0);
     await good('sandbox', 'up');
@@ -49,14 +49,14 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
       ),
     ]),
   'a kubelet hangs': async ({ worker }) => {
-    await send('STOP', worker, 'kubelet');
+    await signalUnits('STOP', worker, 'kubelet');
     await sleep(OUTAGE_MS);
-    await send('CONT', worker, 'kubelet');
+    await signalUnits('CONT', worker, 'kubelet');
   },
   'the availability zone of director and worker is cut off': async ({ director, worker }) => {
-    await front().links([director.id, worker.id], false);
+    await awsProxy().links([director.id, worker.id], false);
     await sleep(OUTAGE_MS);
-    await front().links([director.id, worker.id], true);
+    await awsProxy().links([director.id, worker.id], true);
   },
   'packets from the director to the border are dropped': async ({ border, director }) => {
     const chain = `chain in { type filter hook input priority -10; ip saddr ${director.privateIp} drop; }`;
@@ -73,9 +73,9 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
   },
   'every machine reboots': async (machines) => {
     const all = Object.values(machines);
-    const bootTimes = await Promise.all(all.map(bornAt));
+    const bootTimes = await Promise.all(all.map(bootTime));
     await reboot(all);
-    const areNew = async () => (await Promise.all(all.map(bornAt))).every((at, n) => at !== bootTimes[n]);
+    const areNew = async () => (await Promise.all(all.map(bootTime))).every((at, n) => at !== bootTimes[n]);
     await until('all to have booted', 300, areNew, 2_000);
   },
   "the clock of the zone's Temporal worker jumps four minutes": ({ border }) =>
@@ -98,13 +98,15 @@ async function makeUnreachable(
   const { hostname, port } = new URL(url);
   const table = `ip zonewright-dead-${port}`;
   const refuse = `ip daddr ${hostname} tcp dport ${port} reject with tcp reset`;
-  await run('nft', [`table ${table} { chain in { type filter hook input priority -10; ${refuse}; }; }`]);
+  await runHostCommand('nft', [
+    `table ${table} { chain in { type filter hook input priority -10; ${refuse}; }; }`,
+  ]);
   try {
-    await run('ss', ['--kill', '--tcp', 'src', `${hostname}:${port}`]);
+    await runHostCommand('ss', ['--kill', '--tcp', 'src', `${hostname}:${port}`]);
     await assert.rejects(fetch(url), ({ cause }: Error) => /ECONN(REFUSED|RESET)/.test(String(cause)));
     await meanwhile();
   } finally {
-    await run('nft', [`delete table ${table}`]);
+    await runHostCommand('nft', [`delete table ${table}`]);
   }
 }
 
@@ -134,7 +136,7 @@ function setClock(machine: Machine, agent: string, aheadMs: number): Promise<unk
 }
 
 /** Returns the running workflow of a type, once its history has at least `event` events. */
-export async function reached(client: Client, type: string, event: number) {
+export async function waitForEvent(client: Client, type: string, event: number) {
   const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Running'`;
   const find = async () => {
     for await (const found of client.workflow.list({ query })) return found;

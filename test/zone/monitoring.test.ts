@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { CERTIFICATE_LATE } from '../../domain/machines/monitoring.ts';
-import { freePort } from '../../clients/access/free-port.ts';
+import { CERTIFICATE_LATE_METRIC } from '../../domain/machines/monitoring.ts';
+import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, until } from '../system/person.ts';
@@ -93,7 +93,7 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
   });
 
   test('is reachable through "zone tunnel"', async () => {
-    const port = String(await freePort());
+    const port = String(await findFreeLocalPort());
     const tunnel = ['zone', 'tunnel', ZONE, '--to', 'border-0:9090', '--port', port];
     const query = `http://127.0.0.1:${port}/api/v1/query?query=etcd_server_has_leader`;
     const { stdout } = await good(...tunnel, '--', 'curl', '-fsS', query);
@@ -161,7 +161,7 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
       const { data } = await getJson<{ data: { result: { metric: { job: string } }[] } }>(9090, path);
       return data.result.map(({ metric }) => metric.job);
     };
-    assert.deepEqual(await count(`${CERTIFICATE_LATE} > time() + 200 * 86400`), ['machine']);
+    assert.deepEqual(await count(`${CERTIFICATE_LATE_METRIC} > time() + 200 * 86400`), ['machine']);
     assert.deepEqual(await count('time() - zonewright_router_current_timestamp_seconds < 60'), [
       'border-agent',
     ]);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
-import { bornAt, inside, machinesOf, powerCut, powerOn, reboot, type Machine } from '../system/machines.ts';
+import { bootTime, inside, machinesOf, powerCut, powerOn, reboot, type Machine } from '../system/machines.ts';
 import { good, json, root, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
@@ -79,10 +79,10 @@ suite('a router on every node', { timeout: 1_200_000 }, () => {
   test('a worker node that shuts down stops its pods before its router', async () => {
     const worker = machines.get('worker-1')!;
     const units = ['zonewright-pods', 'zonewright-node-router'];
-    const before = await bornAt(worker);
+    const before = await bootTime(worker);
     await reboot([worker]);
     await until('the worker to be up', 120, async () => {
-      const now = await bornAt(worker).catch(() => before);
+      const now = await bootTime(worker).catch(() => before);
       return (
         now !== before && (await inside(worker, 'systemctl', 'is-active', units[1]!)).trim() === 'active'
       );

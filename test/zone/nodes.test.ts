@@ -11,7 +11,7 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { front, good, inventory, json, keysBelow, run, until } from '../system/person.ts';
+import { awsProxy, good, inventory, json, keysBelow, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const WORKER = 'worker-2';
@@ -86,11 +86,11 @@ suite('workers', { timeout: 1_800_000 }, () => {
 
   /** Seconds and AWS calls of one command, and the events of its operation. */
   async function measured(t: TestContext, operation: string, ...args: string[]): Promise<string> {
-    const calls = (await front().calls()).at(-1)?.sequence ?? 0;
+    const calls = (await awsProxy().calls()).at(-1)?.sequence ?? 0;
     const start = Date.now();
     const { stdout } = await good(...args);
     const seconds = ((Date.now() - start) / 1_000).toFixed(1);
-    const callCount = (await front().calls(calls)).length;
+    const callCount = (await awsProxy().calls(calls)).length;
     t.diagnostic(`${operation}: ${seconds} s, ${callCount} AWS calls in total`);
     return stdout;
   }
@@ -217,19 +217,19 @@ suite('workers', { timeout: 1_800_000 }, () => {
       action: 'RunInstances',
       params: { 'TagSpecification.1.Tag.1.Value': name },
     };
-    await front().fault([{ match: { ...launch, times: 1 }, effect: { kind: 'delay-effect', ms: 1_500 } }]);
+    await awsProxy().fault([{ match: { ...launch, times: 1 }, effect: { kind: 'delay-effect', ms: 1_500 } }]);
     try {
       await good('node', 'join', ZONE, '--yes', '--detach');
-      await until('the launch', 60, () => front().struck('RunInstances'));
+      await until('the launch', 60, () => awsProxy().hasFaultFired('RunInstances'));
       await terminateOperation(JOIN);
       const { stdout } = await good('node', 'remove', ZONE, WORKER, '--plan');
       assert.match(stdout, /partly created, no known instance/);
       await good('node', 'remove', ZONE, WORKER, '--yes');
     } finally {
-      await front().clearFaults();
+      await awsProxy().clearFaults();
     }
     assert.equal((await machinesOf(ZONE)).has(WORKER), false);
-    const late = (await front().calls()).filter(({ fault }) => fault === 'delay-effect').at(-1);
+    const late = (await awsProxy().calls()).filter(({ fault }) => fault === 'delay-effect').at(-1);
     assert.equal(late?.action, 'RunInstances');
     assert.deepEqual(withoutReports(await listResources()), withoutReports(initial));
   });

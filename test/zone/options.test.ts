@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inside, kubectl, powerCut } from '../system/machines.ts';
-import { front, good, root, run } from '../system/person.ts';
+import { awsProxy, good, root, run } from '../system/person.ts';
 import { assertRequests } from '../request-loss.ts';
 import { lookup, OwnZone } from './own-zone.ts';
 
@@ -40,7 +40,7 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
 
   /** Returns the distinct combinations of user-defined tags on the zone's resources. */
   const tagsOfAll = async () => {
-    const own = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === zone.name);
+    const own = (await awsProxy().inventory()).filter(({ tags }) => tags['zonewright:zone'] === zone.name);
     return [...Map.groupBy(own, ({ tags }) => `${tags['team']} ${tags['project']}`)].map(([tags, items]) =>
       items.length === own.length ? tags : `${tags}: ${items.map(({ id }) => id).join()}`,
     );

@@ -6,16 +6,16 @@ import { createSelfSignedCa } from '../../activities/pki/authority.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { NamespaceServer } from '../../sandbox/dns/child.ts';
 import { RESOLVER_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { internetName, namespacePath } from '../../sandbox/network/names.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { internetNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import type { ProviderOptions } from '../activities/openid-provider.ts';
-import { serverPair } from '../agents/acme-fixture.ts';
+import { createServerKeyPair } from '../agents/acme-fixture.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 import { sandbox } from '../system/person.ts';
 
 const PORTS = { acme: 14_000, management: 15_000, provider: 14_443 };
 
-export class Outside {
+export class InternetServices {
   /** PEM certificate of the CA that signed both servers' TLS certificates. */
   readonly authority: string;
   readonly directory: string;
@@ -42,14 +42,14 @@ export class Outside {
   }
 
   /** @param folder directory for the servers' configuration files */
-  static async start(folder: string, options: ProviderOptions): Promise<Outside> {
+  static async start(folder: string, options: ProviderOptions): Promise<InternetServices> {
     const { index, nameServerCidr } = sandbox().addresses;
-    const namespace = namespacePath(internetName(index));
+    const namespace = namespacePath(internetNamespaceName(index));
     // Every address of this block is local in that namespace, and reachable from the machines and the host.
     const host = nameServerCidr.replace(/\d+\/24$/, '77');
     const authority = await createSelfSignedCa(authorityProfile('services', 'outside.test'), 10);
     const own = makeRoot(machineConfig('border'));
-    const { key, cert, path } = await serverPair(own.files, authority, ['outside'], [host]);
+    const { key, cert, path } = await createServerKeyPair(own.files, authority, ['outside'], [host]);
     const file = (name: string, contents: object) => {
       writeFileSync(join(folder, name), JSON.stringify(contents));
       return join(folder, name);
@@ -72,7 +72,7 @@ export class Outside {
         ready: /Listening on/,
         args: [
           'PEBBLE_VA_NOSLEEP=1',
-          await obtain('pebble'),
+          await obtainToolByName('pebble'),
           '-config',
           file('pebble.json', { pebble }),
           '-dnsserver',
@@ -87,7 +87,7 @@ export class Outside {
         args: [join(import.meta.dirname, 'openid-provider.ts'), file('provider.json', provider)],
       }),
     ];
-    const outside = new Outside(host, authority.certificatePem, servers, own.remove);
+    const outside = new InternetServices(host, authority.certificatePem, servers, own.remove);
     await Promise.all(servers.map((server) => server.start())).catch(async (error: unknown) => {
       await outside.stop();
       throw error;
@@ -96,7 +96,7 @@ export class Outside {
   }
 
   /** Makes the provider sign in a user of another email domain from now on. */
-  strangersCome(): void {
+  switchToForeignUser(): void {
     this.#servers[1]?.signal('SIGUSR2');
   }
 

@@ -9,10 +9,10 @@ import { parseDocument } from 'yaml';
 import { loadContext } from '../../connections/contexts.ts';
 import type { LayerHealth } from '../../domain/zone/state/health.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { readWatch } from '../../clients/zones/watch.ts';
+import { readZoneWatchStatus } from '../../clients/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
-import { startLoad, type Load, type LoadReport } from '../../sandbox/load/load.ts';
+import { startLoad, type LoadGenerator, type LoadReport } from '../../sandbox/load/load.ts';
 import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, root, run, until } from '../system/person.ts';
@@ -32,7 +32,7 @@ export const lookup = (): LookupFunction => {
 };
 
 /** Returns the layers that `zone health` does not report as healthy, each with its first problem. */
-export async function illsOf(zone: string): Promise<string[]> {
+export async function healthProblems(zone: string): Promise<string[]> {
   const { code, stdout, stderr } = await run('zone', 'health', zone, '--json');
   const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as { layers?: LayerHealth[] };
   const unhealthy = layers.filter(({ state }) => state !== 'healthy');
@@ -108,7 +108,7 @@ export class OwnZone {
    *
    * @param keepAlives one load of 10 requests a second for each
    */
-  load(keepAlives: readonly boolean[] = [true, false]): Load {
+  load(keepAlives: readonly boolean[] = [true, false]): LoadGenerator {
     const url = `http://border.${this.domain}/web`;
     const loads = keepAlives.map((keepAlive) =>
       startLoad({ url, rate: 10, keepAlive, lookup: lookup(), timeoutMs: 10_000 }),
@@ -124,19 +124,19 @@ export class OwnZone {
     };
   }
 
-  async heals(): Promise<void> {
+  async waitUntilHealthy(): Promise<void> {
     const isHealthy = async () => {
-      assert.deepEqual(await illsOf(this.name), []);
+      assert.deepEqual(await healthProblems(this.name), []);
       return true;
     };
     await until(`${this.name} to be healthy`, 300, isHealthy, 5_000);
   }
 
   /** Waits until the status of the zone's watch satisfies `holds`. @returns the seconds that this took */
-  async watchSays(what: string, holds: (watched: WatchStatus) => boolean): Promise<number> {
+  async waitForWatch(what: string, holds: (watched: WatchStatus) => boolean): Promise<number> {
     const [since, client] = [Date.now(), await connectTemporal(loadContext('sandbox'))];
     const check = async () => {
-      const watched = await readWatch(client, this.name);
+      const watched = await readZoneWatchStatus(client, this.name);
       assert.ok(watched && holds(watched), JSON.stringify(watched));
       return true;
     };

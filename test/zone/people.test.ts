@@ -15,9 +15,9 @@ import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signPublicKey, requireStrongKey } from '../../activities/pki/sign-request.ts';
 import { signSshCertificate, sshPublicKey } from '../../activities/pki/ssh-certificate.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { obtain } from '../../toolchain/index.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { inside, type Machine } from '../system/machines.ts';
-import { json, PERSON, root, run, until } from '../system/person.ts';
+import { json, USER_ENV, root, run, until } from '../system/person.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
 
 interface CommandResult {
@@ -45,7 +45,7 @@ suite('user access', { timeout: 600_000 }, () => {
 
   before(async () => {
     machines = await sharedZone();
-    process.env['PATH'] = `${dirname(await obtain('kubectl'))}:${process.env['PATH']}`;
+    process.env['PATH'] = `${dirname(await obtainToolByName('kubectl'))}:${process.env['PATH']}`;
     clients = createAwsClients({ ...loadContext('sandbox').aws, requestTimeoutMs: 10_000 });
     writeFileSync(join(folder, 'key'), privateKey, { mode: 0o600 });
   });
@@ -96,7 +96,7 @@ suite('user access', { timeout: 600_000 }, () => {
     assert.deepEqual([statSync(file).mode & 0o777, config.clusters[0]], [0o600, other]);
     assert.equal(config['current-context'], DOMAIN);
     const tunnel = spawn(process.execPath, [join(root, 'clients/cli/main.ts'), 'zone', 'tunnel', ZONE], {
-      env: { ...process.env, ...PERSON },
+      env: { ...process.env, ...USER_ENV },
       stdio: 'ignore',
     });
     const ended = new Promise((resolve) => tunnel.once('exit', resolve));

@@ -19,7 +19,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { front, good, inventory, json, run, until } from '../system/person.ts';
+import { awsProxy, good, inventory, json, run, until } from '../system/person.ts';
 import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
@@ -90,7 +90,7 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
   });
 
   test('tags every taggable resource with the version that created it', async () => {
-    const resources = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === ZONE);
+    const resources = (await awsProxy().inventory()).filter(({ tags }) => tags['zonewright:zone'] === ZONE);
     assert.ok(new Set(resources.map(({ kind }) => kind)).size > 10);
     const others = resources.filter(({ tags }) => tags['zonewright:version'] !== RELEASE);
     assert.deepEqual(others, []);

@@ -5,10 +5,10 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
-import { bornAt, machinesOf, reboot } from '../system/machines.ts';
+import { bootTime, machinesOf, reboot } from '../system/machines.ts';
 import { good, root, until } from '../system/person.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
-import { reached, send } from './mishaps.ts';
+import { waitForEvent, signalUnits } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 
@@ -27,7 +27,7 @@ suite('a zone survives a reboot of all machines', { timeout: 4_800_000 }, () => 
 
   /** Labelling would finish within a second, so the zone's Temporal worker is frozen until the reboot. */
   const label = async () => {
-    await send('STOP', await zone.machine('border-0'), 'zonewright-zone-worker');
+    await signalUnits('STOP', await zone.machine('border-0'), 'zonewright-zone-worker');
     await on('node', 'label', 'worker-0', 'example.com/rack=a', '--yes');
   };
 
@@ -55,13 +55,13 @@ suite('a zone survives a reboot of all machines', { timeout: 4_800_000 }, () => 
   ];
 
   async function rebootAt(type: string, event: number): Promise<void> {
-    const handle = await reached(client, type, event);
+    const handle = await waitForEvent(client, type, event);
     const all = await until('machines to run', 300, async () => {
       const machines = [...(await machinesOf(zone.name)).values()];
       return machines.length >= 3 && machines;
     });
     // The operation may terminate some of them in the meantime.
-    const readBootTimes = () => Promise.all(all.map((one) => bornAt(one).catch(() => undefined)));
+    const readBootTimes = () => Promise.all(all.map((one) => bootTime(one).catch(() => undefined)));
     const [bootTimes, since] = [await readBootTimes(), new Date()];
     await Promise.allSettled(all.map((one) => reboot([one])));
     await until('all machines to shut down', 300, async () =>
@@ -85,7 +85,7 @@ suite('a zone survives a reboot of all machines', { timeout: 4_800_000 }, () => 
       await Promise.all([rebootAt(type, event), start()]);
       assert.equal((await machinesOf(zone.name)).size, running);
       if (running === 0) return;
-      await zone.heals();
+      await zone.waitUntilHealthy();
       assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its manifest/);
     });
 });

@@ -1,10 +1,10 @@
 /** Records a service's request results and its number of registered instances over time. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { Load, LoadReport } from '../../sandbox/load/load.ts';
+import type { LoadGenerator, LoadReport } from '../../sandbox/load/load.ts';
 import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
 import { discoveryAccess } from '../operations/harness/discovery-keys.ts';
-import { entering, inside, type Machine } from '../system/machines.ts';
+import { nsenterCommand, inside, type Machine } from '../system/machines.ts';
 import type { Outage } from '../request-loss.ts';
 import { startLoads } from './web-service.ts';
 
@@ -35,7 +35,7 @@ export interface Recorded {
 
 export class Recording {
   readonly #began = performance.now();
-  readonly #loads: readonly Load[];
+  readonly #loads: readonly LoadGenerator[];
   readonly #watch: ChildProcess;
   readonly #announced: Set<string>;
   readonly #samples: Sample[] = [];
@@ -46,7 +46,7 @@ export class Recording {
   private constructor(border: Machine, access: readonly string[], announced: readonly string[]) {
     this.#announced = new Set(announced);
     const command = ['env', 'ETCDCTL_API=3', 'etcdctl', ...access, 'watch', '--prefix', HOSTS];
-    const [program, args] = entering(border, 'sh', '-c', UNTIL_CLOSED, 'sh', ...command);
+    const [program, args] = nsenterCommand(border, 'sh', '-c', UNTIL_CLOSED, 'sh', ...command);
     this.#watch = spawn(program, args, { stdio: ['pipe', 'pipe', 'ignore'] });
     let event = '';
     createInterface({ input: this.#watch.stdout! }).on('line', (line) => {

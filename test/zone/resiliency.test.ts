@@ -8,12 +8,12 @@ import { connect } from 'node:net';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
-import { bornAt, inside, kubectl, machinesOf, powerCut, reboot } from '../system/machines.ts';
-import { front, good, json, run, until } from '../system/person.ts';
+import { bootTime, inside, kubectl, machinesOf, powerCut, reboot } from '../system/machines.ts';
+import { awsProxy, good, json, run, until } from '../system/person.ts';
 import { assertRequests } from '../request-loss.ts';
 import { sampleCases } from '../sampling.ts';
-import { illsOf, OwnZone } from './own-zone.ts';
-import { killOwn } from './web-service.ts';
+import { healthProblems, OwnZone } from './own-zone.ts';
+import { killAndRestart } from './web-service.ts';
 
 /** These tests do not depend on each other, and no other test depends on them. */
 const ifSampled = sampleCases('resiliency', ['failed join', 'partition', 'first director', 'reboot'], 1);
@@ -29,7 +29,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       const isRunning = async () => (await good('op', 'list', '--json')).stdout.includes(`"${operation}"`);
       await until(`${operation} to begin`, 600, isRunning, 4_000);
       await sleep(2_000);
-      await killOwn('workers');
+      await killAndRestart('workers');
     };
     return (await Promise.all([work, kill()]))[0];
   };
@@ -42,7 +42,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     assertRequests(report, { minSent: 80 });
   };
   const replaced = (count: number) =>
-    zone.watchSays(
+    zone.waitForWatch(
       `${count} replacements`,
       ({ done, failed }) => done.length === count && Object.keys(failed).length === 0,
     );
@@ -67,7 +67,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     );
     assert.equal(await running(), ALL);
     await zone.serve(3);
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test('enforces its network ACL, and schedules no pods on a "pods: false" worker', async () => {
@@ -83,13 +83,13 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   });
 
   test('a join that fails leaves nothing', ifSampled('failed join'), async (t) => {
-    await front().fault([
+    await awsProxy().fault([
       {
         match: { service: 'ec2', action: 'CreateRoute' },
         effect: { kind: 'error', code: 'RouteLimitExceeded' },
       },
     ]);
-    t.after(() => front().clearFaults());
+    t.after(() => awsProxy().clearFaults());
     const join = run('node', 'join', zone.name, '--pool', '0', '--yes', '--on-failure', 'roll-back');
     assert.match((await killedDuring(`join-${zone.name}-worker-3`, join)).stderr, /everything was undone/);
     assert.equal(await running(), ALL);
@@ -99,13 +99,13 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   test('when a director loses power, the API and the service respond, and the watch replaces it', (t) =>
     withoutLoss(t, async () => {
       await powerCut(await zone.machine('director-1'));
-      const noticed = await zone.watchSays('the stopped director', ({ off }) =>
+      const noticed = await zone.waitForWatch('the stopped director', ({ off }) =>
         off.some(({ state }) => state.startsWith('stop')),
       );
       t.diagnostic(`noticed after ${noticed} s`);
       assert.match(await kubectl(await zone.machine('border-0'), 'get', 'namespace', 'default'), /Active/);
       await killedDuring(`replace-${zone.name}-director-1`, replaced(1));
-      await zone.heals();
+      await zone.waitUntilHealthy();
     }));
 
   test('a node with a hung kubelet is reported, and replaced once two checks agree', async (t) => {
@@ -117,14 +117,14 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       '--kill-whom=main',
       'kubelet',
     );
-    const reported = await zone.watchSays('the unresponsive worker', ({ off }) =>
+    const reported = await zone.waitForWatch('the unresponsive worker', ({ off }) =>
       off.some(({ machine }) => machine === 'worker-2'),
     );
     t.diagnostic(`reported after ${reported} s`);
-    assert.match((await illsOf(zone.name)).join('\n'), /^kubelets: worker-2: no response/m);
+    assert.match((await healthProblems(zone.name)).join('\n'), /^kubelets: worker-2: no response/m);
     await killedDuring(`replace-${zone.name}-worker-2`, replaced(2));
     assert.equal(await running(), ALL.replace('worker-2', 'worker-3'));
-    await zone.heals();
+    await zone.waitUntilHealthy();
   });
 
   test(
@@ -134,13 +134,15 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       const ids = await Promise.all(
         ['director-1', 'worker-1'].map(async (name) => (await zone.machine(name)).id),
       );
-      await front().links(ids, false);
-      t.after(() => front().links(ids, true));
-      await zone.watchSays('the partition', ({ because = '' }) => because.includes('one availability zone'));
-      await zone.watchSays('that EC2 agrees', ({ off }) =>
+      await awsProxy().links(ids, false);
+      t.after(() => awsProxy().links(ids, true));
+      await zone.waitForWatch('the partition', ({ because = '' }) =>
+        because.includes('one availability zone'),
+      );
+      await zone.waitForWatch('that EC2 agrees', ({ off }) =>
         off.every((one) => one.witnesses?.includes('EC2')),
       );
-      await killOwn('workers');
+      await killAndRestart('workers');
       const asks = async () => {
         const id =
           /"(replace-[\w-]+)"/.exec((await good('op', 'list', '--json')).stdout)?.[1] ??
@@ -151,9 +153,9 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       };
       await good('op', 'reject', await until('a question', 400, asks, 5_000));
       await withoutLoss(t, () => sleep(5_000));
-      await front().links(ids, true);
-      await zone.watchSays('that all are back', ({ off, done }) => off.length === 0 && done.length === 2);
-      await zone.heals();
+      await awsProxy().links(ids, true);
+      await zone.waitForWatch('that all are back', ({ off, done }) => off.length === 0 && done.length === 2);
+      await zone.waitUntilHealthy();
     },
   );
 
@@ -170,19 +172,19 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
           `join-${zone.name}-worker-2`,
           good('node', 'join', zone.name, '--pool', '0', '--yes'),
         );
-        await zone.heals();
+        await zone.waitUntilHealthy();
       }),
   );
 
   test('the zone recovers when all machines reboot at once', ifSampled('reboot'), async (t) => {
     await good('zone', 'watch', zone.name, '--after', '10m');
     const machines = [...(await machinesOf(zone.name)).values()];
-    const bootTimes = await Promise.all(machines.map(bornAt));
-    await Promise.all([reboot(machines), killOwn('workers')]);
+    const bootTimes = await Promise.all(machines.map(bootTime));
+    await Promise.all([reboot(machines), killAndRestart('workers')]);
     const areNew = async () =>
-      (await Promise.all(machines.map(bornAt))).every((at, n) => at !== bootTimes[n]);
+      (await Promise.all(machines.map(bootTime))).every((at, n) => at !== bootTimes[n]);
     await until('all to have booted', 300, areNew, 2_000);
-    await zone.heals();
+    await zone.waitUntilHealthy();
     const { publicIp } = await zone.machine('border-0');
     await until('the service to answer', 120, async () => (await fetch(`http://${publicIp}/web`)).ok);
     await withoutLoss(t, () => sleep(5_000));

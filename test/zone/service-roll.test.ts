@@ -6,24 +6,24 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { Load } from '../../sandbox/load/load.ts';
+import type { LoadGenerator } from '../../sandbox/load/load.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { good, json, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {
-  aborted,
+  abortRollAt,
   fileOf,
   follow,
   instances,
-  killOwn,
+  killAndRestart,
   RATE,
   removeAll,
   ROLL,
   roll,
   services,
   startLoads,
-  untilBegan,
+  waitForStep,
   versionFile,
 } from './web-service.ts';
 
@@ -73,7 +73,7 @@ async function deadService(): Promise<void> {
   assert.match(never.stderr, /everything was undone/);
   const id = `roll-${ZONE}-frail`;
   assert.equal((await rollTo('v3', '--soak', '5m', '--detach')).code, 0);
-  await untilBegan('watch', id);
+  await waitForStep('watch', id);
   await good('op', 'abort', id, '--reason', 'for a test', '--yes');
   assert.match(
     (await run('op', 'show', id, '--follow', '--wait', '3m', '--json')).stdout,
@@ -86,8 +86,8 @@ async function deadService(): Promise<void> {
 const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
   'a roll completes if the Temporal worker is killed while it deregisters instances': async () => {
     assert.equal((await roll(versionFile('v3'), '--detach')).code, 0);
-    await untilBegan('withdraw');
-    await killOwn('workers');
+    await waitForStep('withdraw');
+    await killAndRestart('workers');
     assert.match((await follow()).stdout, /"state": "done"/);
   },
   'a version that never becomes healthy is rolled back': async () => {
@@ -108,7 +108,7 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
   },
   'a second roll supersedes a stuck one, and a third queues behind it': async () => {
     assert.equal((await roll(unhealthyVersion(), '--detach')).code, 0);
-    await untilBegan('start');
+    await waitForStep('start');
     assert.equal((await roll(versionFile('v7'))).code, 3, 'refused without an option');
     assert.equal((await roll(versionFile('v7'), '--supersede', '--soak', '15s', '--detach')).code, 0);
     assert.match((await follow()).stdout, /superseded by roll-zone05-web_next/);
@@ -117,14 +117,14 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
     assert.match((await good('service', 'history', ZONE, 'web')).stdout, /web v7[^]*web v8/);
   },
   'another service without healthy instances can be rolled, rolled back and removed': deadService,
-  'a roll is aborted while it deregisters old instances': () => aborted('withdraw', versionFile('v4')),
-  'a roll is aborted while it stops old instances': () => aborted('stop', versionFile('v5')),
-  'a roll is aborted after old instances have stopped': () => aborted('watch', versionFile('v6')),
+  'a roll is aborted while it deregisters old instances': () => abortRollAt('withdraw', versionFile('v4')),
+  'a roll is aborted while it stops old instances': () => abortRollAt('stop', versionFile('v5')),
+  'a roll is aborted after old instances have stopped': () => abortRollAt('watch', versionFile('v6')),
 };
 
 suite('rolls under load', { timeout: 1_200_000 }, () => {
   let border: Machine;
-  const loads: Load[] = [];
+  const loads: LoadGenerator[] = [];
   before(async () => {
     border = (await sharedZone()).get('border-0')!;
   });
@@ -196,7 +196,7 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
   test('a stuck roll locks only its own service', async () => {
     const before = await instances();
     assert.equal((await roll(unhealthyVersion(), '--detach')).code, 0);
-    await untilBegan('start');
+    await waitForStep('start');
     const api = fileOf('api', (text) =>
       text
         .replace(/^web:/m, 'api:')

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { isAlive } from '../../sandbox/processes.ts';
-import { readState } from '../../sandbox/state.ts';
+import { readSandboxState } from '../../sandbox/state.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, json } from '../system/person.ts';
 
@@ -13,7 +13,7 @@ export const DOMAIN = `${ZONE}.dev.zonewright.test`;
 /** Starts the sandbox unless it is running. */
 export async function sharedSandbox(): Promise<void> {
   // Tests that use the operations harness stop the sandbox's own Temporal worker.
-  const served = readState()?.processes.some((one) => one.name === 'workers' && isAlive(one));
+  const served = readSandboxState()?.processes.some((one) => one.name === 'workers' && isAlive(one));
   if (served !== true) await good('sandbox', 'up');
 }
 

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { startLoad, type Load } from '../../sandbox/load/load.ts';
+import { startLoad, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/person.ts';
@@ -23,7 +23,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-upgrade-'));
   const files = { [OLD]: join(folder, 'old.yaml'), [NEW]: join(folder, 'new.yaml') };
   let border: Machine;
-  let load: Load;
+  let load: LoadGenerator;
   const upgrade = (...more: string[]) =>
     run('zone', 'upgrade', OLD, '--file', files[NEW] ?? '', '--soak', '20s', ...more);
   const states = async () => {

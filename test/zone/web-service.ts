@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { Progress } from '../../domain/explain.ts';
+import type { OperationProgress } from '../../domain/explain.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
-import { startLoad, type Load } from '../../sandbox/load/load.ts';
+import { startLoad, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/person.ts';
 import { DOMAIN, ZONE } from './shared-zone.ts';
@@ -40,11 +40,11 @@ export const roll = (file: string, ...more: string[]) =>
 export const follow = () => run('op', 'show', ROLL, '--follow', '--json');
 
 /** Waits for a step to start. It queries the workflow directly, because some steps end faster than the CLI starts. */
-export async function untilBegan(step: string, id = ROLL): Promise<void> {
+export async function waitForStep(step: string, id = ROLL): Promise<void> {
   const client = await connectTemporal(loadContext('sandbox'));
   try {
     const hasStarted = async () => {
-      const { steps } = await client.workflow.getHandle(id).query<Progress>('progress');
+      const { steps } = await client.workflow.getHandle(id).query<OperationProgress>('progress');
       return steps.some((one) => one.step.startsWith(step) && one.state !== 'waiting');
     };
     await until(`"${step}" to begin`, 120, hasStarted, 50);
@@ -65,17 +65,17 @@ export async function rollClosedAt(): Promise<Date> {
 }
 
 /** Starts a roll, aborts it once `step` has started, and checks that the same instances run as before. */
-export async function aborted(step: string, file: string): Promise<void> {
+export async function abortRollAt(step: string, file: string): Promise<void> {
   const before = await instances();
   assert.equal((await roll(file, '--soak', '30s', '--detach')).code, 0);
-  await untilBegan(step);
+  await waitForStep(step);
   await good('op', 'abort', ROLL, '--reason', 'for a test', '--yes');
   assert.match((await follow()).stdout, /Aborted/);
   assert.equal(await instances(), before);
 }
 
 /** Kills processes of the sandbox, and starts them again. */
-export async function killOwn(name: string): Promise<void> {
+export async function killAndRestart(name: string): Promise<void> {
   await terminateProcesses(
     sandbox().processes.filter((one) => one.name === name),
     0,
@@ -84,7 +84,7 @@ export async function killOwn(name: string): Promise<void> {
 }
 
 /** Starts two loads: one over keep-alive connections, one over new connections. */
-export const startLoads = (border: Machine, rate = RATE): readonly Load[] =>
+export const startLoads = (border: Machine, rate = RATE): readonly LoadGenerator[] =>
   [true, false].map((keepAlive) =>
     startLoad({ url: `http://${border.publicIp}/`, host: `web.${DOMAIN}`, rate, keepAlive }),
   );

@@ -8,21 +8,21 @@ import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertRequests } from '../request-loss.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
-import { entering, inside, kubectl, powerCut, powerOn, type Machine } from '../system/machines.ts';
+import { nsenterCommand, inside, kubectl, powerCut, powerOn, type Machine } from '../system/machines.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { good, json, until } from '../system/person.ts';
 import { RATE, Recording } from './recording.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {
-  aborted,
+  abortRollAt,
   fileOf,
   follow,
   instances,
-  killOwn,
+  killAndRestart,
   removeAll,
   roll,
   rollClosedAt,
-  untilBegan,
+  waitForStep,
 } from './web-service.ts';
 import { figuresOf, writeReport, type Row } from './zero-loss-report.ts';
 
@@ -54,7 +54,7 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     (scenario: Scenario): Scenario =>
     async (recording) => {
       assert.equal((await roll(next(), '--detach')).code, 0);
-      await untilBegan('withdraw');
+      await waitForStep('withdraw');
       recording.mark();
       const markedAt = new Date();
       await scenario(recording);
@@ -83,7 +83,7 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
 
   /** Up to 20 requests may fail between the power cut and the end of the machine, which must come within 60 s. */
   const losesPower: Scenario = async (recording) => {
-    const [, [, init]] = entering(named('worker-1'));
+    const [, [, init]] = nsenterCommand(named('worker-1'));
     await recording.outage(20, async () => {
       await powerCut(named('worker-1'));
       // StopInstances returns before the machine is off.
@@ -111,13 +111,13 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     'the discovery etcd is killed': survives(killed('etcd-discovery', 'director-0')),
     'the router agent is killed': survives(killed('zonewright-border-agent', 'border-0')),
     'the API server is killed': survives(killed('kube-apiserver', 'director-0')),
-    'the central Temporal worker is killed': survives(() => killOwn('workers')),
-    'the Temporal server is killed': survives(() => killOwn('temporal')),
+    'the central Temporal worker is killed': survives(() => killAndRestart('workers')),
+    'the Temporal server is killed': survives(() => killAndRestart('temporal')),
     'a broken version is rolled back': assertRolledBack,
-    'the roll is aborted while it deregisters old instances': () => aborted('withdraw', next()),
-    'the roll is aborted while old instances stop': () => aborted('stop', next()),
+    'the roll is aborted while it deregisters old instances': () => abortRollAt('withdraw', next()),
+    'the roll is aborted while old instances stop': () => abortRollAt('stop', next()),
     "the zone's Temporal worker is killed": survives(killed('zonewright-zone-worker', 'border-0')),
-    'the roll is aborted while new instances start': () => aborted('start', next()),
+    'the roll is aborted while new instances start': () => abortRollAt('start', next()),
     'a broken version of a broken service is rolled back': async () => {
       await makeUnhealthy();
       await assertRolledBack();
@@ -126,8 +126,8 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
       await makeUnhealthy();
       await survives(async () => undefined)(recording);
     },
-    'the roll is aborted while it registers new instances': () => aborted('announce', next()),
-    'the roll is aborted after old instances have stopped': () => aborted('watch', next()),
+    'the roll is aborted while it registers new instances': () => abortRollAt('announce', next()),
+    'the roll is aborted after old instances have stopped': () => abortRollAt('watch', next()),
     'the router, HAProxy, is killed': survives(routerIsKilled),
     'a machine with instances loses its power': survives(losesPower),
   };

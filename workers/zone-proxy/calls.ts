@@ -6,7 +6,7 @@ import { zoneQueue } from '../../domain/queues.ts';
 const service = protos.temporal.api.workflowservice.v1;
 
 /** The authenticated caller of a request. */
-export interface Caller {
+export interface ZoneProxyCaller {
   readonly zone: string;
   readonly namespace: string;
   /** HMAC key that signs task tokens. Only the proxies know it, so a valid signature shows that one issued the token. */
@@ -15,10 +15,10 @@ export interface Caller {
   readonly accepted: readonly Buffer[];
 }
 
-export interface CallFilter {
+export interface TemporalCallFilter {
   /** Returns the request to forward to Temporal, or `undefined` to refuse it. */
-  readonly request: (bytes: Buffer, caller: Caller) => Buffer | undefined;
-  readonly response?: (bytes: Buffer, caller: Caller) => Buffer;
+  readonly request: (bytes: Buffer, caller: ZoneProxyCaller) => Buffer | undefined;
+  readonly response?: (bytes: Buffer, caller: ZoneProxyCaller) => Buffer;
 }
 
 interface Heartbeat {
@@ -35,7 +35,7 @@ interface Message {
 }
 
 /** Allows a request that names the right namespace, and no task queue other than that of the caller's zone. */
-const forOwnQueue = (message: Message, mustName = false): CallFilter => ({
+const forOwnQueue = (message: Message, mustName = false): TemporalCallFilter => ({
   request(bytes, { zone, namespace }) {
     const decoded = message.decode(bytes);
     const { taskQueue, stickyTaskQueue, workerHeartbeat } = decoded;
@@ -51,14 +51,14 @@ const forOwnQueue = (message: Message, mustName = false): CallFilter => ({
 const withToken = (bytes: Buffer, taskToken: Uint8Array): Buffer =>
   Buffer.concat([bytes, service.PollActivityTaskQueueResponse.encode({ taskToken }).finish()]);
 
-const sealOf = (token: Uint8Array, { zone, secret }: Caller): Buffer =>
+const sealOf = (token: Uint8Array, { zone, secret }: ZoneProxyCaller): Buffer =>
   createHmac('sha256', secret).update(`${zone}\n`).update(token).digest();
 const SEAL_BYTES = 32;
 
 /** Allows a request only if its task token was issued to the caller's zone. */
 const forOwnTask = (message: {
   decode(bytes: Uint8Array): { readonly namespace?: string | null; readonly taskToken?: Uint8Array | null };
-}): CallFilter => ({
+}): TemporalCallFilter => ({
   request(bytes, caller) {
     const { namespace, taskToken } = message.decode(bytes);
     const sealed = Buffer.from(taskToken ?? []);
@@ -70,7 +70,7 @@ const forOwnTask = (message: {
   },
 });
 
-const poll: CallFilter = {
+const poll: TemporalCallFilter = {
   ...forOwnQueue(service.PollActivityTaskQueueRequest, true),
   response(bytes, caller) {
     const { taskToken } = service.PollActivityTaskQueueResponse.decode(bytes);
@@ -80,7 +80,7 @@ const poll: CallFilter = {
 };
 
 /** The allowed methods of `temporal.api.workflowservice.v1.WorkflowService`. The proxy serves no others. */
-export const ALLOWED_CALLS: Readonly<Record<string, CallFilter>> = {
+export const ALLOWED_TEMPORAL_CALLS: Readonly<Record<string, TemporalCallFilter>> = {
   GetSystemInfo: { request: (bytes) => bytes },
   DescribeNamespace: forOwnQueue(service.DescribeNamespaceRequest),
   PollActivityTaskQueue: poll,

@@ -5,7 +5,10 @@ import { createSecureContext } from 'node:tls';
 import type { ServerIdentity } from './door.ts';
 
 /** Reads the proxy's TLS certificate and key. Throws if they do not match, as happens while they are being replaced. */
-export function readIdentity(files: { readonly certFile: string; readonly keyFile: string }): ServerIdentity {
+export function readServerIdentity(files: {
+  readonly certFile: string;
+  readonly keyFile: string;
+}): ServerIdentity {
   const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
     throw new Error(`"${files.keyFile}" is not the key of "${files.certFile}"`);
@@ -18,7 +21,7 @@ export function readIdentity(files: { readonly certFile: string; readonly keyFil
 const GRACE_MS = 60_000;
 
 /** HMAC secrets that sign task tokens. Earlier secrets stay valid, so that running activities can still report results. */
-export class TokenSecrets {
+export class TaskTokenSecrets {
   #known: readonly { readonly secret: Buffer; readonly useFrom: number }[] = [];
 
   constructor(identity: ServerIdentity) {

@@ -8,9 +8,9 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { promisify } from 'node:util';
-import { ALLOWED_CALLS, type CallFilter, type Caller } from './calls.ts';
+import { ALLOWED_TEMPORAL_CALLS, type TemporalCallFilter, type ZoneProxyCaller } from './calls.ts';
 import { ZoneCertificateProvider, type ZoneCaCertificates, type ServerIdentity } from './door.ts';
-import { TokenSecrets } from './identity.ts';
+import { TaskTokenSecrets } from './identity.ts';
 
 export interface ZoneProxyOptions {
   /** The address to listen on, as `host:port`. */
@@ -51,10 +51,10 @@ const passThrough = (bytes: Buffer): Buffer => bytes;
  */
 export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProxy> {
   const certificates = new ZoneCertificateProvider(options.identity);
-  const secrets = new TokenSecrets(options.identity);
+  const secrets = new TaskTokenSecrets(options.identity);
   const server = new Server(KEEPALIVE);
   const about = { requestStream: false, responseStream: false, requestSerialize: passThrough } as const;
-  const names = Object.keys(ALLOWED_CALLS);
+  const names = Object.keys(ALLOWED_TEMPORAL_CALLS);
   server.addService(
     Object.fromEntries(
       names.map((name) => [
@@ -69,7 +69,10 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
       ]),
     ),
     Object.fromEntries(
-      names.map((name) => [name, forward(name, ALLOWED_CALLS[name]!, certificates, secrets, options)]),
+      names.map((name) => [
+        name,
+        forward(name, ALLOWED_TEMPORAL_CALLS[name]!, certificates, secrets, options),
+      ]),
     ),
   );
   const port = await promisify(server.bindAsync.bind(server))(options.listen, certificates.credentials);
@@ -86,14 +89,14 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
 
 function forward(
   name: string,
-  { request, response = passThrough }: CallFilter,
+  { request, response = passThrough }: TemporalCallFilter,
   certificates: ZoneCertificateProvider,
-  secrets: TokenSecrets,
+  secrets: TaskTokenSecrets,
   { temporal, namespace, apiKey }: ZoneProxyOptions,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, answer) => {
     const zone = certificates.zoneOf(call.getAuthContext()?.sslPeerCertificate);
-    const caller: Caller = {
+    const caller: ZoneProxyCaller = {
       zone: zone ?? '',
       namespace,
       secret: secrets.current,

@@ -9,8 +9,8 @@
 import { sleep } from '@temporalio/workflow';
 import type { RemainingResource } from '../../activities/zone/sweep-queries.ts';
 import {
-  mayBeRemoved,
-  EXCLUSIVE_KINDS,
+  canRemoveLeftovers,
+  UNSHARED_RESOURCE_KINDS,
   type InterruptedOperation,
 } from '../../domain/operations/terminated.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
@@ -43,7 +43,7 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
     let removed = 0;
     for (const one of cutOff.filter(worksOnNoZone)) {
       const found = await operation.asStep(one.operation, () =>
-        sweepLeftovers(operation, one, { remove: remove && mayBeRemoved(one), end }),
+        sweepLeftovers(operation, one, { remove: remove && canRemoveLeftovers(one), end }),
       );
       left.push(...found.left);
       removed += found.removed;
@@ -68,7 +68,7 @@ async function sweepLeftovers(
   { operation: owner }: InterruptedOperation,
   { remove, end }: { readonly remove: boolean; readonly end: number },
 ): Promise<{ readonly left: readonly RemainingResource[]; readonly removed: number }> {
-  const sweep = { scope: { operation: owner }, kinds: EXCLUSIVE_KINDS };
+  const sweep = { scope: { operation: owner }, kinds: UNSHARED_RESOURCE_KINDS };
   let removed = 0;
   for (let round = 1; ; round++) {
     const { left, againAfterMs } = await operation.read.sweep(sweep, `listing the leftovers of ${owner}`);

@@ -14,20 +14,20 @@ import type { BackupOrigin } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { machineStepPrefix } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { haltStep, revisionBump, type RestorePlan } from '../../domain/zone/operations/restore.ts';
+import { stopInstanceStepId, revisionBump, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import { approve } from '../runtime/approval.ts';
 import { leftoverFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { declined } from '../runtime/questions.ts';
+import { declinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { runUndos } from '../runtime/undo.ts';
-import { manifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor } from '../manifest/manifest.ts';
 import { deleteMachineFiles, undoEntryFor } from '../manifest/resources.ts';
 import { takeBackup, keepBackup } from './etcd-backup-restore.ts';
 import { runProof } from './proof.ts';
@@ -55,7 +55,7 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
     const safety = await takeSafetyBackup(operation, { zone, domain, zoneCreatedAt }, input);
     const left = safety === undefined ? undefined : await writeMarker(operation, input.zone);
     const bumpRevision = revisionBump(plan.snapshot, [...plan.seen, left?.revision ?? '0'], Date.now());
-    const manifest = manifestEditor(operation, input, plan.steps);
+    const manifest = createManifestEditor(operation, input, plan.steps);
     await manifest.hold();
     const refs = await applyPlan(operation, await stepsToRun(operation, plan, bumpRevision), {
       refs: new Map(Object.entries(plan.uses)),
@@ -107,7 +107,7 @@ async function stepsToRun(
   );
   const { state } = await operation.read['instance.look']({ instanceId }, `describing ${machine}`);
   if (state === 'running' || state === 'pending') return steps;
-  const halt = haltStep(machine);
+  const halt = stopInstanceStepId(machine);
   return steps
     .filter(({ step }) => step !== halt)
     .map((step) => ({ ...step, after: (step.after ?? []).filter((name) => name !== halt) }));
@@ -127,12 +127,12 @@ async function deleteOldDirector(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   { old }: RestorePlan,
-  manifest: ReturnType<typeof manifestEditor>,
+  manifest: ReturnType<typeof createManifestEditor>,
 ): Promise<void> {
   const wanted = { bucket, key: manifestKey(zone), prefixes: [machineStepPrefix(old.machine)] };
   const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${old.machine}`);
   // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
-  const left = parts.filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind));
+  const left = parts.filter(({ kind }) => !(IN_ZONE_KINDS as readonly Kind[]).includes(kind));
   await operation.passCommitPoint(COMMIT_REASON, async () => {
     await operation.askOnFailure(`removing ${old.machine}`, async () => {
       const stuck = await runUndos(
@@ -178,7 +178,7 @@ async function takeSafetyBackup(
     default: 'abort',
   });
   if (choice !== 'restore')
-    throw declined('The restore was declined because etcd could not be backed up first');
+    throw declinedFailure('The restore was declined because etcd could not be backed up first');
   return undefined;
 }
 

@@ -1,7 +1,7 @@
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import { discoveryStep } from '../../domain/zone/steps/machine-steps.ts';
+import { discoveryMemberStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
 import { readRecordedServices } from '../manifest/services.ts';
@@ -25,7 +25,7 @@ export async function prepareDiscoveryRestore(
 ): Promise<DiscoveryRestore> {
   const name = { bucket, key: manifestKey(zone) };
   const { machines } = await operation.read['manifest.about'](name, 'reading the manifest');
-  const steps = machines.map(discoveryStep);
+  const steps = machines.map(discoveryMemberStep);
   const parts = await readManifestEntries(
     operation,
     { zone, bucket },

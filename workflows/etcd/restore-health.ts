@@ -1,9 +1,9 @@
 /** Health checks after an etcd restore, and the reconciliation of the restored cluster's nodes with the manifest. */
 import { patched } from '@temporalio/workflow';
-import { isHost } from '../../domain/hosts.ts';
+import { isExternalHostId } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { nodeAdmission } from '../../domain/resources/node-admission.ts';
-import { admissionStep } from '../../domain/zone/steps/machine-steps.ts';
+import { nodeAdmissionStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { RestorePlan } from '../../domain/zone/operations/restore.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -81,7 +81,7 @@ async function reconcileWorkers(operation: Operation, place: Place): Promise<voi
     summary: 'deleting the nodes that were removed since the backup',
     // A node whose instance still exists may belong to a join that is not in the manifest yet.
     plans: others
-      .filter((id) => gone.includes(id) || isHost(id))
+      .filter((id) => gone.includes(id) || isExternalHostId(id))
       .map((instanceId) => ({ node: nodeName({ instanceId, role: 'worker' }), instanceId })),
   });
   const running = workers.filter(
@@ -106,13 +106,15 @@ async function register(
   all: readonly Worker[],
   unknown: readonly Worker[],
 ): Promise<void> {
-  const instanceIds = idsOf(unknown).filter((id) => !isHost(id));
+  const instanceIds = idsOf(unknown).filter((id) => !isExternalHostId(id));
   if (instanceIds.length > 0)
     await operation.mutate['instances.reboot'](
       { instanceIds },
       'rebooting the workers that joined since the backup, so that they register',
     );
-  const hosts = unknown.filter(({ instanceId }) => isHost(instanceId)).map(({ machine }) => machine);
+  const hosts = unknown
+    .filter(({ instanceId }) => isExternalHostId(instanceId))
+    .map(({ machine }) => machine);
   const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
   await operation.waitFor['nodes.ready'](
     { instanceIds: idsOf(all) },
@@ -125,7 +127,7 @@ async function register(
  * etcd already has need this too: they might have just registered, been joining during the backup, or been relabelled.
  */
 async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
-  const steps = workers.map(({ machine }) => admissionStep(machine));
+  const steps = workers.map(({ machine }) => nodeAdmissionStep(machine));
   const parts = await readManifestEntries(operation, place, steps, 'reading the labels of the nodes');
   await reconcileInEtcd(operation, place.zone, 'add', {
     step: 'nodes/joined',

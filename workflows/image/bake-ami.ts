@@ -11,9 +11,9 @@
 import { bakeLogKey, bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { bakeId, type BakeResult } from '../../domain/image/bake.ts';
-import { BUILDER, IMAGE, TESTER, type BakePlan } from '../../domain/image/plan.ts';
+import { BUILDER_STEP, IMAGE_STEP, BOOT_TEST_STEP, type BakePlan } from '../../domain/image/plan.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { requireOutput, type Refs } from '../../domain/plan.ts';
+import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -34,18 +34,23 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     const refsWithImage = await applyPlan(operation, plan.image, { refs: built });
     await bootTest(operation, input, plan, refsWithImage);
     await applyPlan(operation, plan.verification, { refs: refsWithImage });
-    return { imageId: requireOutput(refsWithImage, IMAGE), bakeId: id, adopted: false };
+    return { imageId: requireOutput(refsWithImage, IMAGE_STEP), bakeId: id, adopted: false };
   });
 
 /** Launches a builder instance and waits until it reports success and powers off. A retry launches a new instance. */
-const build = (operation: Operation, input: InputOf<'BakeAmi'>, plan: BakePlan, refs: Refs): Promise<Refs> =>
+const build = (
+  operation: Operation,
+  input: InputOf<'BakeAmi'>,
+  plan: BakePlan,
+  refs: StepOutputs,
+): Promise<StepOutputs> =>
   operation.askOnFailure('bake', async (retries) => {
     const built = await applyPlan(operation, plan.builder, {
       refs,
       temporary: true,
       incarnation: retries + 1,
     });
-    const instanceId = requireOutput(built, BUILDER);
+    const instanceId = requireOutput(built, BUILDER_STEP);
     await waitForResult(operation, input, {
       instanceId,
       what: `builder ${instanceId} to finish and power off`,
@@ -60,7 +65,7 @@ const bootTest = (
   operation: Operation,
   input: InputOf<'BakeAmi'>,
   plan: BakePlan,
-  refs: Refs,
+  refs: StepOutputs,
 ): Promise<void> =>
   operation.askOnFailure('boot test', async (retries) => {
     const booted = await applyPlan(operation, plan.tester, {
@@ -68,7 +73,7 @@ const bootTest = (
       temporary: true,
       incarnation: retries + 1,
     });
-    const instanceId = requireOutput(booted, TESTER);
+    const instanceId = requireOutput(booted, BOOT_TEST_STEP);
     await waitForResult(operation, input, {
       instanceId,
       what: `boot test on ${instanceId} to finish and power off`,

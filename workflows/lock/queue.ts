@@ -4,26 +4,26 @@ import { z } from 'zod';
 import { chunksOf } from '../../domain/pagination.ts';
 import { isAdoption } from '../../domain/lock/epoch.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { inQueueOrder, requestSchema, type AdmissionRequest } from '../../domain/lock/leases.ts';
+import { inQueueOrder, lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
 import type {
   LockReply,
   LockBlocker,
-  SettleLockInput,
-  SettleLockResult,
+  ReconcileLockInput,
+  ReconcileLockResult,
   QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { scopesConflict } from '../../domain/lock/scope.ts';
-import { answerSignal } from '../runtime/messages.ts';
+import { lockReplySignal } from '../runtime/messages.ts';
 
 /** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
 const MAX_REQUESTS = 50;
 
 /** The lock queue as passed to the lock manager's next run, split into batches that each fit in a Temporal payload. */
-export const lockQueueSchema = z.array(z.array(requestSchema));
+export const lockQueueSchema = z.array(z.array(lockRequestSchema));
 
 /** Operations waiting for the lock, in order of arrival. */
 export class LockQueue {
-  readonly #requests: Map<string, AdmissionRequest>;
+  readonly #requests: Map<string, LockRequest>;
   readonly #notifier: Notifier;
   readonly #hasRoom: () => void;
 
@@ -31,17 +31,17 @@ export class LockQueue {
    * @param requests requests inherited from the previous run, whose operations already know that they are queued
    * @param hasRoom called when a request leaves a queue that is too long to be considered all at once
    */
-  constructor(requests: readonly AdmissionRequest[], hasRoom: () => void) {
+  constructor(requests: readonly LockRequest[], hasRoom: () => void) {
     this.#requests = new Map(requests.map((request) => [request.operation, request]));
     this.#notifier = new Notifier(this.#requests.keys());
     this.#hasRoom = hasRoom;
   }
 
-  get batches(): AdmissionRequest[][] {
+  get batches(): LockRequest[][] {
     return chunksOf(this.requests, MAX_REQUESTS);
   }
 
-  get requests(): AdmissionRequest[] {
+  get requests(): LockRequest[] {
     return inQueueOrder([...this.#requests.values()]);
   }
 
@@ -50,7 +50,7 @@ export class LockQueue {
     return this.#notifier.busy;
   }
 
-  join(request: AdmissionRequest): void {
+  join(request: LockRequest): void {
     this.#requests.set(request.operation, request);
   }
 
@@ -66,18 +66,21 @@ export class LockQueue {
    * Returns the lock requests to decide on next. Requests of child operations go first, because the current lock holder
    * is waiting for them. Requests to adopt a zone also go first.
    */
-  front(): AdmissionRequest[] {
-    const rank = (request: AdmissionRequest) => (request.under === undefined && !isAdoption(request) ? 1 : 0);
+  front(): LockRequest[] {
+    const rank = (request: LockRequest) => (request.under === undefined && !isAdoption(request) ? 1 : 0);
     return this.requests.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_REQUESTS);
   }
 
   /** Signals the lock decision to each waiting operation. A request stays queued until its grant or refusal is sent. */
-  answer({ requests }: SettleLockInput, { fence, heldBy, turns = [], admitted }: SettleLockResult): void {
+  answer(
+    { requests }: ReconcileLockInput,
+    { fence, heldBy, turns = [], admitted }: ReconcileLockResult,
+  ): void {
     const notified = (operation: string) => () => {
       this.#requests.delete(operation);
       if (this.#requests.size >= MAX_REQUESTS) this.#hasRoom();
     };
-    const waiting: AdmissionRequest[] = [];
+    const waiting: LockRequest[] = [];
     for (const request of this.requests) {
       const { operation, wait } = request;
       const turn = turns.find((one) => one.operation === operation)?.turn;
@@ -123,11 +126,11 @@ class Notifier {
     return { inLine, ...(inLine && by ? { by } : {}) };
   }
 
-  grant(request: AdmissionRequest, fence: Fence, notified: OnSent): void {
+  grant(request: LockRequest, fence: Fence, notified: OnSent): void {
     this.#send(request, { operation: request.operation, kind: 'granted', fence }, notified);
   }
 
-  refuse(request: AdmissionRequest, by: LockBlocker, notified: OnSent): void {
+  refuse(request: LockRequest, by: LockBlocker, notified: OnSent): void {
     this.#send(request, { operation: request.operation, kind: 'refused', by }, notified);
   }
 
@@ -135,7 +138,7 @@ class Notifier {
    * Tells an operation that its lock request is queued. Only the first in the queue is signalled again when the lock
    * holder changes. The other operations poll, so a long queue causes no extra signals.
    */
-  inLine(request: AdmissionRequest, by: LockBlocker): void {
+  inLine(request: LockRequest, by: LockBlocker): void {
     const { operation } = request;
     const before = this.#blockedBy.get(operation);
     this.#blockedBy.set(operation, by);
@@ -145,12 +148,12 @@ class Notifier {
     if (hasChanged) this.#send(request, { operation, kind: 'in line', by });
   }
 
-  #send({ operation, workflowId }: AdmissionRequest, answer: LockReply, notified?: OnSent): void {
+  #send({ operation, workflowId }: LockRequest, answer: LockReply, notified?: OnSent): void {
     const key = `${answer.kind} ${operation}`;
     if (this.#sending.has(key)) return;
     this.#sending.add(key);
     getExternalWorkflowHandle(workflowId)
-      .signal(answerSignal, answer)
+      .signal(lockReplySignal, answer)
       // The requesting operation has already closed. The next `keeper.settle` activity drops its request.
       .catch((error: unknown) => {
         if (!(error instanceof TemporalFailure)) throw error;

@@ -20,19 +20,19 @@ import {
   upsertSearchAttributes,
 } from '@temporalio/workflow';
 import { z } from 'zod';
-import { requestSchema, type AdmissionRequest } from '../../domain/lock/leases.ts';
+import { lockRequestSchema, type LockRequest } from '../../domain/lock/leases.ts';
 import {
-  releaseSchema,
-  type Release,
-  type SettleLockInput,
-  type SettleLockResult,
+  lockReleaseSchema,
+  type LockRelease,
+  type ReconcileLockInput,
+  type ReconcileLockResult,
 } from '../../domain/lock/messages.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { askSignal, releaseSignal, standingQuery } from '../runtime/messages.ts';
-import { SHORT_OPTIONS, pollingOptions } from '../runtime/retries.ts';
+import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '../runtime/messages.ts';
+import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { LockQueue, lockQueueSchema } from './queue.ts';
 import { scheduleUnfenced } from '../runtime/activities.ts';
@@ -63,7 +63,7 @@ class LockManager {
   /** Operations that have released the lock and are about to close. */
   readonly #ending: Set<string>;
   #last: boolean;
-  #settled: SettleLockResult | undefined;
+  #settled: ReconcileLockResult | undefined;
   #error = '';
   /** True if the lock must be re-evaluated: at the start of a run, and after any event since the last decision. */
   #due = true;
@@ -71,14 +71,14 @@ class LockManager {
   /** The wait for a former lock holder's in-flight requests, if any: when it lost the lock, and when the wait ends. */
   #quietPeriod: { readonly since: string; readonly untilMs: number } | undefined;
 
-  constructor(input: KeeperInput, queue: readonly AdmissionRequest[]) {
+  constructor(input: KeeperInput, queue: readonly LockRequest[]) {
     this.#input = input;
     this.#queue = new LockQueue(queue, () => (this.#due = true));
     this.#ending = new Set(input.ending);
     this.#last = input.last;
-    setHandler(askSignal, (request) => this.#ask(request));
-    setHandler(releaseSignal, (release) => this.#release(release));
-    setHandler(standingQuery, (operation) => this.#queue.standing(operation));
+    setHandler(lockRequestSignal, (request) => this.#ask(request));
+    setHandler(lockReleaseSignal, (release) => this.#release(release));
+    setHandler(lockQueuePositionQuery, (operation) => this.#queue.standing(operation));
   }
 
   async run(): Promise<void> {
@@ -112,16 +112,16 @@ class LockManager {
     return this.#last && this.#settled?.heldBy === undefined && this.#queue.requests.length === 0;
   }
 
-  #ask(request: AdmissionRequest): void {
-    if (!requestSchema.safeParse(request).success)
+  #ask(request: LockRequest): void {
+    if (!lockRequestSchema.safeParse(request).success)
       return log.warn('Ignored an invalid lock request', { request });
     this.#queue.join(request);
     this.#last = false;
     this.#due = true;
   }
 
-  #release(release: Release): void {
-    if (!releaseSchema.safeParse(release).success)
+  #release(release: LockRelease): void {
+    if (!lockReleaseSchema.safeParse(release).success)
       return log.warn('Ignored an invalid lock release', { release });
     this.#ending.add(release.operation);
     this.#last = release.last;
@@ -133,8 +133,8 @@ class LockManager {
     const settle = this.#settleInput();
     try {
       const settled = await scheduleUnfenced['keeper.settle'](settle, {
-        ...SHORT_OPTIONS,
-        taskQueue: QUEUES.keeper,
+        ...SHORT_ACTIVITY_OPTIONS,
+        taskQueue: TASK_QUEUES.keeper,
         summary: `assigning the lock (${settle.requests.length} queued, ${settle.ending.length} releasing)`,
       });
       this.#error = '';
@@ -148,7 +148,7 @@ class LockManager {
     }
   }
 
-  #settleInput(): SettleLockInput {
+  #settleInput(): ReconcileLockInput {
     const isQuiet = this.#quietPeriod !== undefined && Date.now() >= this.#quietPeriod.untilMs;
     return {
       zone: this.#input.zone,
@@ -159,7 +159,7 @@ class LockManager {
     };
   }
 
-  #applySettled(settle: SettleLockInput, settled: SettleLockResult): void {
+  #applySettled(settle: ReconcileLockInput, settled: ReconcileLockResult): void {
     const { heldBy, gone, quietMs } = settled;
     const over = quietMs === undefined ? settled.over : heldBy && { since: heldBy.since, quietMs };
     this.#settled = settled;
@@ -176,7 +176,10 @@ class LockManager {
   async #watch(): Promise<void> {
     if (this.#watching || this.#settled?.fence.operation === '') return;
     this.#watching = true;
-    const what = { taskQueue: QUEUES.keeper, summary: 'checking that the lock holders are still running' };
+    const what = {
+      taskQueue: TASK_QUEUES.keeper,
+      summary: 'checking that the lock holders are still running',
+    };
     try {
       await scheduleUnfenced['keeper.watch'](
         { zone: this.#input.zone },
@@ -198,8 +201,8 @@ class LockManager {
 
 /** The lock manager's Current Details in the Temporal UI. */
 function detailsOf(
-  settled: SettleLockResult | undefined,
-  queue: readonly AdmissionRequest[],
+  settled: ReconcileLockResult | undefined,
+  queue: readonly LockRequest[],
   error: string,
 ): string {
   const queued = queue.map(
@@ -212,7 +215,7 @@ function detailsOf(
   ].join('\n\n');
 }
 
-function holderText(settled: SettleLockResult | undefined): string {
+function holderText(settled: ReconcileLockResult | undefined): string {
   if (settled?.heldBy === undefined) return '- free';
   const { heldBy, holders, fence, turns = [] } = settled;
   const children = holders > 1 ? ` and ${holders - 1} of its child operations` : '';

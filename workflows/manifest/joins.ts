@@ -1,16 +1,16 @@
 /** Joins machines to an active zone. Shared by all operations that add machines. */
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { requireOutput, type Refs } from '../../domain/plan.ts';
+import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import type { Wave } from '../../domain/zone/operations/waves.ts';
+import type { WorkerBatch } from '../../domain/zone/operations/waves.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
-import { manifestEditor } from './manifest.ts';
+import { createManifestEditor } from './manifest.ts';
 
 /** History length, in events, at which an operation continues as new before it joins the next batch of workers. */
-export const MAX_EVENTS_BEFORE_WAVE = 300;
+export const MAX_EVENTS_BEFORE_JOIN_BATCH = 300;
 
 /**
  * Joins several workers concurrently. None becomes schedulable until a test pod has answered on all of them.
@@ -18,11 +18,11 @@ export const MAX_EVENTS_BEFORE_WAVE = 300;
  * @param hash hash of the plan that this batch of workers belongs to
  * @param refs existing resources of the zone that the steps refer to
  */
-export async function joinWave(
+export async function joinWorkerBatch(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
-  { machines, steps, hash }: Wave & { readonly hash: string },
-  refs: Refs,
+  { machines, steps, hash }: WorkerBatch & { readonly hash: string },
+  refs: StepOutputs,
 ): Promise<void> {
   await waitForApiServer(operation, place.zone);
   await joinWithHealthCheck(operation, place, { steps, refs }, (created) =>
@@ -37,10 +37,10 @@ export async function joinWave(
 export async function joinWithHealthCheck<T>(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
-  { steps, refs }: Pick<Wave, 'steps'> & { readonly refs: Refs },
-  healthCheck: (created: Refs, ledger: StepRecorder) => Promise<T>,
+  { steps, refs }: Pick<WorkerBatch, 'steps'> & { readonly refs: StepOutputs },
+  healthCheck: (created: StepOutputs, ledger: StepRecorder) => Promise<T>,
 ): Promise<T> {
-  const ledger = manifestEditor(operation, place, steps);
+  const ledger = createManifestEditor(operation, place, steps);
   await ledger.hold();
   const { last = [], first = [] } = Object.groupBy(steps, ({ kind }) =>
     kind === 'node-admission' ? 'last' : 'first',
@@ -67,7 +67,7 @@ export const waitForApiServer = (operation: Operation, zone: string) =>
 export async function checkWorkerHealth(
   operation: Operation,
   { machine, hash }: Pick<JoinPlan, 'machine' | 'hash'>,
-  refs: Refs,
+  refs: StepOutputs,
 ) {
   const { zone } = operation.input;
   const instanceId = requireOutput(refs, instanceStep(machine.name));

@@ -2,7 +2,7 @@
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
-import type { Amendment } from '../../domain/zone/operations/amend.ts';
+import type { ResourceUpdate } from '../../domain/zone/operations/amend.ts';
 import {
   manifestKey,
   type ManifestEntry,
@@ -11,7 +11,7 @@ import {
 } from '../../domain/zone/state/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
-import { waitUntilReady } from '../runtime/readiness.ts';
+import { waitUntilResourceReady } from '../runtime/readiness.ts';
 import {
   refsFromEarlierRuns,
   type StartedStep,
@@ -43,7 +43,7 @@ export interface ManifestEditor extends StepRecorder {
  * the next write, so the manifest lists every resource that may exist however the operation ends. After a full rollback
  * the zone is marked destroyed. If resources were kept or could not be undone, they stay listed for `zone destroy`.
  */
-export function newManifestWriter(
+export function createManifestWriter(
   operation: Operation,
   { zone, spec, facts }: InputOf<'CreateZone'>,
 ): ManifestWriter {
@@ -78,7 +78,7 @@ export function newManifestWriter(
  *
  * @param steps the steps that the operation will run; each is recorded with its dependencies
  */
-export function manifestEditor(
+export function createManifestEditor(
   operation: Operation,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
   steps: readonly PlannedStep[] = [],
@@ -198,7 +198,7 @@ function openLedger(
 export async function updateResource(
   operation: Operation,
   manifest: StepRecorder,
-  amendment: Amendment,
+  amendment: ResourceUpdate,
   summary: string,
 ): Promise<void> {
   const { step, kind, owner, plan } = amendment;
@@ -206,7 +206,7 @@ export async function updateResource(
     manifest.note(amendment);
     await manifest.written();
     const ref = await operation.mutate['part.amend'](amendment, summary);
-    await operation.askOnFailure(step, () => waitUntilReady(operation, kind, { owner, plan }, ref));
+    await operation.askOnFailure(step, () => waitUntilResourceReady(operation, kind, { owner, plan }, ref));
     manifest.note({ step, kind, owner, plan, ref });
     await manifest.written();
   };

@@ -11,7 +11,7 @@ interface Place {
 const BATCH = 10;
 
 /** Calls `read` on batches of service names and merges the results, so that no Temporal payload grows with the zone. */
-export async function readInBatches<T>(
+export async function readServicesInBatches<T>(
   names: readonly string[],
   read: (services: readonly string[]) => Promise<Readonly<Record<string, T>>>,
 ): Promise<Readonly<Record<string, T>>> {
@@ -25,7 +25,7 @@ export const readRecordedServices = (
   { bucket, zone }: Place,
   names: readonly string[],
 ): Promise<Readonly<Record<string, RecordedService>>> =>
-  readInBatches(names, async (services) => {
+  readServicesInBatches(names, async (services) => {
     const summary = `reading the record of ${services.join(', ')} in ${zone}`.slice(0, 200);
     return (await operation.read['services.ground']({ bucket, zone, services }, summary)).recorded;
   });

@@ -5,13 +5,17 @@
 import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import { borderKey } from '../../domain/discovery/keys.ts';
 import type { FailureType } from '../../domain/errors.ts';
-import { resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
+import { resolveOutputs, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { amendmentFor } from '../../domain/zone/operations/amend.ts';
+import { planResourceUpdate } from '../../domain/zone/operations/amend.ts';
 import { balancerStep } from '../../domain/zone/steps/load-balancer-steps.ts';
-import { withBorder, withoutBorder, withTarget } from '../../domain/zone/steps/border-steps.ts';
-import { PUBLIC_NAMES } from '../../domain/zone/dns/dns-steps.ts';
+import {
+  withBorderDnsRecords,
+  withoutBorderDnsRecords,
+  withBalancerTarget,
+} from '../../domain/zone/steps/border-steps.ts';
+import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
 import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
@@ -21,7 +25,7 @@ import { reconcileInEtcd } from '../manifest/catch-up.ts';
 import { updateResource } from '../manifest/manifest.ts';
 import { readManifestEntries } from '../manifest/resources.ts';
 
-export interface Border {
+export interface BorderIdentity {
   readonly bucket: string;
   readonly zone: string;
   readonly domain: string;
@@ -32,7 +36,7 @@ export interface Border {
 /** Health check of a border: its router has loaded the current routes. */
 export async function checkRouterHealth(
   operation: Operation,
-  { zone, machine }: Pick<Border, 'zone' | 'machine'>,
+  { zone, machine }: Pick<BorderIdentity, 'zone' | 'machine'>,
   instanceId: string,
 ): Promise<void> {
   const what = `the router of ${machine} to answer`;
@@ -47,7 +51,7 @@ export async function checkRouterHealth(
 export async function addBorderToTraffic(
   operation: Operation,
   manifest: StepRecorder,
-  border: Border,
+  border: BorderIdentity,
 ): Promise<void> {
   await redirectTraffic(operation, manifest, border, 'to');
 }
@@ -60,7 +64,7 @@ export async function addBorderToTraffic(
 export async function removeBorderFromTraffic(
   operation: Operation,
   manifest: StepRecorder,
-  border: Border,
+  border: BorderIdentity,
   isAlive: boolean,
 ): Promise<void> {
   const { machine } = border;
@@ -78,14 +82,14 @@ export async function removeBorderFromTraffic(
 async function redirectTraffic(
   operation: Operation,
   manifest: StepRecorder,
-  border: Border,
+  border: BorderIdentity,
   direction: 'to' | 'away from',
 ): Promise<PlanOf<'dns-records'> | undefined> {
   const { machine, domain } = border;
   const summary = `directing the zone's traffic ${direction} ${machine}`;
-  const change = direction === 'to' ? withBorder : withoutBorder;
+  const change = direction === 'to' ? withBorderDnsRecords : withoutBorderDnsRecords;
   const steps = [
-    PUBLIC_NAMES,
+    PUBLIC_DNS_STEP,
     balancerStep('border'),
     instanceStep(machine),
     ...(machineSelector(machine).steps ?? []),
@@ -94,18 +98,18 @@ async function redirectTraffic(
   const balancer = parts.find(({ kind }) => kind === 'load-balancer');
   const privateIp = parts.find(({ kind }) => kind === 'instance')?.ref?.['privateIp'];
   if (balancer !== undefined && typeof privateIp === 'string') {
-    const balanced = amendmentFor(
+    const balanced = planResourceUpdate(
       balancer,
-      withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, direction === 'to'),
+      withBalancerTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, direction === 'to'),
     );
     if (balanced !== undefined) await updateResource(operation, manifest, balanced, summary);
   }
-  const part = parts.find(({ step }) => step === PUBLIC_NAMES);
+  const part = parts.find(({ step }) => step === PUBLIC_DNS_STEP);
   const publicIp = parts.find(({ kind }) => kind === 'elastic-ip')?.ref?.['publicIp'];
   // An Elastic IP whose allocation never finished has no known address.
   if (part === undefined || typeof publicIp !== 'string') return undefined;
   const names = change(part.plan as PlanOf<'dns-records'>, { name: `${machine}.${domain}`, publicIp });
-  const amendment = amendmentFor(part, names);
+  const amendment = planResourceUpdate(part, names);
   if (amendment === undefined) return undefined;
   await updateResource(operation, manifest, amendment, summary);
   return names;
@@ -115,7 +119,7 @@ async function redirectTraffic(
 interface Deferred {
   /** The step that would register the new machine. */
   readonly step: PlannedStep;
-  readonly made: Refs;
+  readonly made: StepOutputs;
   /** The manifest's entry for the old machine, if it was ever registered. */
   readonly replaced: ManifestEntry | undefined;
 }
@@ -124,7 +128,7 @@ interface Deferred {
  * Records a new border's service discovery membership in the manifest only, so that a later etcd restore registers it.
  * The replaced machine is listed under `former`, to be deregistered if the directors come back with their data.
  */
-export async function deferRegistration(
+export async function deferBorderRegistration(
   operation: Operation,
   manifest: StepRecorder,
   { step: { step, kind, name, plan: planned }, made, replaced }: Deferred,
@@ -144,7 +148,11 @@ export async function deferRegistration(
 }
 
 /** Removes from service discovery the borders that were replaced while the directors were down. */
-export const deregisterFormer = (operation: Operation, zone: string, entry: ManifestEntry): Promise<void> =>
+export const deregisterReplacedBorders = (
+  operation: Operation,
+  zone: string,
+  entry: ManifestEntry,
+): Promise<void> =>
   reconcileInEtcd(operation, zone, 'forget', {
     step: `${entry.step}/former`,
     kind: 'discovery-member',
@@ -161,7 +169,7 @@ export async function registerBorder(
   const { step, kind, owner } = entry;
   const plan = discoveryMember.plan.parse(entry.plan);
   const { machine, instanceId } = plan;
-  await deregisterFormer(operation, zone, entry);
+  await deregisterReplacedBorders(operation, zone, entry);
   await reconcileInEtcd(operation, zone, 'add', {
     step,
     kind: 'discovery-member',

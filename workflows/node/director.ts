@@ -4,9 +4,9 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { scheduleRead } from '../runtime/activities.ts';
-import { gaveUpAfter } from '../runtime/failure-types.ts';
+import { timeoutToGaveUpFailure } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { SHORT_OPTIONS } from '../runtime/retries.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { waitOrAskToTerminate } from './terminate-fallback.ts';
 
 const membersOf = ({ steps }: JoinPlan) =>
@@ -57,7 +57,7 @@ const FORCED_TIMEOUT_MS = MINUTE;
  * @returns false if etcd is not responding and the user forces the removal anyway. The cluster has lost its quorum then,
  *   and has to be restored once a single director is left.
  */
-export async function refuseBelowQuorum(
+export async function checkQuorumAfterRemoval(
   operation: Operation,
   { members = [], machine, zone, force }: RemovePlan,
 ): Promise<boolean> {
@@ -66,7 +66,7 @@ export async function refuseBelowQuorum(
     const summary = `checking that etcd "${member.cluster}" keeps its quorum without ${machine}`;
     const timeout = force ? { scheduleToCloseTimeout: FORCED_TIMEOUT_MS } : {};
     const check = () =>
-      scheduleRead['etcd.releases'](member, { ...SHORT_OPTIONS, ...timeout, summary }, zone);
+      scheduleRead['etcd.releases'](member, { ...SHORT_ACTIVITY_OPTIONS, ...timeout, summary }, zone);
     if (!force) await operation.askOnFailure(summary, check, 'GateFailed');
     else if (
       !(await waitOrAskToTerminate(operation, machine, () => check().catch(throwGaveUp), 'GateFailed'))
@@ -77,7 +77,11 @@ export async function refuseBelowQuorum(
 }
 
 const throwGaveUp = (error: unknown): never => {
-  throw gaveUpAfter(FORCED_TIMEOUT_MS, 'etcd to respond (its quorum cannot be checked otherwise)', error);
+  throw timeoutToGaveUpFailure(
+    FORCED_TIMEOUT_MS,
+    'etcd to respond (its quorum cannot be checked otherwise)',
+    error,
+  );
 };
 
 /** Refuses to take a director down temporarily if an etcd cluster would lose its quorum meanwhile. */
@@ -88,7 +92,7 @@ export async function checkQuorumDuringOutage(
   for (const member of members) {
     await operation.waitIfPaused();
     const summary = `checking that etcd "${member.cluster}" tolerates a temporary outage of ${machine}`;
-    const check = () => scheduleRead['etcd.spares'](member, { ...SHORT_OPTIONS, summary }, zone);
+    const check = () => scheduleRead['etcd.spares'](member, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
     await operation.askOnFailure(summary, check, 'GateFailed');
   }
 }

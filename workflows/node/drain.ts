@@ -1,9 +1,9 @@
 import type { DrainInput, DrainResult } from '../../activities/node/drain-mutations.ts';
-import { blockedKey, blockedText, type BlockedPod } from '../../domain/zone/kubernetes/drain.ts';
+import { blockedPodsKey, blockedPodsText, type BlockedPod } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declined } from '../runtime/questions.ts';
+import { declinedFailure } from '../runtime/questions.ts';
 import { isMachineRunning } from './machine.ts';
 import { askWhetherToTerminate } from './terminate-fallback.ts';
 
@@ -55,7 +55,7 @@ export async function drainNode(
       continue;
     }
     const choice = await askAboutBlockedPods(operation, machine, left.blocked, { round, order });
-    if (choice === 'abort') throw declined(`${machine} was not drained in time`);
+    if (choice === 'abort') throw declinedFailure(`${machine} was not drained in time`);
     if (choice === 'terminate') return 'left';
     if (choice === 'skip-budgets') order = { ...order, skipBudgets: true };
     until = Date.now() + deadlineMs;
@@ -73,7 +73,7 @@ function askAboutBlockedPods(
   blocked: readonly BlockedPod[],
   { round, order }: { readonly round: number; readonly order: DrainRequest },
 ): Promise<string> {
-  const because = `${machine} was not drained in time: ${blockedText(blocked, 3)}`;
+  const because = `${machine} was not drained in time: ${blockedPodsText(blocked, 3)}`;
   const canDelete = order.skipBudgets !== true && blocked.some(({ by }) => by === 'eviction');
   if (!canDelete) return askWhetherToTerminate(operation, machine, because);
   return operation.ask({
@@ -96,7 +96,7 @@ async function drainUntil(
   const { machine, zone } = plan;
   let { known } = before;
   for (;;) {
-    const drain = { ...order, known: { ready: known.ready, blocked: blockedKey(known.blocked) } };
+    const drain = { ...order, known: { ready: known.ready, blocked: blockedPodsKey(known.blocked) } };
     const left = until - Date.now();
     if (left <= 0) return 'late';
     const waiting = {
@@ -124,7 +124,7 @@ async function drainUntil(
 const waitText = (machine: string, blocked: readonly BlockedPod[]): string =>
   blocked.length === 0
     ? `the pods of ${machine} to leave`
-    : `the pods of ${machine} to leave: ${blockedText(blocked)}`;
+    : `the pods of ${machine} to leave: ${blockedPodsText(blocked)}`;
 
 /** Returns the drain's result, or `late` if it timed out. Rethrows other failures: the user was already asked about them. */
 async function orLate(draining: Promise<DrainResult>): Promise<DrainResult | 'late'> {

@@ -10,7 +10,7 @@ import { approve } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
-import { manifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor } from '../manifest/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 export interface LabelNodeResult {
@@ -28,7 +28,7 @@ export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
       plan.hash,
       `label ${machine} of ${plan.domain}: ${labelsText(labels)}`.slice(0, 300),
     );
-    const manifest = manifestEditor(operation, input);
+    const manifest = createManifestEditor(operation, input);
     await manifest.hold();
     await relabelNode(operation, manifest, plan);
     return { zone, machine, labels };

@@ -10,14 +10,19 @@ import { operations } from '../../domain/operations.ts';
 import { approve } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { refuseBelowQuorum } from './director.ts';
-import { describeMachine, removalText, removeMachine, type NodeRemoveResult } from './remove-machine.ts';
+import { checkQuorumAfterRemoval } from './director.ts';
+import {
+  describeMachine,
+  describeMachineRemoval,
+  removeMachine,
+  type NodeRemoveResult,
+} from './remove-machine.ts';
 
 export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
   runOperation(operations.NodeRemove, raw, async (operation, input) => {
     const plan = await makePlan(operation, 'NodeRemove', input);
     const found = await describeMachine(operation, input, plan);
-    await refuseBelowQuorum(operation, plan);
-    await approve(operation, plan.hash, removalText(plan, found.seen));
+    await checkQuorumAfterRemoval(operation, plan);
+    await approve(operation, plan.hash, describeMachineRemoval(plan, found.seen));
     return removeMachine(operation, input, plan, found);
   });

@@ -13,13 +13,17 @@ import { isConfirmedDown, findDownMachines } from '../../domain/zone/state/witne
 import type { Operation } from '../runtime/operation.ts';
 import { approve } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { declined } from '../runtime/questions.ts';
+import { declinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { inheritedText, checkQuorumIfDirector, replaceInSlot } from './replace-in-slot.ts';
+import {
+  describeInheritedResources,
+  checkQuorumIfDirector,
+  replaceMachineInPlace,
+} from './replace-in-slot.ts';
 import { joinMachine, type NodeJoinResult } from './node-join.ts';
 import {
   describeMachine,
-  removalText,
+  describeMachineRemoval,
   removeMachine,
   type FoundMachine,
   type NodeRemoveResult,
@@ -45,7 +49,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       await stopMachine(operation, remove);
       before = { ...before, alive: false };
     }
-    if (plan.inSlot) return replaceInSlot(operation, input, plan, before);
+    if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
     if (plan.goesFirst) {
       const removed = await removeMachine(operation, input, remove, before);
       return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
@@ -60,8 +64,9 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
   });
 
 function replacementText({ join, remove, inSlot, goesFirst }: ReplacePlan, { seen }: FoundMachine): string {
-  if (inSlot) return `replace the machine of ${remove.machine}, which keeps ${inheritedText(remove)}`;
-  const both = [`join ${join.machine.name}`, removalText(remove, seen)];
+  if (inSlot)
+    return `replace the machine of ${remove.machine}, which keeps ${describeInheritedResources(remove)}`;
+  const both = [`join ${join.machine.name}`, describeMachineRemoval(remove, seen)];
   return (goesFirst ? both.toReversed() : both).join(', then ');
 }
 
@@ -96,5 +101,5 @@ async function stopMachine(
 
 /** Throws `Declined` if the machine is running, but the request was to replace it only while it is down. */
 function refuseIfRunning({ onlyOff, machine }: InputOf<'NodeReplace'>, { alive }: FoundMachine): void {
-  if (onlyOff && alive) throw declined(`${machine} is running again, so it is not replaced`);
+  if (onlyOff && alive) throw declinedFailure(`${machine} is running again, so it is not replaced`);
 }

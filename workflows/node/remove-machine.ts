@@ -5,20 +5,20 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { blockedText } from '../../domain/zone/kubernetes/drain.ts';
+import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { machineSelector } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import { drainSteps, REMOVAL_COMMIT_REASON, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { scheduleRead } from '../runtime/activities.ts';
-import { gaveUpAfter } from '../runtime/failure-types.ts';
+import { timeoutToGaveUpFailure } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declined } from '../runtime/questions.ts';
-import { SHORT_OPTIONS } from '../runtime/retries.ts';
+import { declinedFailure } from '../runtime/questions.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { manifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor } from '../manifest/manifest.ts';
 import { deleteMachineFiles } from '../manifest/resources.ts';
 import { removeBorderFromTraffic } from './border.ts';
-import { removeEtcdMembers, refuseBelowQuorum } from './director.ts';
+import { removeEtcdMembers, checkQuorumAfterRemoval } from './director.ts';
 import { drainNode } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { waitOrAskToTerminate } from './terminate-fallback.ts';
@@ -39,7 +39,7 @@ export interface NodeRemoveResult {
 
 const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];
 
-export type RemoveInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
+export type RemoveMachineInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
 
 /** The current state of a machine that is to be removed. */
 export interface FoundMachine {
@@ -50,7 +50,7 @@ export interface FoundMachine {
 
 export async function describeMachine(
   operation: Operation,
-  { bucket, zone }: RemoveInput,
+  { bucket, zone }: RemoveMachineInput,
   plan: RemovePlan,
 ): Promise<FoundMachine> {
   const wanted = { bucket, key: manifestKey(zone), ...machineSelector(plan.machine) };
@@ -62,17 +62,17 @@ export async function describeMachine(
 /** Drains and deletes one machine according to an approved plan, and removes it from the zone manifest. */
 export async function removeMachine(
   operation: Operation,
-  input: RemoveInput,
+  input: RemoveMachineInput,
   plan: RemovePlan,
   { parts, alive, seen }: FoundMachine,
 ): Promise<NodeRemoveResult> {
-  const manifest = manifestEditor(operation, input);
+  const manifest = createManifestEditor(operation, input);
   await manifest.hold();
   const missingCapacity =
     seen?.uid === undefined
       ? undefined
       : await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
-  const isMember = await refuseBelowQuorum(operation, plan);
+  const isMember = await checkQuorumAfterRemoval(operation, plan);
   const short = await operation.passCommitPoint(REMOVAL_COMMIT_REASON, async () => {
     if (plan.role === 'border')
       await removeBorderFromTraffic(operation, manifest, { ...input, ...plan }, alive);
@@ -111,18 +111,29 @@ async function describeNode(operation: Operation, plan: RemovePlan): Promise<Nod
   let seen: NodeDescription | undefined;
   await waitOrAskToTerminate(operation, machine, async () => {
     try {
-      seen = await scheduleRead['node.look']({ node, instanceId }, { ...SHORT_OPTIONS, summary }, zone);
+      seen = await scheduleRead['node.look'](
+        { node, instanceId },
+        { ...SHORT_ACTIVITY_OPTIONS, summary },
+        zone,
+      );
     } catch (error) {
-      throw gaveUpAfter(5 * MINUTE, `the Temporal worker of ${zone} to list the pods on ${machine}`, error);
+      throw timeoutToGaveUpFailure(
+        5 * MINUTE,
+        `the Temporal worker of ${zone} to list the pods on ${machine}`,
+        error,
+      );
     }
   });
   return seen;
 }
 
 /** Describes a machine's removal for the approval prompt, starting with the pods that will block the drain. */
-export function removalText({ machine, domain }: RemovePlan, seen: NodeDescription | undefined): string {
+export function describeMachineRemoval(
+  { machine, domain }: RemovePlan,
+  seen: NodeDescription | undefined,
+): string {
   if (seen === undefined) return `remove ${machine} from ${domain}`;
-  const blocked = seen.blocked.length > 0 ? ` (${blockedText(seen.blocked)})` : '';
+  const blocked = seen.blocked.length > 0 ? ` (${blockedPodsText(seen.blocked)})` : '';
   const lost = seen.lost.length > 0 ? `; no controller will recreate ${seen.lost.join(', ')}` : '';
   return `remove ${machine}${blocked} from ${domain}: ${seen.evict.length} pods are evicted${lost}`;
 }
@@ -137,8 +148,8 @@ async function emptyNode(
   plan: RemovePlan,
   seen: NodeDescription & { readonly uid: string },
   alive: boolean,
-  { drainDeadlineMs }: RemoveInput,
-): Promise<InstanceCounts | undefined> {
+  { drainDeadlineMs }: RemoveMachineInput,
+): Promise<ServiceInstanceCounts | undefined> {
   await confirmPodLoss(operation, plan, seen);
   const counts = await countInstances(operation, plan, seen.services);
   await applyPlan(operation, drainSteps(plan).leave);
@@ -165,11 +176,11 @@ async function confirmPodLoss(
     default: 'abort',
   });
   if (choice !== 'delete')
-    throw declined(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
+    throw declinedFailure(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
 }
 
 /** Number of instances that receive traffic, keyed by service name. */
-export type InstanceCounts = Readonly<Record<string, number>>;
+export type ServiceInstanceCounts = Readonly<Record<string, number>>;
 
 interface Place {
   readonly zone: string;
@@ -181,7 +192,7 @@ async function countInstances(
   operation: Operation,
   { zone, machine }: Place,
   services: readonly string[],
-): Promise<InstanceCounts> {
+): Promise<ServiceInstanceCounts> {
   if (services.length === 0) return {};
   const summary = `counting the instances of the services on ${machine}`;
   const found = await operation.read['services.look']({ services }, summary, zone);
@@ -193,7 +204,12 @@ async function countInstances(
   );
 }
 
-const waitForCapacity = (operation: Operation, { zone }: Place, counts: InstanceCounts, giveUpMs: number) =>
+const waitForCapacity = (
+  operation: Operation,
+  { zone }: Place,
+  counts: ServiceInstanceCounts,
+  giveUpMs: number,
+) =>
   operation.waitOrThrow['services.routed'](
     { strength: counts },
     {
@@ -205,7 +221,11 @@ const waitForCapacity = (operation: Operation, { zone }: Place, counts: Instance
   );
 
 /** Waits until the services have their previous instance counts. False if the user terminates the machine first. */
-async function waitForRecovery(operation: Operation, place: Place, counts: InstanceCounts): Promise<boolean> {
+async function waitForRecovery(
+  operation: Operation,
+  place: Place,
+  counts: ServiceInstanceCounts,
+): Promise<boolean> {
   return waitOrAskToTerminate(operation, place.machine, () =>
     waitForCapacity(operation, place, counts, 10 * MINUTE),
   );
@@ -215,7 +235,7 @@ async function waitForRecovery(operation: Operation, place: Place, counts: Insta
 async function recoveryProblem(
   operation: Operation,
   place: Place,
-  counts: InstanceCounts,
+  counts: ServiceInstanceCounts,
 ): Promise<string | undefined> {
   try {
     await waitForCapacity(operation, place, counts, 3 * MINUTE);

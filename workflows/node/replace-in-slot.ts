@@ -1,26 +1,26 @@
-import { requireOutput, type Refs } from '../../domain/plan.ts';
+import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { manifestEditor, type ManifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor, type ManifestEditor } from '../manifest/manifest.ts';
 import { deleteMachineFiles } from '../manifest/resources.ts';
 import {
-  deferRegistration,
-  deregisterFormer,
+  deferBorderRegistration,
+  deregisterReplacedBorders,
   removeBorderFromTraffic,
   addBorderToTraffic,
   checkRouterHealth,
 } from './border.ts';
 import { checkDirectorHealth, checkQuorumDuringOutage } from './director.ts';
 import { joinMachine } from './node-join.ts';
-import { removeMachine, type FoundMachine, type RemoveInput } from './remove-machine.ts';
+import { removeMachine, type FoundMachine, type RemoveMachineInput } from './remove-machine.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 
 /** Describes for the user what a replacement machine inherits from the old one: addresses, or address and data. */
-export const inheritedText = ({ role }: RemovePlan): string =>
+export const describeInheritedResources = ({ role }: RemovePlan): string =>
   role === 'border' ? 'its addresses' : 'its address and its data';
 
 /** Fails if the machine is a running director that etcd needs for its quorum. A stopped director is not checked. */
@@ -42,9 +42,9 @@ const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind =
  * Replaces a machine with one that takes over its slot (its name and address). The old machine is deleted first, which
  * is the commit point. If the new one cannot be created, the slot stays empty until the replacement is run again.
  */
-export async function replaceInSlot(
+export async function replaceMachineInPlace(
   operation: Operation,
-  input: RemoveInput & { readonly directorsDown?: boolean },
+  input: RemoveMachineInput & { readonly directorsDown?: boolean },
   { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
   found: FoundMachine,
 ) {
@@ -55,10 +55,10 @@ export async function replaceInSlot(
     return { zone, joined: await joinMachine(operation, input, join), removed };
   }
   const place = { bucket: input.bucket, zone, domain, machine };
-  const manifest = manifestEditor(operation, place, join.steps);
+  const manifest = createManifestEditor(operation, place, join.steps);
   await manifest.hold();
   await checkQuorumIfDirector(operation, remove, found);
-  const stays = `the old machine of ${machine} is deleted, ${inheritedText(remove)} are kept for the next one`;
+  const stays = `the old machine of ${machine} is deleted, ${describeInheritedResources(remove)} are kept for the next one`;
   await operation.passCommitPoint(stays, async () => {
     if (role === 'border') await removeBorderFromTraffic(operation, manifest, place, found.alive);
     await deleteResources(
@@ -69,7 +69,7 @@ export async function replaceInSlot(
     );
     await deleteMachineFiles(operation, zone, toDelete);
   });
-  const create = (steps: typeof join.steps, refs: Refs) =>
+  const create = (steps: typeof join.steps, refs: StepOutputs) =>
     applyPlan(operation, steps, { ledger: manifest, refs });
   const made = await create(
     join.steps.filter((step) => !isInDiscovery(step)),
@@ -90,9 +90,9 @@ export async function replaceInSlot(
       const registered = toDelete.filter(isInDiscovery);
       if (input.directorsDown) {
         const [step] = join.steps.filter(isInDiscovery);
-        if (step) await deferRegistration(operation, manifest, { step, made, replaced: registered[0] });
+        if (step) await deferBorderRegistration(operation, manifest, { step, made, replaced: registered[0] });
       } else {
-        for (const entry of registered) await deregisterFormer(operation, zone, entry);
+        for (const entry of registered) await deregisterReplacedBorders(operation, zone, entry);
         await deleteResources(operation, manifest, remove, registered);
         await create(join.steps, made);
         operation.commit(commitReason);

@@ -3,7 +3,7 @@ import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { requireLock } from '../runtime/early-approval.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declined } from '../runtime/questions.ts';
+import { declinedFailure } from '../runtime/questions.ts';
 
 /** Asks the user whether to `wait` longer, `terminate` the machine anyway, or `abort`. */
 export function askWhetherToTerminate(
@@ -42,7 +42,7 @@ export async function waitOrAskToTerminate(
       // The first line is the reason; the remaining lines are diagnostic output.
       const [because = ''] = reasonOf(error).split('\n');
       const choice = await askWhetherToTerminate(operation, machine, because);
-      if (choice === 'abort') throw declined(`${machine} was not removed: ${because}`);
+      if (choice === 'abort') throw declinedFailure(`${machine} was not removed: ${because}`);
       if (choice === 'terminate') return false;
     }
   }

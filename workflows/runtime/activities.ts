@@ -9,10 +9,10 @@ import type { MutationActivities, QueryActivities } from '../../activities/index
 import type { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
 import type { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import type { accessMutations } from '../../activities/pki/access-mutations.ts';
-import type { Leased } from '../../activities/runtime/wrappers.ts';
+import type { LeasedInput } from '../../activities/runtime/wrappers.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { onQueue } from './queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { withTaskQueue } from './queues.ts';
 
 /** Mutating activities that can be polled: each attempt does the remaining work, then checks whether it is done. */
 const MUTATING_WAITS = [
@@ -48,11 +48,11 @@ type Calls<Activities, Args extends unknown[]> = {
   ) => Promise<ResultOf<Activities[N]>>;
 };
 
-export type ReadCalls<Args extends unknown[]> = Calls<QueryActivities, Args>;
-export type MutationCalls<Args extends unknown[]> = Calls<MutationActivities, Args>;
-export type WaitCalls<Args extends unknown[]> = Calls<WaitActivities, Args>;
+export type ReadActivityProxy<Args extends unknown[]> = Calls<QueryActivities, Args>;
+export type MutationActivityProxy<Args extends unknown[]> = Calls<MutationActivities, Args>;
+export type WaitActivityProxy<Args extends unknown[]> = Calls<WaitActivities, Args>;
 
-export type ReadResult<N extends keyof QueryActivities> = ResultOf<QueryActivities[N]>;
+export type ReadActivityResult<N extends keyof QueryActivities> = ResultOf<QueryActivities[N]>;
 /** A mutation's input without the lease, which the runtime adds. */
 export type MutationInput<N extends keyof MutationActivities> = InputOf<MutationActivities[N]>;
 
@@ -72,35 +72,40 @@ export function activityProxy<Activities, Args extends unknown[]>(
 const withLease = (input: unknown, lease: Lease) => ({ ...(input as object), lease });
 
 /** Schedules an activity on the task queue of `zone` (default: the `aws` queue). */
-export function scheduleByName(
+export function scheduleActivityByName(
   name: string,
   input: unknown,
   options: ActivityOptions,
   zone?: string,
 ): Promise<unknown> {
-  return scheduleActivity(name, [input], onQueue(zone === undefined ? QUEUES.aws : zoneQueue(zone), options));
+  return scheduleActivity(
+    name,
+    [input],
+    withTaskQueue(zone === undefined ? TASK_QUEUES.aws : zoneQueue(zone), options),
+  );
 }
 
 /** Schedules an activity by name, with the operation's lease added to its input. */
 export function scheduleWithLease(
   name: string,
   input: unknown,
-  { lease }: Leased,
+  { lease }: LeasedInput,
   options: ActivityOptions,
   zone?: string,
 ): Promise<unknown> {
-  return scheduleByName(name, withLease(input, lease), options, zone);
+  return scheduleActivityByName(name, withLease(input, lease), options, zone);
 }
 
 export const isMutatingWait = (name: string): boolean => (MUTATING_WAITS as readonly string[]).includes(name);
 
 /** Schedules a read-only activity. */
-export const scheduleRead: ReadCalls<[options: ActivityOptions, zone?: string]> =
-  activityProxy(scheduleByName);
+export const scheduleRead: ReadActivityProxy<[options: ActivityOptions, zone?: string]> =
+  activityProxy(scheduleActivityByName);
 
 /** Schedules a mutation under an operation's lease. */
-export const scheduleMutation: MutationCalls<[operation: Leased, options: ActivityOptions, zone?: string]> =
-  activityProxy(scheduleWithLease);
+export const scheduleMutation: MutationActivityProxy<
+  [operation: LeasedInput, options: ActivityOptions, zone?: string]
+> = activityProxy(scheduleWithLease);
 
 /** Schedules an activity that needs no lease, on the task queue that `options` names. */
 export const scheduleUnfenced: Calls<UnfencedActivities, [options: ActivityOptions & { taskQueue: string }]> =

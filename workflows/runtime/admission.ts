@@ -12,18 +12,18 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 import type { Fence } from '../../domain/lock/fence.ts';
-import type { AdmissionRequest } from '../../domain/lock/leases.ts';
+import type { LockRequest } from '../../domain/lock/leases.ts';
 import { lockScopeOf } from '../../domain/lock/scope.ts';
 import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { answerSignal } from './messages.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { lockReplySignal } from './messages.ts';
 import type { Operation } from './operation.ts';
-import { pollingOptions, RECORD_OPTIONS } from './retries.ts';
+import { pollingOptions, RECORD_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleUnfenced } from './activities.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 
-export interface Admission {
+export interface ZoneLockClient {
   /** The fencing token, once the lock is granted. */
   readonly fence: Fence | undefined;
   /** Acquires the zone lock. Returns at once if the operation needs no lock. */
@@ -42,21 +42,21 @@ type FinalAnswer =
  * Creates an operation's client for the zone lock. The lock is requested by an activity and granted by a signal, so
  * the operation and the lock manager never block on each other, and either can be temporarily unavailable.
  */
-export function createAdmission(operation: Operation): Admission {
+export function createZoneLockClient(operation: Operation): ZoneLockClient {
   let asked = false;
   let end: FinalAnswer | undefined;
   let by: LockBlocker | undefined;
   let fence: Fence | undefined;
-  setHandler(answerSignal, (answer) => {
+  setHandler(lockReplySignal, (answer) => {
     if (answer.operation !== operation.id) return; // meant for an earlier operation with this workflow id
     if (answer.kind === 'in line') by = answer.by;
     else end ??= answer;
   });
   const answered = () => end !== undefined;
-  const ask = (request: AdmissionRequest) =>
+  const ask = (request: LockRequest) =>
     scheduleUnfenced['keeper.ask'](request, {
       ...pollingOptions(MONTH_MS),
-      taskQueue: QUEUES.keeper,
+      taskQueue: TASK_QUEUES.keeper,
       summary: `requesting the lock on ${request.zone}`,
     }).catch((error: unknown) => {
       if (!isCancellation(error)) end ??= { kind: 'failed', error };
@@ -96,8 +96,8 @@ export function createAdmission(operation: Operation): Admission {
         await scheduleUnfenced['keeper.release'](
           { zone: input.zone, operation: id, last: endsZone },
           {
-            ...RECORD_OPTIONS,
-            taskQueue: QUEUES.keeper,
+            ...RECORD_ACTIVITY_OPTIONS,
+            taskQueue: TASK_QUEUES.keeper,
             summary: `releasing the lock on ${input.zone}`,
           },
         );
@@ -127,7 +127,7 @@ const heldBy = (zone: string, { workflowId, ahead }: LockBlocker): string =>
   `${zone}: held by ${workflowId}${ahead > 0 ? `, ${ahead} ahead in the queue` : ''}`;
 
 /** The lock request, or `undefined` if the operation needs no lock. */
-function requestOf(operation: Operation): AdmissionRequest | undefined {
+function requestOf(operation: Operation): LockRequest | undefined {
   const { workflowType: type, workflowId, firstExecutionRunId: firstRunId, parent } = workflowInfo();
   const { conflicts } = operation.row;
   if (conflicts === 'nothing') return undefined;

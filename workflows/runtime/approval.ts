@@ -1,8 +1,12 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import type { RunControl } from './run-control.ts';
-import { planApprovedUnlocked, endUnlockedPass, runUnlockedPass } from './early-approval.ts';
-import { declined } from './questions.ts';
+import {
+  planHashApprovedBeforeLock,
+  endRunWithoutLock,
+  runUntilApprovalWithoutLock,
+} from './early-approval.ts';
+import { declinedFailure } from './questions.ts';
 
 /** Operations whose plan has been approved. */
 const approved = new WeakSet<RunControl>();
@@ -25,7 +29,7 @@ export async function approveBeforeLocking(
   const { row, input } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && input.approvedPlan === undefined;
   if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK))
-    await runUnlockedPass(operation, body);
+    await runUntilApprovalWithoutLock(operation, body);
 }
 
 /** Marks an operation as approved without asking. Used after continue-as-new, since the previous run was approved. */
@@ -36,14 +40,14 @@ export const markApproved = (operation: RunControl): void => void approved.add(o
  *
  * @throws {ApplicationFailure} `Declined` if the operation type requires an approval and has none yet
  */
-export function mustBeApproved(operation: RunControl): void {
+export function assertPlanApproved(operation: RunControl): void {
   if (!operation.row.approval || approved.has(operation)) return;
-  throw declined('Cannot change anything: no plan has been approved yet');
+  throw declinedFailure('Cannot change anything: no plan has been approved yet');
 }
 
 /** Requires the approval, then waits while the operation is paused. */
 export async function beforeMutation(operation: RunControl): Promise<void> {
-  mustBeApproved(operation);
+  assertPlanApproved(operation);
   await operation.waitIfPaused();
 }
 
@@ -56,28 +60,29 @@ export async function beforeMutation(operation: RunControl): Promise<void> {
 export async function approve(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (approved.has(operation)) return;
   await obtainApproval(operation, planHash, what);
-  endUnlockedPass(operation, planHash);
+  endRunWithoutLock(operation, planHash);
   approved.add(operation);
 }
 
 /** Returns a hash of the plan and run for use in a question's id, so that an answer cannot apply to another plan or run. */
-export const questionKey = (plan: string): string =>
+export const planQuestionKey = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
 async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (operation.input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
-  const { approvedPlan = planApprovedUnlocked(operation), doubt } = operation.input;
+  const { approvedPlan = planHashApprovedBeforeLock(operation), doubt } = operation.input;
   if (approvedPlan === planHash) return;
   if (approvedPlan !== undefined) {
-    throw declined(
+    throw declinedFailure(
       `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; review the plan again`,
     );
   }
   const choice = await operation.ask({
-    id: `approve-${questionKey(planHash)}`,
+    id: `approve-${planQuestionKey(planHash)}`,
     text: `Approve plan ${planHash.slice(0, 12)} to ${what}${doubt === undefined ? '' : `, although ${doubt}`}?`,
     choices: ['approve', 'reject'],
     default: 'reject',
   });
-  if (choice !== 'approve') throw declined(`Plan ${planHash.slice(0, 12)} to ${what} was not approved`);
+  if (choice !== 'approve')
+    throw declinedFailure(`Plan ${planHash.slice(0, 12)} to ${what} was not approved`);
 }

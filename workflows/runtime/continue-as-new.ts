@@ -12,11 +12,11 @@ import { sha256Hex } from '../../domain/hash.ts';
 import { runStateName } from '../../domain/store/operation-text.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { scheduleRead } from './activities.ts';
-import type { Admission } from './admission.ts';
+import type { ZoneLockClient } from './admission.ts';
 import { markApproved } from './approval.ts';
 import { readPagedText, writePagedText } from './stored-text.ts';
 import type { Operation } from './operation.ts';
-import { SHORT_OPTIONS } from './retries.ts';
+import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
 
 /** History length, in events, at which an operation continues as new. Work between two checks adds a few hundred. */
@@ -68,7 +68,7 @@ export async function continueAsNewIfLong(
 /** Restores the state saved before continue-as-new. Reading it is not cancellable, because a rollback needs it. */
 export async function restorePreviousRun(
   operation: Operation,
-  admission: Admission,
+  admission: ZoneLockClient,
   earlier: Earlier,
 ): Promise<void> {
   const { status, undos, fence, left } = await CancellationScope.nonCancellable(() =>
@@ -85,7 +85,7 @@ export async function restorePreviousRun(
 type Earlier = NonNullable<OperationInput['earlier']>;
 
 async function readSavedState(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<SavedState> {
-  const { scheduleToCloseTimeout: _patient, ...options } = SHORT_OPTIONS;
+  const { scheduleToCloseTimeout: _patient, ...options } = SHORT_ACTIVITY_OPTIONS;
   try {
     const text = await readPagedText(nameOf(operation, runs), pages, (page, summary) =>
       scheduleRead['page.read'](page, { ...options, summary }),

@@ -1,5 +1,5 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
-import { controlArgs, decideArgs, pausedBy } from '../../domain/explain.ts';
+import { operationControlArgs, decideArgs, formatPausingActor } from '../../domain/explain.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { formatActor, reasonSuffix } from '../../domain/text/actors.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
@@ -41,14 +41,15 @@ export function abortReasonText({ decisions }: OperationStatus): string {
  * Installs the `explain` and `progress` queries and the pause, resume, abort and decide updates, with their
  * validators.
  */
-export function installControls(status: OperationStatus, abort: () => void): void {
+export function installOperationHandlers(status: OperationStatus, abort: () => void): void {
   let aborting = false;
   const ended = () => hasEnded(status.phase);
   const mustBeOpen = () => {
     if (ended()) throw refuse(`Cannot change an operation that has ended (${status.phase})`);
   };
   const mustBeControl = (args: ControlArgs) => {
-    if (!controlArgs.safeParse(args).success) throw refuse('Invalid arguments: expected {actor, reason}');
+    if (!operationControlArgs.safeParse(args).success)
+      throw refuse('Invalid arguments: expected {actor, reason}');
     mustBeWithinLimits(args);
     mustBeOpen();
     if (status.phase === 'undoing') throw refuse('Cannot change an operation while it is rolling back');
@@ -69,7 +70,8 @@ export function installControls(status: OperationStatus, abort: () => void): voi
     {
       validator: (args) => {
         mustBeControl(args);
-        if (status.paused) throw refuse(`Cannot pause: paused already by ${pausedBy(status.paused)}`);
+        if (status.paused)
+          throw refuse(`Cannot pause: paused already by ${formatPausingActor(status.paused)}`);
       },
     },
   );

@@ -14,7 +14,10 @@ const passes = new WeakMap<object, UnlockedPass>();
 class EndOfPass extends Error {}
 
 /** Runs the operation's body without the zone lock, and stops it at its approval, before it changes anything. */
-export async function runUnlockedPass(operation: object, body: () => Promise<unknown>): Promise<void> {
+export async function runUntilApprovalWithoutLock(
+  operation: object,
+  body: () => Promise<unknown>,
+): Promise<void> {
   const pass: UnlockedPass = { isOver: false };
   passes.set(operation, pass);
   try {
@@ -27,14 +30,14 @@ export async function runUnlockedPass(operation: object, body: () => Promise<unk
 }
 
 /** True if the operation's body has already run once without the zone lock. The zone might have changed since. */
-export const hasRunUnlockedPass = (operation: object): boolean => passes.get(operation)?.isOver === true;
+export const hasRunWithoutLock = (operation: object): boolean => passes.get(operation)?.isOver === true;
 
 /** Returns the hash of the plan that the user approved before the zone lock was taken, if any. */
-export const planApprovedUnlocked = (operation: object): string | undefined =>
+export const planHashApprovedBeforeLock = (operation: object): string | undefined =>
   passes.get(operation)?.approved;
 
 /** If the operation's body is running without the zone lock, records the approved plan and throws to stop the body. */
-export function endUnlockedPass(operation: object, planHash: string): void {
+export function endRunWithoutLock(operation: object, planHash: string): void {
   const pass = passes.get(operation);
   if (pass === undefined || pass.isOver) return;
   pass.approved = planHash;

@@ -1,9 +1,9 @@
 /** Ends an operation: cleans up after success, rolls back after a failure, and writes the operation's record. */
 import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
-import { pagesOf } from '../../domain/store/operation-text.ts';
+import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, withRemark } from '../../domain/failures/failure.ts';
-import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_HEADLINE, abortReasonText } from './controls.ts';
 import { failureType, KEPT_FAILURE_TYPE } from './failure-types.ts';
@@ -11,14 +11,14 @@ import { writePagedText } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
 import type { FailedUndo } from './questions.ts';
-import { RECORD_OPTIONS } from './retries.ts';
+import { RECORD_ACTIVITY_OPTIONS } from './retries.ts';
 import { sweepForLeftovers, runUndosOrAsk, type UndoEntry } from './undo.ts';
 
 /**
  * Ends a successful operation: deletes its temporary resources and writes its record. If a deletion fails, the
  * operation fails without a rollback.
  */
-export async function finishSucceeded<R>(operation: Operation, result: R): Promise<R> {
+export async function finishSucceededOperation<R>(operation: Operation, result: R): Promise<R> {
   const { status, undos } = operation;
   const temporary = undos.entries.filter((entry) => entry.temporary);
   let stuck: readonly FailedUndo[] = [];
@@ -53,7 +53,7 @@ const scopeOf = ({ id, input: { zone } }: Operation): SweepScope => ({
 /** The kinds of resource that the operation created, except in-cluster ones, which a search by AWS tag cannot find. */
 const kindsOf = ({ undos }: Operation): Kind[] =>
   [...new Set(undos.entries.map(({ kind }) => kind))].filter(
-    (kind) => !(ZONE_KINDS as readonly Kind[]).includes(kind),
+    (kind) => !(IN_ZONE_KINDS as readonly Kind[]).includes(kind),
   );
 
 /** Ids of resources that the cleanup must not delete: those that are not being undone, and those of other owners. */
@@ -64,7 +64,10 @@ function keptIds({ status, undos }: Operation, undone: readonly UndoEntry[]): Re
 }
 
 /** Rolls back a failed or aborted operation. Returns the failure that the workflow throws. */
-export async function finishFailed(operation: Operation, error: TemporalFailure): Promise<TemporalFailure> {
+export async function finishFailedOperation(
+  operation: Operation,
+  error: TemporalFailure,
+): Promise<TemporalFailure> {
   const { status, undos } = operation;
   const kept = error instanceof ApplicationFailure && error.type === KEPT_FAILURE_TYPE;
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
@@ -164,7 +167,7 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
   const { steps, startedAt } = status.progress();
   // The list of steps grows with the zone, so a long one is written in pages.
   const text = JSON.stringify(steps);
-  const isLong = pagesOf(text).length > 1;
+  const isLong = splitIntoPages(text).length > 1;
   const content = {
     operation: operation.id,
     workflowId,
@@ -179,11 +182,11 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
   const { id } = operation;
   try {
     const write = (page: MutationInput<'page.write'>, summary: string) =>
-      scheduleMutation['page.write'](page, operation, { ...RECORD_OPTIONS, summary });
+      scheduleMutation['page.write'](page, operation, { ...RECORD_ACTIVITY_OPTIONS, summary });
     const stepPages = isLong ? await writePagedText({ operation: id, of: 'steps' }, text, write) : 0;
     const record = { operation: id, content, stepPages };
     await scheduleMutation['record.write'](record, operation, {
-      ...RECORD_OPTIONS,
+      ...RECORD_ACTIVITY_OPTIONS,
       summary: 'writing the record',
     });
   } catch (error) {

@@ -16,12 +16,12 @@ export const KEPT_FAILURE_TYPE = 'Kept';
  * Returns the resource ids in a `ForeignResource` failure. These resources have zonewright's tags or name but another
  * owner, so cleanup must not delete them.
  */
-export function foreignIds(error: unknown): readonly string[] {
+export function foreignResourceIds(error: unknown): readonly string[] {
   if (error instanceof ApplicationFailure && error.type === 'ForeignResource') {
     const [details] = (error.details ?? []) as readonly { readonly ids?: readonly string[] }[];
     return details?.ids ?? [];
   }
-  return error instanceof Error && error.cause !== undefined ? foreignIds(error.cause) : [];
+  return error instanceof Error && error.cause !== undefined ? foreignResourceIds(error.cause) : [];
 }
 
 /** The zonewright failure type of an error, unwrapped from Temporal's failure chain. */
@@ -37,7 +37,7 @@ export function failureType(error: unknown): string {
 }
 
 /** Converts an activity's schedule-to-close timeout into a `GaveUp` failure. Returns any other error unchanged. */
-export function gaveUpAfter(ms: number, what: string, error: unknown): unknown {
+export function timeoutToGaveUpFailure(ms: number, what: string, error: unknown): unknown {
   if (!(error instanceof ActivityFailure)) return error;
   // The deadline can pass between two attempts or during one.
   if (error.retryState !== 'TIMEOUT' && !timedOut(error, 'SCHEDULE_TO_CLOSE')) return error;

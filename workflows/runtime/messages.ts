@@ -1,16 +1,16 @@
 import { defineQuery, defineSignal, defineUpdate } from '@temporalio/workflow';
-import type { Explanation, Progress } from '../../domain/explain.ts';
-import type { AdmissionRequest } from '../../domain/lock/leases.ts';
+import type { Explanation, OperationProgress } from '../../domain/explain.ts';
+import type { LockRequest } from '../../domain/lock/leases.ts';
 import {
-  KEEPER_MESSAGES,
+  LOCK_MANAGER_MESSAGES,
   type LockReply,
-  type Release,
+  type LockRelease,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 
 /** Queries that every operation answers. Clients call them by name. */
 export const explainQuery = defineQuery<Explanation>('explain');
-export const progressQuery = defineQuery<Progress>('progress');
+export const progressQuery = defineQuery<OperationProgress>('progress');
 
 export interface ControlArgs {
   readonly actor: string;
@@ -27,7 +27,7 @@ export const abortUpdate = defineUpdate<string, [ControlArgs]>('abort');
 export const decideUpdate = defineUpdate<string, [DecideArgs]>('decide');
 
 /** Messages between a zone's lock manager and the operations on that zone. */
-export const askSignal = defineSignal<[AdmissionRequest]>(KEEPER_MESSAGES.ask);
-export const releaseSignal = defineSignal<[Release]>(KEEPER_MESSAGES.release);
-export const standingQuery = defineQuery<QueuePosition, [string]>(KEEPER_MESSAGES.standing);
-export const answerSignal = defineSignal<[LockReply]>(KEEPER_MESSAGES.answer);
+export const lockRequestSignal = defineSignal<[LockRequest]>(LOCK_MANAGER_MESSAGES.ask);
+export const lockReleaseSignal = defineSignal<[LockRelease]>(LOCK_MANAGER_MESSAGES.release);
+export const lockQueuePositionQuery = defineQuery<QueuePosition, [string]>(LOCK_MANAGER_MESSAGES.standing);
+export const lockReplySignal = defineSignal<[LockReply]>(LOCK_MANAGER_MESSAGES.answer);

@@ -1,8 +1,8 @@
 import { CancellationScope, CancelledFailure, workflowInfo } from '@temporalio/workflow';
-import { LONGEST_MS, MINUTE } from '../../domain/durations.ts';
+import { MAX_DURATION_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
-import type { Wait } from '../../domain/explain.ts';
+import type { OperationWait } from '../../domain/explain.ts';
 import type { OperationDefinition } from '../../domain/operations/definition.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -10,24 +10,29 @@ import type { OperationStatus } from './status.ts';
 import {
   activityProxy,
   isMutatingWait,
-  scheduleByName,
+  scheduleActivityByName,
   scheduleWithLease,
-  type MutationCalls,
-  type ReadCalls,
-  type WaitCalls,
+  type MutationActivityProxy,
+  type ReadActivityProxy,
+  type WaitActivityProxy,
 } from './activities.ts';
-import { beforeMutation, mustBeApproved } from './approval.ts';
+import { beforeMutation, assertPlanApproved } from './approval.ts';
 import { RunControl } from './run-control.ts';
-import { gaveUpAfter } from './failure-types.ts';
+import { timeoutToGaveUpFailure } from './failure-types.ts';
 import type { FailedUndo } from './questions.ts';
-import { SHORT_OPTIONS, UNDO_OPTIONS, pollingOptions, RECORD_OPTIONS } from './retries.ts';
+import {
+  SHORT_ACTIVITY_OPTIONS,
+  UNDO_ACTIVITY_OPTIONS,
+  pollingOptions,
+  RECORD_ACTIVITY_OPTIONS,
+} from './retries.ts';
 import { runUndos } from './undo.ts';
 
-export interface WaitOptions {
+export interface OperationWaitOptions {
   /** What is waited for, as shown to the user: "builder i-0abc to power off". */
   readonly what: string;
   /** DNS records that the user has to add. */
-  readonly toAdd?: Wait['toAdd'];
+  readonly toAdd?: OperationWait['toAdd'];
   /** Deadline of the wait (default: 30 minutes, enough for a machine's health check). */
   readonly giveUpMs?: number;
   /** Text that tells the user what happens at the deadline (default: that they are asked what to do). */
@@ -76,23 +81,27 @@ export class Operation extends RunControl {
   carriedState: unknown;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
-  readonly read: ReadCalls<CallArgs> = activityProxy(this.#read.bind(this));
+  readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));
 
   /** Runs a mutating activity that has no undo, under the operation's lease. Throws if no plan has been approved. */
-  readonly mutate: MutationCalls<CallArgs> = activityProxy(this.#mutate.bind(this));
+  readonly mutate: MutationActivityProxy<CallArgs> = activityProxy(this.#mutate.bind(this));
 
   /**
    * Runs a mutation that must happen despite a pause, an abort or a failure, such as recording a created resource.
    * A failure is thrown without asking the user.
    */
-  readonly mutateNonCancellable: MutationCalls<[summary: string, options?: NonCancellableOptions]> =
+  readonly mutateNonCancellable: MutationActivityProxy<[summary: string, options?: NonCancellableOptions]> =
     activityProxy(this.#mutateNonCancellable.bind(this));
 
   /** Retries an activity until the condition that it checks holds. A timeout triggers the operation's failure policy. */
-  readonly waitFor: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitFor.bind(this));
+  readonly waitFor: WaitActivityProxy<[options: OperationWaitOptions]> = activityProxy(
+    this.#waitFor.bind(this),
+  );
 
   /** Like `waitFor`, but throws instead of asking the user: `GaveUp` at the deadline, any other failure as it is. */
-  readonly waitOrThrow: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitOrThrow.bind(this));
+  readonly waitOrThrow: WaitActivityProxy<[options: OperationWaitOptions]> = activityProxy(
+    this.#waitOrThrow.bind(this),
+  );
   /** @param fenceOf returns the fencing token, once the zone lock is granted */
   constructor(
     row: OperationDefinition,
@@ -139,13 +148,13 @@ export class Operation extends RunControl {
 
   async #read(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await this.waitIfPaused();
-    const read = () => scheduleByName(name, input, { ...SHORT_OPTIONS, summary }, zone);
+    const read = () => scheduleActivityByName(name, input, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
     return this.askOnFailure(summary, read, 'MachineFailed');
   }
 
   async #mutate(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await beforeMutation(this);
-    const mutate = () => scheduleWithLease(name, input, this, { ...SHORT_OPTIONS, summary }, zone);
+    const mutate = () => scheduleWithLease(name, input, this, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone);
     return this.askOnFailure(summary, mutate, 'MachineFailed');
   }
 
@@ -155,15 +164,15 @@ export class Operation extends RunControl {
     summary: string,
     { zone, giveUpMs }: NonCancellableOptions = {},
   ): Promise<unknown> {
-    mustBeApproved(this);
-    const defaults = zone === undefined ? RECORD_OPTIONS : UNDO_OPTIONS;
+    assertPlanApproved(this);
+    const defaults = zone === undefined ? RECORD_ACTIVITY_OPTIONS : UNDO_ACTIVITY_OPTIONS;
     const options = giveUpMs === undefined ? defaults : { ...defaults, scheduleToCloseTimeout: giveUpMs };
     return CancellationScope.nonCancellable(() =>
       scheduleWithLease(name, input, this, { ...options, summary }, zone),
     );
   }
 
-  async #waitFor(name: string, input: unknown, options: WaitOptions): Promise<unknown> {
+  async #waitFor(name: string, input: unknown, options: OperationWaitOptions): Promise<unknown> {
     await this.#beforeWait(name);
     return this.askOnFailure(options.what, () => this.#waitOrThrow(name, input, options), 'MachineFailed');
   }
@@ -171,11 +180,11 @@ export class Operation extends RunControl {
   async #waitOrThrow(
     name: string,
     input: unknown,
-    { what, then, toAdd, attemptMs, zone, ...options }: WaitOptions,
+    { what, then, toAdd, attemptMs, zone, ...options }: OperationWaitOptions,
   ): Promise<unknown> {
     await this.#beforeWait(name);
     const { summary = `waiting for ${what}` } = options;
-    const giveUpMs = Math.min(options.giveUpMs ?? 30 * MINUTE, LONGEST_MS);
+    const giveUpMs = Math.min(options.giveUpMs ?? 30 * MINUTE, MAX_DURATION_MS);
     const { progressMs = giveUpMs > 5 * MINUTE ? 5 * MINUTE : undefined } = options;
     const until = new Date(Date.now() + giveUpMs).toISOString();
     const note = {
@@ -190,10 +199,10 @@ export class Operation extends RunControl {
       return await this.status.whileWaiting(note, () =>
         isMutatingWait(name)
           ? scheduleWithLease(name, input, this, activityOptions, zone)
-          : scheduleByName(name, input, activityOptions, zone),
+          : scheduleActivityByName(name, input, activityOptions, zone),
       );
     } catch (error) {
-      throw gaveUpAfter(giveUpMs, what, error);
+      throw timeoutToGaveUpFailure(giveUpMs, what, error);
     }
   }
 
@@ -240,9 +249,9 @@ export class Operation extends RunControl {
   async passCommitPoint<T>(what: string, body: () => Promise<T>): Promise<T> {
     await this.waitIfPaused();
     this.undos.commit(what);
-    this.status.pastReturn(what);
+    this.status.setCommitPointReason(what);
     const result = await CancellationScope.nonCancellable(body);
-    this.status.pastReturn(undefined);
+    this.status.setCommitPointReason(undefined);
     // Unlike an abort, a workflow cancellation cannot be refused. One that arrived during `body` takes effect here.
     if (CancellationScope.current().consideredCancelled) this.end(new CancelledFailure('Aborted'));
     return result;

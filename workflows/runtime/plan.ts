@@ -1,11 +1,11 @@
-import { pagesOf, type Page } from '../../domain/store/operation-text.ts';
+import { splitIntoPages, type TextPage } from '../../domain/store/operation-text.ts';
 import type { PlannedOperation, PlannerResult, PlannerInput } from '../../domain/planners.ts';
-import { planInput, type PlanPath } from '../../domain/store/plan.ts';
+import { planInputTextName, type PlanPath } from '../../domain/store/plan.ts';
 import { scheduleMutation, scheduleRead, type MutationInput } from './activities.ts';
 import { writePagedText } from './stored-text.ts';
-import { hasRunUnlockedPass } from './early-approval.ts';
+import { hasRunWithoutLock } from './early-approval.ts';
 import type { Operation } from './operation.ts';
-import { SHORT_OPTIONS } from './retries.ts';
+import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 
 /**
  * Makes the operation's plan in an activity, which also saves it in the zone store. A replay reads it from the history, so
@@ -52,25 +52,25 @@ async function makeAndRead<R>(
   await operation.waitIfPaused();
   const { id } = operation;
   const write = (page: MutationInput<'page.write'>, summary: string) =>
-    scheduleMutation['page.write'](page, operation, { ...SHORT_OPTIONS, summary });
+    scheduleMutation['page.write'](page, operation, { ...SHORT_ACTIVITY_OPTIONS, summary });
   const text = JSON.stringify(input);
-  const again = hasRunUnlockedPass(operation) ? ({ again: true } as const) : {};
+  const again = hasRunWithoutLock(operation) ? ({ again: true } as const) : {};
   const given =
-    pagesOf(text).length === 1
+    splitIntoPages(text).length === 1
       ? input
-      : { pages: await writePagedText({ operation: id, of: planInput(again) }, text, write) };
+      : { pages: await writePagedText({ operation: id, of: planInputTextName(again) }, text, write) };
   const request = { operation: id, type, input: given, part, ...again };
   const first = await scheduleMutation['plan.make'](request, operation, {
-    ...SHORT_OPTIONS,
+    ...SHORT_ACTIVITY_OPTIONS,
     summary: 'planning',
   });
   return readAllPages(first, (page) => {
     const summary = `reading the plan (${page + 1} of ${first.pages})`;
-    return scheduleRead['plan.page']({ operation: id, part, page }, { ...SHORT_OPTIONS, summary });
+    return scheduleRead['plan.page']({ operation: id, part, page }, { ...SHORT_ACTIVITY_OPTIONS, summary });
   });
 }
 
-async function readAllPages<R>(first: Page, read: (page: number) => Promise<Page>): Promise<R> {
+async function readAllPages<R>(first: TextPage, read: (page: number) => Promise<TextPage>): Promise<R> {
   const others = await Promise.all(Array.from({ length: first.pages - 1 }, (_, at) => read(at + 1)));
   return JSON.parse([first, ...others].map(({ text }) => text).join('')) as R;
 }

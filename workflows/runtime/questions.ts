@@ -1,10 +1,10 @@
 /** Questions that an operation asks the user, including what to do about a failed step or a failed undo. */
 import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/workflow';
-import { HOUR, LONGEST_MS } from '../../domain/durations.ts';
+import { HOUR, MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { Question } from '../../domain/explain.ts';
 import {
-  isSchedule,
+  isScheduleActor,
   type OperationInput,
   type OperationDefinition,
 } from '../../domain/operations/definition.ts';
@@ -41,11 +41,11 @@ export async function askUser(
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
   const { status, input } = operation;
-  if (isSchedule(input.actor)) return question.default;
+  if (isScheduleActor(input.actor)) return question.default;
   // Only one question is open at a time. The others wait here.
   while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;
-  return openQuestion(status, question, Math.min(deadlineMs, LONGEST_MS));
+  return openQuestion(status, question, Math.min(deadlineMs, MAX_DURATION_MS));
 }
 
 /** Asks a question even if the operation is already failing, and returns the answer, or the default at the deadline. */
@@ -80,12 +80,12 @@ export interface FailedUndo {
 const UNDO_QUESTION_MS = HOUR;
 
 /** Asks the user what to do about failed undos. Returns `leave` if the operation is unattended or gets no answer. */
-export async function askAboutUndo(
+export async function askAboutFailedUndos(
   operation: QuestionContext,
   stuck: readonly FailedUndo[],
 ): Promise<'retry' | 'wait' | 'leave'> {
   const { status, input } = operation;
-  if (isSchedule(input.actor) || input.onFailure !== 'ask') return 'leave';
+  if (isScheduleActor(input.actor) || input.onFailure !== 'ask') return 'leave';
   const steps = stuck.map(({ step }) => `"${step}"`).join(', ');
   const reasons = [...new Set(stuck.map(({ because }) => firstLine(because)))].join('; ');
   const choice = await openQuestion(
@@ -105,7 +105,7 @@ export async function askAboutUndo(
 }
 
 /** Creates the non-retryable `Declined` failure that ends an operation when a question is answered with a refusal. */
-export const declined = (message: string): ApplicationFailure =>
+export const declinedFailure = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
 async function askAboutFailure(
@@ -117,7 +117,7 @@ async function askAboutFailure(
   // After the commit point there is nothing to roll back to.
   const canRollBack = status.noReturn === undefined;
   if (operation.onFailure !== 'ask') return canRollBack ? operation.onFailure : 'keep';
-  if (isSchedule(input.actor)) return canRollBack ? 'roll-back' : 'keep';
+  if (isScheduleActor(input.actor)) return canRollBack ? 'roll-back' : 'keep';
   return askUser(operation, {
     id: status.nextQuestionId(),
     text: truncateMiddle(failureText(step, error), LONGEST_QUESTION),

@@ -1,13 +1,13 @@
 import { ApplicationFailure, type ActivityOptions } from '@temporalio/workflow';
-import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
-import { PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { PKI_KINDS, IN_ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 
 /** The task queue of a resource kind's handler. */
-export function queueOf(kind: Kind, zone: string | undefined): string {
-  if ((PKI_KINDS as readonly Kind[]).includes(kind)) return QUEUES.pki;
-  if (!(ZONE_KINDS as readonly Kind[]).includes(kind)) return QUEUES.aws;
+export function taskQueueForKind(kind: Kind, zone: string | undefined): string {
+  if ((PKI_KINDS as readonly Kind[]).includes(kind)) return TASK_QUEUES.pki;
+  if (!(IN_ZONE_KINDS as readonly Kind[]).includes(kind)) return TASK_QUEUES.aws;
   if (zone === undefined)
     throw ApplicationFailure.nonRetryable(
       `Cannot choose a task queue for "${kind}": it needs a zone`,
@@ -20,7 +20,7 @@ export function queueOf(kind: Kind, zone: string | undefined): string {
  * Returns the activity options with the task queue set. On a zone's queue, an activity that the border's worker does not
  * implement is not retried, because a retry would fail in the same way.
  */
-export function onQueue(taskQueue: string, given: ActivityOptions): ActivityOptions {
+export function withTaskQueue(taskQueue: string, given: ActivityOptions): ActivityOptions {
   const options = given.summary === undefined ? given : { ...given, summary: markdownSummary(given.summary) };
   if (!taskQueue.startsWith(zoneQueue(''))) return { ...options, taskQueue };
   return {

@@ -10,7 +10,7 @@ const heartbeatTimeout = '30 seconds';
  * Activity options for a resource handler, which makes a few AWS calls. It is retried for ten minutes while AWS is
  * unavailable or not ready; then the operation asks the user. Each AWS request times out before the activity does.
  */
-export const HANDLER_OPTIONS: ActivityOptions = {
+export const HANDLER_ACTIVITY_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '2 minutes',
   scheduleToCloseTimeout: '10 minutes',
   heartbeatTimeout,
@@ -19,7 +19,7 @@ export const HANDLER_OPTIONS: ActivityOptions = {
 };
 
 /** Activity options for a query or mutation that takes only seconds. */
-export const SHORT_OPTIONS: ActivityOptions = {
+export const SHORT_ACTIVITY_OPTIONS: ActivityOptions = {
   startToCloseTimeout: '60 seconds',
   scheduleToCloseTimeout: '5 minutes',
   heartbeatTimeout,
@@ -38,14 +38,17 @@ const LONG_RETRIES = {
  * Activity options for an undo. If no worker picks it up within five minutes, the task queue is assumed to have none, as
  * when a zone's border is down. After an hour of failures the user is asked, because the zone lock is held meanwhile.
  */
-export const UNDO_OPTIONS: ActivityOptions = {
+export const UNDO_ACTIVITY_OPTIONS: ActivityOptions = {
   ...LONG_RETRIES,
   scheduleToStartTimeout: '5 minutes',
   scheduleToCloseTimeout: '1 hour',
 };
 
 /** Activity options for writing records, manifests and leases. Other operations rely on them, so retries last a day. */
-export const RECORD_OPTIONS: ActivityOptions = { ...LONG_RETRIES, scheduleToCloseTimeout: '24 hours' };
+export const RECORD_ACTIVITY_OPTIONS: ActivityOptions = {
+  ...LONG_RETRIES,
+  scheduleToCloseTimeout: '24 hours',
+};
 
 /**
  * Returns the activity options for polling. The activity throws `NotYet` with its next retry delay, so polling adds no

@@ -4,7 +4,7 @@ import type { OperationTarget } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
-import { failureType, foreignIds } from './failure-types.ts';
+import { failureType, foreignResourceIds } from './failure-types.ts';
 import { requireLock } from './early-approval.ts';
 import { askUser, handleStepFailure, type QuestionSpec, type QuestionContext } from './questions.ts';
 import { UndoStack } from './undo.ts';
@@ -99,7 +99,7 @@ export class RunControl implements QuestionContext {
         if (rethrown.some((type) => type === failureType(error))) throw error;
         requireLock(this);
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
-        for (const id of foreignIds(error)) this.undos.exclude(id);
+        for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.
         const decided = this.#lastDecision.then(() => handleStepFailure(this, step, error));
         this.#lastDecision = decided.catch(() => undefined);

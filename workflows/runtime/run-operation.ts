@@ -11,20 +11,20 @@ import {
 import type { z } from 'zod';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { currentInput, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
+import { migrateDeprecatedInput, inputDeprecationNotes } from '../../domain/operations/deprecated-inputs.ts';
 import {
-  isSchedule,
-  isWatch,
+  isScheduleActor,
+  isZoneWatchActor,
   type InputSchema,
   type OperationInput,
   type OperationDefinition,
 } from '../../domain/operations/definition.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
-import { createAdmission } from './admission.ts';
+import { createZoneLockClient } from './admission.ts';
 import { approveBeforeLocking } from './approval.ts';
-import { ABORTED_HEADLINE, installControls } from './controls.ts';
-import { finishFailed, finishSucceeded } from './ending.ts';
+import { ABORTED_HEADLINE, installOperationHandlers } from './controls.ts';
+import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { Operation } from './operation.ts';
 import { restorePreviousRun } from './continue-as-new.ts';
 
@@ -41,8 +41,8 @@ export async function runOperation<S extends InputSchema, R>(
   const status = new OperationStatus(input);
   const root = new CancellationScope();
   const operation: Operation = new Operation(row, input, status, () => admission.fence);
-  const admission = createAdmission(operation);
-  installControls(status, () => root.cancel());
+  const admission = createZoneLockClient(operation);
+  installOperationHandlers(status, () => root.cancel());
   root.cancelRequested.catch(() => {
     // Unlike an abort, a workflow cancellation has no validator to refuse it. Past a commit point, it is ignored here.
     if (status.noReturn !== undefined) return;
@@ -69,14 +69,14 @@ export async function runOperation<S extends InputSchema, R>(
     const aborted = root.consideredCancelled && status.noReturn === undefined;
     const cause = aborted && !isCancellation(error) ? new CancelledFailure('Aborted', [], error) : error;
     throw await CancellationScope.nonCancellable(async () => {
-      const failure = await finishFailed(operation, cause);
+      const failure = await finishFailedOperation(operation, cause);
       await admission.release();
       return failure;
     });
   }
   return CancellationScope.nonCancellable(async () => {
     try {
-      const done = await finishSucceeded(operation, result);
+      const done = await finishSucceededOperation(operation, result);
       await admission.release();
       return done;
     } catch (error) {
@@ -109,10 +109,10 @@ function parseInput<S extends InputSchema>(
   const { workflowType } = workflowInfo();
   const what = `the input of ${workflowType}`;
   // The Temporal worker logs these deprecation warnings. The SDK suppresses them during a replay.
-  for (const note of inputNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
+  for (const note of inputDeprecationNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
   try {
     refuseOversized(raw, what);
-    const input = parse(schema, currentInput(workflowType, raw), what);
+    const input = parse(schema, migrateDeprecatedInput(workflowType, raw), what);
     refuseDisallowedActor(input, startedBy, what);
     refuseForgedState(input, what);
     return input;
@@ -148,8 +148,8 @@ function refuseDisallowedActor(
   what: string,
 ): void {
   const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);
-  if (isSchedule(actor) && !startedBy.includes('schedule'))
+  if (isScheduleActor(actor) && !startedBy.includes('schedule'))
     throw refuse('a user: this operation cannot be started by a schedule');
-  if (isWatch(actor) && !startedBy.includes('watch'))
+  if (isZoneWatchActor(actor) && !startedBy.includes('watch'))
     throw refuse('a user: this operation cannot be started by a zone watch');
 }

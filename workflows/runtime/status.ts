@@ -9,17 +9,17 @@ import {
   upsertSearchAttributes,
   workflowInfo,
 } from '@temporalio/workflow';
-import { LONGEST_MS } from '../../domain/durations.ts';
+import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import {
   explanationText,
-  pausedBy,
+  formatPausingActor,
   type Decision,
   type Explanation,
   type CarriedStatus,
-  type Progress,
+  type OperationProgress,
   type Question,
   type StepView,
-  type Wait,
+  type OperationWait,
 } from '../../domain/explain.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
@@ -90,14 +90,14 @@ function timesOf({ state }: Pick<StepView, 'state'>, { startedAt }: Partial<Step
   return state === 'running' || state === 'undoing' ? { startedAt: startedAt ?? now() } : { endedAt: now() };
 }
 
-export interface WaitDescription extends Omit<Wait, 'since'> {
+export interface WaitDescription extends Omit<OperationWait, 'since'> {
   /** After this long the operation's state becomes `blocked`, which notifies users. */
   readonly progressMs?: number | undefined;
 }
 
 /** An operation's current waits, and whether any of them is overdue. */
-export class Waits {
-  readonly #open = new Set<Wait>();
+export class OperationWaits {
+  readonly #open = new Set<OperationWait>();
   readonly #changed: () => void;
   #late = 0;
 
@@ -105,7 +105,7 @@ export class Waits {
     this.#changed = changed;
   }
 
-  get open(): readonly Wait[] {
+  get open(): readonly OperationWait[] {
     return [...this.#open];
   }
   get areLate(): boolean {
@@ -140,7 +140,7 @@ export class Waits {
     const clock = new CancellationScope();
     let isLate = false;
     const alarm = clock.run(async () => {
-      await sleep(Math.min(progressMs, LONGEST_MS), {
+      await sleep(Math.min(progressMs, MAX_DURATION_MS), {
         summary: markdownSummary(`progress deadline of: ${what}`),
       });
       isLate = true;
@@ -164,10 +164,10 @@ export class OperationStatus {
   readonly #input: OperationInput & { readonly zone?: string | undefined };
   readonly #startedAt: string;
   readonly #steps = new StepLog();
-  readonly #waits = new Waits(() => this.#publish());
+  readonly #waits = new OperationWaits(() => this.#publish());
   readonly #publisher = new StatusPublisher();
   readonly #decisions: Decision[] = [];
-  #phase: Phase = 'running';
+  #phase: OperationPhase = 'running';
   #undoing = '';
   #paused: Explanation['paused'];
   #question: Question | undefined;
@@ -182,7 +182,7 @@ export class OperationStatus {
     void CancellationScope.nonCancellable(() => this.#publishChanges());
   }
 
-  get phase(): Phase {
+  get phase(): OperationPhase {
     return this.#phase;
   }
   get paused(): Explanation['paused'] {
@@ -202,8 +202,8 @@ export class OperationStatus {
   readonly step = (step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void =>
     this.#steps.note(step, change);
   readonly sumUp: StepLog['sumUp'] = (summary) => this.#steps.sumUp(summary);
-  readonly whileWaiting: Waits['during'] = (wait, body) => this.#waits.during(wait, body);
-  readonly withProgressDeadline: Waits['expecting'] = (progressMs, what, body) =>
+  readonly whileWaiting: OperationWaits['during'] = (wait, body) => this.#waits.during(wait, body);
+  readonly withProgressDeadline: OperationWaits['expecting'] = (progressMs, what, body) =>
     this.#waits.expecting(progressMs, what, body);
 
   pause(paused: NonNullable<Explanation['paused']>): void {
@@ -217,7 +217,7 @@ export class OperationStatus {
   }
 
   /** Sets the reason for refusing aborts while the operation passes a commit point. `undefined` allows them again. */
-  pastReturn(reason: string | undefined): void {
+  setCommitPointReason(reason: string | undefined): void {
     this.#noReturn = reason;
     this.#publish();
   }
@@ -290,7 +290,7 @@ export class OperationStatus {
     };
   }
 
-  progress(): Progress {
+  progress(): OperationProgress {
     return { state: stateOf(this.#snapshot()), startedAt: this.#startedAt, steps: this.#steps.views };
   }
 
@@ -334,16 +334,16 @@ export class OperationStatus {
 }
 
 /** An operation's phase: running, rolling back, or ended as done, failed or aborted. */
-export type Phase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
+export type OperationPhase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
 
 export interface StatusSnapshot {
-  readonly phase: Phase;
+  readonly phase: OperationPhase;
   readonly question: Explanation['question'];
   readonly paused: Explanation['paused'];
   readonly noReturn: Explanation['noReturn'];
   /** The status line to show while the operation is rolling back. */
   readonly undoing: string;
-  readonly waits: readonly Wait[];
+  readonly waits: readonly OperationWait[];
   /** True if a wait is overdue. */
   readonly isLate: boolean;
 }
@@ -357,7 +357,7 @@ function stateOf({ phase, question, paused, waits, isLate }: StatusSnapshot): Op
 
 function headlineOf({ phase, question, paused, waits, undoing }: StatusSnapshot): string {
   if (question) return `asks: ${question.text}`;
-  if (paused) return `paused by ${pausedBy(paused)}`;
+  if (paused) return `paused by ${formatPausingActor(paused)}`;
   if (phase === 'undoing') return undoing;
   if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;
   return phase;

@@ -6,16 +6,22 @@ import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/w
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { displayText } from '../../domain/display-text.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
-import { dependenciesOf, layersOf, resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
+import {
+  dependenciesOf,
+  dependencyLayers,
+  resolveOutputs,
+  type PlannedStep,
+  type StepOutputs,
+} from '../../domain/plan.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { resources, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { mustBeApproved } from './approval.ts';
+import { assertPlanApproved } from './approval.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
-import { onQueue, queueOf } from './queues.ts';
-import { waitWithDeadline, waitUntilReady } from './readiness.ts';
-import { HANDLER_OPTIONS, UNDO_OPTIONS } from './retries.ts';
+import { withTaskQueue, taskQueueForKind } from './queues.ts';
+import { describeWaitWithDeadline, waitUntilResourceReady } from './readiness.ts';
+import { HANDLER_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
 import { continueAsNewIfLong, isHistoryLong } from './continue-as-new.ts';
 import type { UndoEntry } from './undo.ts';
 
@@ -40,9 +46,9 @@ export interface StepRecorder {
   readonly written: () => Promise<void>;
 }
 
-export interface ApplyOptions {
+export interface ApplyPlanOptions {
   /** Outputs of earlier steps that this plan uses. */
-  readonly refs?: Refs;
+  readonly refs?: StepOutputs;
   /** If true, the plan's resources are deleted when the operation ends, even if it succeeds. */
   readonly temporary?: boolean;
   /** Attempt number in the resources' identity. Increment it to create new resources instead of reusing earlier ones. */
@@ -57,7 +63,7 @@ export interface ApplyOptions {
 }
 
 /** Returns the outputs of the plan steps that finished before the workflow continued as new, keyed by step id. */
-export const refsFromEarlierRuns = ({ carriedState: left }: Operation): Refs =>
+export const refsFromEarlierRuns = ({ carriedState: left }: Operation): StepOutputs =>
   new Map((left as { readonly made: readonly [string, Ref][] } | undefined)?.made);
 
 /** Thrown by a plan step that is postponed until after continue-as-new. */
@@ -70,8 +76,8 @@ class LeftToNextRun extends Error {}
 export function applyPlan(
   operation: Operation,
   steps: readonly PlannedStep[],
-  options: ApplyOptions = {},
-): Promise<Refs> {
+  options: ApplyPlanOptions = {},
+): Promise<StepOutputs> {
   const plan = applySteps(operation, steps, options);
   operation.undos.trackPlan(plan);
   return plan;
@@ -80,9 +86,9 @@ export function applyPlan(
 async function applySteps(
   operation: Operation,
   all: readonly PlannedStep[],
-  options: ApplyOptions,
-): Promise<Refs> {
-  mustBeApproved(operation);
+  options: ApplyPlanOptions,
+): Promise<StepOutputs> {
+  assertPlanApproved(operation);
   const refs = new Map<string, Ref>(options.refs ?? []);
   if (options.inRuns) for (const [step, ref] of refsFromEarlierRuns(operation)) refs.set(step, ref);
   const steps = all
@@ -97,7 +103,7 @@ async function applySteps(
     needs: dependenciesOf(step).filter((name) => !known.has(name)),
   }));
   for (const { step } of local) operation.status.step(step.step, { state: 'waiting', summary: step.summary });
-  for (const [depth, layer] of layersOf(steps, known).entries()) {
+  for (const [depth, layer] of dependencyLayers(steps, known).entries()) {
     for (const step of layer) {
       const needs = local.find((one) => one.step === step)?.needs ?? [];
       const task = Promise.all(needs.map((name) => running.get(name))).then(async () => {
@@ -132,8 +138,8 @@ async function applyStep(
   operation: Operation,
   planned: PlannedStep,
   layer: number,
-  refs: Refs,
-  options: ApplyOptions,
+  refs: StepOutputs,
+  options: ApplyPlanOptions,
 ): Promise<Ref> {
   await operation.waitIfPaused();
   const { step, kind, summary } = planned;
@@ -166,7 +172,10 @@ async function applyStep(
       await scheduleActivity(
         `${kind}.delete`,
         [{ ...undo.input, lease: operation.lease }],
-        onQueue(queueOf(kind, zone), { ...UNDO_OPTIONS, summary: `removing failed ${step}` }),
+        withTaskQueue(taskQueueForKind(kind, zone), {
+          ...UNDO_ACTIVITY_OPTIONS,
+          summary: `removing failed ${step}`,
+        }),
       );
       incarnation += 1;
       undo = register();
@@ -194,13 +203,13 @@ async function createAndWait(
   const { status } = operation;
   const { kind, input } = undo;
   const { noun, waitsFor } = resources[kind];
-  const taskQueue = queueOf(kind, operation.input.zone);
+  const taskQueue = taskQueueForKind(kind, operation.input.zone);
   const create = () =>
     scheduleActivity<Ref>(
       `${kind}.create`,
       [{ ...input, tags, lease: operation.lease }],
-      onQueue(taskQueue, {
-        ...HANDLER_OPTIONS,
+      withTaskQueue(taskQueue, {
+        ...HANDLER_ACTIVITY_OPTIONS,
         ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
         summary,
       }),
@@ -210,12 +219,12 @@ async function createAndWait(
     waitsFor === undefined
       ? await create()
       : await status.whileWaiting(
-          waitWithDeadline(`${noun} (${input.owner.step}): ${waitsFor}`, JOIN_GIVE_UP_MS),
+          describeWaitWithDeadline(`${noun} (${input.owner.step}): ${waitsFor}`, JOIN_GIVE_UP_MS),
           create,
         );
   undo.unanswered = false;
   undo.input = { ...input, known: ref } as HandlerInput;
-  await waitUntilReady(operation, kind, input, ref);
+  await waitUntilResourceReady(operation, kind, input, ref);
   return ref;
 }
 

@@ -1,16 +1,16 @@
-import type { PageWrite } from '../../activities/store/store-mutations.ts';
-import { pagesOf, type PageName } from '../../domain/store/operation-text.ts';
+import type { WritePageInput } from '../../activities/store/store-mutations.ts';
+import { splitIntoPages, type TextPageId } from '../../domain/store/operation-text.ts';
 
-type Text = Omit<PageName, 'page'>;
+type Text = Omit<TextPageId, 'page'>;
 type Call<I, R> = (input: I, summary: string) => Promise<R>;
 
 /** Writes a text that may exceed a payload to the zone store, in pages. Returns the number of pages. */
 export async function writePagedText(
   name: Text,
   text: string,
-  write: Call<PageWrite, unknown>,
+  write: Call<WritePageInput, unknown>,
 ): Promise<number> {
-  const pages = pagesOf(text);
+  const pages = splitIntoPages(text);
   const all = pages.map((one, page) =>
     write({ ...name, page, text: one }, `writing ${name.of} (${page + 1} of ${pages.length})`),
   );
@@ -22,7 +22,7 @@ export async function writePagedText(
 export async function readPagedText(
   name: Text,
   pages: number,
-  read: Call<PageName, string>,
+  read: Call<TextPageId, string>,
 ): Promise<string> {
   const all = Array.from({ length: pages }, (_, page) =>
     read({ ...name, page }, `reading ${name.of} (${page + 1} of ${pages})`),

@@ -18,9 +18,9 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { scheduleRead } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
-import { askAboutUndo, type QuestionContext, type FailedUndo } from './questions.ts';
-import { onQueue, queueOf } from './queues.ts';
-import { SHORT_OPTIONS, UNDO_OPTIONS } from './retries.ts';
+import { askAboutFailedUndos, type QuestionContext, type FailedUndo } from './questions.ts';
+import { withTaskQueue, taskQueueForKind } from './queues.ts';
+import { SHORT_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
 
 /**
  * How to undo one step. It is registered before the step is scheduled, since a step that times out may still take
@@ -164,7 +164,7 @@ export interface UndoContext {
 export async function runUndos(
   entries: readonly UndoEntry[],
   operation: UndoContext,
-  options: ActivityOptions = UNDO_OPTIONS,
+  options: ActivityOptions = UNDO_ACTIVITY_OPTIONS,
 ): Promise<FailedUndo[]> {
   const stuck: FailedUndo[] = [];
   const deadQueues = new Set<string>();
@@ -185,7 +185,7 @@ async function undoOne(
   options: ActivityOptions,
 ): Promise<FailedUndo | undefined> {
   const { step } = input.owner;
-  const taskQueue = queueOf(kind, zone);
+  const taskQueue = taskQueueForKind(kind, zone);
   status.step(step, { state: 'undoing' });
   try {
     if (deadQueues.has(taskQueue)) throw noWorkerFailure(taskQueue);
@@ -193,7 +193,7 @@ async function undoOne(
     await scheduleActivity<void>(
       `${kind}.delete`,
       [undo],
-      onQueue(taskQueue, { ...options, summary: `undoing ${step}` }),
+      withTaskQueue(taskQueue, { ...options, summary: `undoing ${step}` }),
     );
     status.step(step, { state: 'undone' });
     return undefined;
@@ -211,7 +211,7 @@ const noWorkerFailure = (taskQueue: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(`no worker is polling task queue "${taskQueue}"`, 'CloudUnavailable');
 
 /** Undo options if the user chooses to wait: Temporal workers get an hour to come back, for example after a repair. */
-const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO_OPTIONS, scheduleToStartTimeout: '1 hour' };
+const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO_ACTIVITY_OPTIONS, scheduleToStartTimeout: '1 hour' };
 /** A rollback that takes longer than this shows as `blocked`. */
 const SLOW_MS = 10 * 60_000;
 
@@ -221,13 +221,13 @@ export async function runUndosOrAsk(
   operation: UndoContext & QuestionContext,
 ): Promise<readonly FailedUndo[]> {
   let left = entries;
-  for (let options = UNDO_OPTIONS; ;) {
+  for (let options = UNDO_ACTIVITY_OPTIONS; ;) {
     const stuck = await operation.status.withProgressDeadline(SLOW_MS, 'undoing what was done', () =>
       runUndos(left, operation, options),
     );
-    const choice = stuck.length === 0 ? 'leave' : await askAboutUndo(operation, stuck);
+    const choice = stuck.length === 0 ? 'leave' : await askAboutFailedUndos(operation, stuck);
     if (choice === 'leave') return stuck;
-    options = choice === 'wait' ? WAIT_FOR_WORKERS : UNDO_OPTIONS;
+    options = choice === 'wait' ? WAIT_FOR_WORKERS : UNDO_ACTIVITY_OPTIONS;
     left = left.filter(({ input }) => stuck.some(({ step }) => step === input.owner.step));
   }
 }
@@ -264,7 +264,7 @@ export async function sweepForLeftovers(
       for (let round = 1; clean < 2 && (round <= MAX_SWEEPS || clean > 0); round++) {
         const summary = `checking for leftovers (${round})`;
         const request = { scope, kept: [...kept], steps: of, ...(kinds === undefined ? {} : { kinds }) };
-        found = await scheduleRead.sweep(request, { ...SHORT_OPTIONS, summary });
+        found = await scheduleRead.sweep(request, { ...SHORT_ACTIVITY_OPTIONS, summary });
         clean = found.left.length === 0 ? clean + 1 : 0;
         const steps = new Set(found.left.map(({ step }) => step));
         await runUndos(

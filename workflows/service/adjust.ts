@@ -1,5 +1,9 @@
 import type { ServiceDescription } from '../../activities/service/describe.ts';
-import { addedInstances, removedInstances, type Adjustment } from '../../domain/services/plan/change.ts';
+import {
+  addedInstances,
+  removedInstances,
+  type InPlaceServiceChange,
+} from '../../domain/services/plan/change.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
@@ -7,13 +11,13 @@ import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
 import { startInBatches, retireInstances, type RollResult } from './roll.ts';
-import { adjustmentStep, growthStep, placementSteps } from './steps.ts';
+import { updateDefinitionStep, addInstancesStep, placementSteps } from './steps.ts';
 import { waitUntilRegistered, waitUntilDefinitionLoaded } from './waits.ts';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function adjustService(
   operation: Operation,
-  plan: Adjustment,
+  plan: InPlaceServiceChange,
   found: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
@@ -23,7 +27,7 @@ export async function adjustService(
   await recorder.beginAdjustment(plan);
   if (toStart.count > 0) await start(operation, plan, toStart, serving);
   if (!isEqualJson(plan.definition, plan.definedAs)) {
-    await applyPlan(operation, [adjustmentStep(plan)]);
+    await applyPlan(operation, [updateDefinitionStep(plan)]);
     await waitUntilDefinitionLoaded(operation, plan);
   }
   const keep = Math.max(0, serving - toStop.count);
@@ -42,14 +46,14 @@ export async function adjustService(
 
 async function start(
   operation: Operation,
-  plan: Adjustment,
+  plan: InPlaceServiceChange,
   toStart: Generation,
   keep: number,
 ): Promise<void> {
   const { service, batches, health } = plan;
   const text = instancesText(service, toStart);
   await operation.asStep(`start ${text}`, async () => {
-    await applyPlan(operation, [...placementSteps(plan), growthStep(plan, toStart, keep)]);
+    await applyPlan(operation, [...placementSteps(plan), addInstancesStep(plan, toStart, keep)]);
     await startInBatches(operation, plan, toStart, { batches, health });
   });
   await operation.asStep(`announce ${text}`, () =>
@@ -57,7 +61,11 @@ async function start(
   );
 }
 
-async function commit(operation: Operation, plan: Adjustment, recorder: ServicesRecorder): Promise<void> {
+async function commit(
+  operation: Operation,
+  plan: InPlaceServiceChange,
+  recorder: ServicesRecorder,
+): Promise<void> {
   const { zone, service, runs, count, minAvailable } = plan;
   await operation.passCommitPoint(`${service} matches its spec`, async () => {
     const what = { service, stopped: [], stays: runs.generation, minAvailable };

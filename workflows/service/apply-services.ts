@@ -9,25 +9,29 @@
  * On failure only the current service is rolled back. Services that are finished keep their change.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
-import { DRAIN_SECONDS } from '../../domain/discovery/values.ts';
+import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { inlineServices } from '../../domain/operations/deprecated-inputs.ts';
-import { changedServices, type ApplyOutline, type Removal } from '../../domain/services/plan/apply.ts';
+import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/services/plan/apply.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlanOutline, readPlanItem } from '../runtime/plan.ts';
-import { SHORT_OPTIONS } from '../runtime/retries.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
-import { readInBatches, readRecordedServices } from '../manifest/services.ts';
+import { readServicesInBatches, readRecordedServices } from '../manifest/services.ts';
 import { adjustService } from './adjust.ts';
-import { servicesRecorder, type ServicesRecorder } from './record.ts';
+import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilTerminated, rollService, type RollResult } from './roll.ts';
-import { correctRecord, withoutStatus, refuseAutoscalers } from './rolling-service-update.ts';
-import { waitUntilDrained, waitUntilUnfrozen, type ServiceWait } from './waits.ts';
+import {
+  correctServicesRecord,
+  withoutInstanceStatus,
+  assertNoAutoscalers,
+} from './rolling-service-update.ts';
+import { waitUntilDrained, waitUntilRoutesUnfrozen, type ServiceWaitTarget } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -80,7 +84,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
   const inline = inlineServices(raw);
   if (inline === undefined) return;
-  const options = { ...SHORT_OPTIONS, summary: 'storing the services given in the input' };
+  const options = { ...SHORT_ACTIVITY_OPTIONS, summary: 'storing the services given in the input' };
   await scheduleMutation['services.store']({ bucket, text: inline.text }, operation, options);
 }
 
@@ -95,17 +99,21 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
   const { zone, bucket, services, only, changes } = input;
   const all = await operation.read['services.names']({ bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
-  const running = await readInBatches(names, (batch) => {
+  const running = await readServicesInBatches(names, (batch) => {
     const summary = `describing ${batch.join(', ')}`.slice(0, 200);
     return operation.read['services.look']({ services: batch }, summary, zone);
   });
-  for (const [service, found] of Object.entries(running)) refuseAutoscalers(service, found);
+  for (const [service, found] of Object.entries(running)) assertNoAutoscalers(service, found);
   const recorded = await readRecordedServices(operation, input, names);
   // Correct the record only for services that this operation has locked. Other operations might be changing the others.
   const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
-  await correctRecord(servicesRecorder(operation, input, recorded), recorded, Object.fromEntries(held));
+  await correctServicesRecord(
+    createServicesRecorder(operation, input, recorded),
+    recorded,
+    Object.fromEntries(held),
+  );
   const current = Object.fromEntries(
-    Object.entries(running).map(([name, found]) => [name, withoutStatus(found)]),
+    Object.entries(running).map(([name, found]) => [name, withoutInstanceStatus(found)]),
   );
   const outline = await makePlanOutline(operation, 'ApplyServices', { ...input, running: current });
   await approve(operation, outline.hash, `change services of ${zone}`);
@@ -136,7 +144,7 @@ async function applyItem(
     operation.read['service.look']({ service }, `describing ${service}`, input.zone),
     readRecordedServices(operation, input, [service]),
   ]);
-  const recorder = servicesRecorder(operation, input, recorded);
+  const recorder = createServicesRecorder(operation, input, recorded);
   if (list === 'rolls')
     return [
       await rollService(operation, await readPlanItem(operation, 'ApplyServices', list, at), found, recorder),
@@ -145,14 +153,20 @@ async function applyItem(
     await adjustService(operation, await readPlanItem(operation, 'ApplyServices', list, at), found, recorder);
   else {
     const gone = await readPlanItem(operation, 'ApplyServices', list, at);
-    await removeOne(operation, gone, recorded[service]?.spec.drain_seconds ?? DRAIN_SECONDS, input, recorder);
+    await removeOne(
+      operation,
+      gone,
+      recorded[service]?.spec.drain_seconds ?? DEFAULT_DRAIN_SECONDS,
+      input,
+      recorder,
+    );
   }
   return [];
 }
 
 async function removeOne(
   operation: Operation,
-  { service, generations }: Removal,
+  { service, generations }: ServiceRemoval,
   drainSeconds: number,
   { zone, options }: Input,
   recorder: ServicesRecorder,
@@ -166,14 +180,14 @@ async function removeOne(
 /** Removes a service from the routers, drains it and stops it. There is no undo; running it again finishes the job. */
 async function removeService(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   generations: readonly Generation[],
   drainSeconds: number,
 ): Promise<void> {
   const { zone, service } = target;
   const text = generations.map((one) => instancesText(service, one)).join(', ');
   await operation.asStep(`remove ${service}`, async () => {
-    await waitUntilUnfrozen(operation, target);
+    await waitUntilRoutesUnfrozen(operation, target);
     await operation.mutate['service.undefine']({ service }, `removing ${service} from the routers`, zone);
     await waitUntilDrained(operation, target, generations, drainSeconds);
     await operation.mutate['service.stop']({ service }, `stopping ${text}`, zone);

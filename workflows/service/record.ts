@@ -1,5 +1,5 @@
 import { CancellationScope } from '@temporalio/workflow';
-import type { Adjustment } from '../../domain/services/plan/change.ts';
+import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts';
 import { needsNodeMounts } from '../../domain/services/kubernetes/node-mounts.ts';
 import {
   credentialsOf,
@@ -13,7 +13,7 @@ import { isEqualJson } from '../../domain/hash.ts';
 import { scheduleMutation, scheduleRead } from '../runtime/activities.ts';
 import { requireLock } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { SHORT_OPTIONS, RECORD_OPTIONS } from '../runtime/retries.ts';
+import { SHORT_ACTIVITY_OPTIONS, RECORD_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 
 type ServiceDetails = Pick<
   RecordedService,
@@ -28,7 +28,7 @@ export interface ServicesRecorder {
    * Records the new placement before an adjustment, so that newly used nodes get the service's credentials and secrets.
    * After a failure, the actual state is recorded.
    */
-  beginAdjustment(change: Adjustment): Promise<void>;
+  beginAdjustment(change: InPlaceServiceChange): Promise<void>;
   /** Records the finished change as a new revision of the service. It stays even if the operation fails later. */
   finish(plan: Settled): Promise<void>;
   /** Writes the given entries to `services.json`, keyed by service name. `null` removes a service. */
@@ -39,7 +39,7 @@ type Settled = Pick<RollPlan, 'service' | 'spec' | 'next' | 'definition'> & Pick
 
 export type ServiceEntry = ServiceDetails & { readonly generations: readonly Generation[] };
 
-export function servicesRecorder(
+export function createServicesRecorder(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   recorded: Readonly<Record<string, RecordedService>>,
@@ -60,7 +60,7 @@ export function servicesRecorder(
     // `services.json` must match what is running, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
       scheduleMutation['services.note']({ bucket, zone, at, services: entries, ...revised }, operation, {
-        ...RECORD_OPTIONS,
+        ...RECORD_ACTIVITY_OPTIONS,
         summary,
       }),
     );
@@ -77,7 +77,11 @@ export function servicesRecorder(
   operation.afterFailure(async () => {
     for (const [service, plan] of open) {
       const summary = `describing ${service}`;
-      const found = await scheduleRead['service.look']({ service }, { ...SHORT_OPTIONS, summary }, zone);
+      const found = await scheduleRead['service.look'](
+        { service },
+        { ...SHORT_ACTIVITY_OPTIONS, summary },
+        zone,
+      );
       const { generations, definition } = found;
       const isThere = generations.some(({ generation }) => generation === plan?.next.generation);
       const details = plan && isThere ? detailsDuringRoll(plan) : recorded[service];

@@ -7,25 +7,30 @@ import type { ServiceDescription } from '../../activities/service/describe.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
-import { totalInstances, type Move } from '../../domain/services/plan/rollout-settings.ts';
+import { totalInstances, type SurgeStep } from '../../domain/services/plan/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
-import { boundText, withoutNaN, type Gate } from '../../domain/services/spec/strategy.ts';
-import { questionKey } from '../runtime/approval.ts';
+import { gateBoundText, queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
+import { planQuestionKey } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { declined } from '../runtime/questions.ts';
+import { declinedFailure } from '../runtime/questions.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
 import {
-  generationSteps,
-  growthStep,
-  shrinkSteps,
+  newGenerationSteps,
+  addInstancesStep,
+  stopInstancesSteps,
   deregistrationSteps,
   type StoppingInstances,
 } from './steps.ts';
-import { waitUntilRegistered, waitUntilDrained, serviceWaitOptions, type ServiceWait } from './waits.ts';
+import {
+  waitUntilRegistered,
+  waitUntilDrained,
+  serviceWaitOptions,
+  type ServiceWaitTarget,
+} from './waits.ts';
 
 export interface RollResult {
   readonly service: string;
@@ -78,11 +83,11 @@ async function replace(
 ): Promise<readonly string[]> {
   const { old, next, least, drainSeconds } = plan;
   const atOnce = [{ start: next.count }, ...(old.length === 0 ? [] : [{ stop: old }])];
-  const moves: readonly Move[] = plan.moves ?? atOnce;
+  const moves: readonly SurgeStep[] = plan.moves ?? atOnce;
   const cut: string[] = [];
   let { generations } = found;
   let from = 0;
-  const runMove = async (one: Move, at: number) => {
+  const runMove = async (one: SurgeStep, at: number) => {
     const move = plan.moves && at + 1;
     if ('start' in one) {
       generations = await start(operation, plan, generations, { from, to: one.start, move });
@@ -113,7 +118,7 @@ interface Growth {
 /** Starts instances in batches. Each batch must be healthy before the next starts. */
 export async function startInBatches(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   { generation, first }: Generation,
   { batches, health, prove }: Growth,
 ): Promise<void> {
@@ -149,7 +154,7 @@ async function start(
   await operation.asStep(`start ${text}`, async () => {
     // Count only old instances: new ones may become unhealthy, and a rollback removes them.
     const kept = registeredCount(found.filter(({ generation }) => generation !== next.generation));
-    const steps = from === 0 ? generationSteps(plan, kept) : [growthStep(plan, more, kept, move)];
+    const steps = from === 0 ? newGenerationSteps(plan, kept) : [addInstancesStep(plan, more, kept, move)];
     await applyPlan(operation, steps);
     const batches = [...plan.batches.filter((count) => count > from && count < to), to];
     const prove = (count: number) => tryCanary(operation, plan, count);
@@ -180,7 +185,7 @@ interface Retirement {
  */
 export async function retireInstances(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   { going, keep, drainSeconds, found, move }: Retirement,
 ): Promise<readonly string[]> {
   const { service } = target;
@@ -190,7 +195,7 @@ export async function retireInstances(
     return waitUntilDrained(operation, target, going, drainSeconds);
   });
   await operation.asStep(`stop ${text}`, async () => {
-    await applyPlan(operation, shrinkSteps(target, statusOf(going, found), move));
+    await applyPlan(operation, stopInstancesSteps(target, statusOf(going, found), move));
   });
   return cut;
 }
@@ -198,7 +203,7 @@ export async function retireInstances(
 /** Waits until stopped instances have terminated. */
 export async function waitUntilTerminated(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   going: readonly Generation[],
 ): Promise<void> {
   const { service } = target;
@@ -284,13 +289,13 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
   await operation.asStep(`try ${text}`, async () => {
     await waitUntilRegistered(operation, plan, first, count);
     const question = {
-      id: `canary-${questionKey(hash)}`,
+      id: `canary-${planQuestionKey(hash)}`,
       text: `${text} ${count === 1 ? 'is' : 'are'} serving next to the old instances. Continue the roll?`,
       choices: ['continue', 'roll-back'],
       default: pauseSeconds === undefined ? 'roll-back' : 'continue',
     };
     const choice = await operation.ask(question, pauseSeconds && pauseSeconds * 1_000);
-    if (choice !== 'continue') throw declined(`The roll was not continued after the canary ${text}`);
+    if (choice !== 'continue') throw declinedFailure(`The roll was not continued after the canary ${text}`);
     await checkMetricGate(operation, plan);
   });
 }
@@ -299,7 +304,7 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
 async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<void> {
   const { gate } = plan;
   if (gate === undefined) return;
-  const what = `${gate.query} to be ${boundText(gate)}`;
+  const what = `${gate.query} to be ${gateBoundText(gate)}`;
   const ask = (query: string) =>
     operation.waitOrThrow['service.gate']({ ...gate, query }, serviceWaitOptions(plan, what));
   await operation.waitIfPaused();
@@ -313,14 +318,14 @@ const IGNORES_NAN = 'gate-ignores-nan';
  * Evaluates a metric gate, ignoring NaN results. A border that runs release 0.2.0 fails on NaN, so it is asked again
  * with a query that makes Prometheus drop NaN values.
  */
-async function askIgnoringNaN(gate: Gate, ask: (query: string) => Promise<void>): Promise<void> {
+async function askIgnoringNaN(gate: MetricGate, ask: (query: string) => Promise<void>): Promise<void> {
   try {
     return await ask(gate.query);
   } catch (error) {
-    const isNaN = reasonOf(error).includes(` is NaN, expected ${boundText(gate)}`);
+    const isNaN = reasonOf(error).includes(` is NaN, expected ${gateBoundText(gate)}`);
     if (!isNaN || !patched(IGNORES_NAN)) throw error;
   }
-  const { ofVector, ofScalar } = withoutNaN(gate.query);
+  const { ofVector, ofScalar } = queriesWithoutNaN(gate.query);
   try {
     return await ask(ofVector);
   } catch (error) {

@@ -31,7 +31,7 @@ import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { adjustService } from './adjust.ts';
-import { servicesRecorder, type ServiceEntry, type ServicesRecorder } from './record.ts';
+import { createServicesRecorder, type ServiceEntry, type ServicesRecorder } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
 
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
@@ -44,10 +44,10 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
       operation.read['services.ground'](named, `reading the services record of ${zone}`),
       operation.read['service.look']({ service }, `describing ${service}`, zone),
     );
-    refuseAutoscalers(service, found);
-    const recorder = servicesRecorder(operation, input, zoneState.recorded);
-    await correctRecord(recorder, zoneState.recorded, { [service]: found });
-    const running = withoutStatus(found);
+    assertNoAutoscalers(service, found);
+    const recorder = createServicesRecorder(operation, input, zoneState.recorded);
+    await correctServicesRecord(recorder, zoneState.recorded, { [service]: found });
+    const running = withoutInstanceStatus(found);
     const [current, ...others] = running.generations;
     const isUpToDate =
       others.length === 0 && !input.restart && isEqualJson(zoneState.recorded[service]?.spec, input.spec);
@@ -68,7 +68,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   });
 
 /** The service's generations and definition, without the health of its instances. */
-export const withoutStatus = ({
+export const withoutInstanceStatus = ({
   generations,
   definition,
   known = [],
@@ -82,7 +82,7 @@ export const withoutStatus = ({
  * Updates the zone's `services.json` to match the running services. A plan made from an outdated record is refused, so
  * this lets the user's next plan succeed.
  */
-export async function correctRecord(
+export async function correctServicesRecord(
   recorder: ServicesRecorder,
   recorded: Readonly<Record<string, RecordedService>>,
   running: Readonly<Record<string, ServiceDescription>>,
@@ -106,7 +106,7 @@ function correctionOf(recorded: RecordedService, found: ServiceDescription): Ser
 }
 
 /** Throws if a HorizontalPodAutoscaler targets the service, because it would change the instance count during a roll. */
-export function refuseAutoscalers(service: string, { autoscalers }: ServiceDescription): void {
+export function assertNoAutoscalers(service: string, { autoscalers }: ServiceDescription): void {
   if (autoscalers.length === 0) return;
   throw ApplicationFailure.nonRetryable(
     `Cannot roll "${service}": HorizontalPodAutoscaler ${autoscalers.map((name) => `"${name}"`).join(', ')} scales its instances; remove it and set num_instances`,

@@ -7,16 +7,16 @@ import type {
 import type { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
 import type {
   serviceGenerationHandler,
-  serviceGrowthHandler,
-  serviceShrinkHandler,
-  serviceWithdrawalHandler,
+  serviceScaleUpHandler,
+  serviceScaleDownHandler,
+  serviceDeregistrationHandler,
 } from '../../activities/service/rollout-handlers.ts';
 /* oxlint-enable no-unused-vars */
 import type { PlannedStep } from '../../domain/plan.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
-import { nodesText } from '../../domain/services/plan/placement.ts';
+import { placementNodesText } from '../../domain/services/plan/placement.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
-import type { Adjustment } from '../../domain/services/plan/change.ts';
+import type { InPlaceServiceChange } from '../../domain/services/plan/change.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 
@@ -31,7 +31,7 @@ export const placementSteps = ({
   service,
   placement,
   placedAt,
-}: RollPlan | Adjustment): PlannedStep[] =>
+}: RollPlan | InPlaceServiceChange): PlannedStep[] =>
   placement === undefined || isEqualJson(placement, placedAt)
     ? []
     : [
@@ -39,7 +39,7 @@ export const placementSteps = ({
           step: `services/${service}/placement`,
           kind: 'service-placement',
           name: `${zone}-${service}`,
-          summary: `placing ${service} on ${nodesText(placement)}`.slice(0, 200),
+          summary: `placing ${service} on ${placementNodesText(placement)}`.slice(0, 200),
           plan: { service, placement, ...(placedAt ? { before: placedAt } : {}) },
           undoneLast: true,
         },
@@ -52,7 +52,7 @@ export const placementSteps = ({
  *
  * @param kept how many old instances must be registered before a rollback removes the new ones
  */
-export function generationSteps(plan: RollPlan, kept: number): PlannedStep[] {
+export function newGenerationSteps(plan: RollPlan, kept: number): PlannedStep[] {
   const { service, object, next, budget, definition, definedAs, drainSeconds } = plan;
   const { generation, version, first, count } = next;
   const name = `${plan.zone}-${service}`;
@@ -125,7 +125,7 @@ export interface StoppingInstances extends Generation {
 type ServiceInZone = { readonly zone: string; readonly service: string };
 
 /**
- * Builds the steps that deregister instances from service discovery. See {@link serviceWithdrawalHandler}.
+ * Builds the steps that deregister instances from service discovery. See {@link serviceDeregistrationHandler}.
  *
  * @param keep how many other instances must be registered first
  * @param move the stage number, if the roll has several stages
@@ -144,8 +144,8 @@ export const deregistrationSteps = (
     plan: { service, generation, first, count, keep, announced },
   }));
 
-/** Builds the steps that stop instances, one for each generation. See {@link serviceShrinkHandler}. */
-export const shrinkSteps = (
+/** Builds the steps that stop instances, one for each generation. See {@link serviceScaleDownHandler}. */
+export const stopInstancesSteps = (
   { zone, service }: ServiceInZone,
   going: readonly StoppingInstances[],
   move?: number,
@@ -159,12 +159,12 @@ export const shrinkSteps = (
   }));
 
 /**
- * Builds the step that prepares more instances of an existing generation. See {@link serviceGrowthHandler}.
+ * Builds the step that prepares more instances of an existing generation. See {@link serviceScaleUpHandler}.
  *
  * @param keep how many other instances must be registered before a rollback removes the added ones
  */
-export const growthStep = (
-  { zone, service, spec }: Adjustment | RollPlan,
+export const addInstancesStep = (
+  { zone, service, spec }: InPlaceServiceChange | RollPlan,
   { generation, first, count }: Generation,
   keep: number,
   move?: number,
@@ -177,7 +177,7 @@ export const growthStep = (
 });
 
 /** Builds the step that updates the service definition. See {@link serviceDefinitionHandler}. */
-export const adjustmentStep = (adjustment: Adjustment): PlannedStep => ({
+export const updateDefinitionStep = (adjustment: InPlaceServiceChange): PlannedStep => ({
   ...definitionStep(`${adjustment.zone}-${adjustment.service}`, adjustment),
   summary: `updating the service definition of ${adjustment.service}`,
 });

@@ -5,20 +5,20 @@ import { DAY } from '../../domain/durations.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
-import type { Operation, WaitOptions } from '../runtime/operation.ts';
+import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 
 /** The service to wait for, and the timeouts. */
-export interface ServiceWait {
+export interface ServiceWaitTarget {
   readonly zone: string;
   readonly service: string;
   readonly options: Pick<RollOptions, 'progressSeconds' | 'giveUpSeconds'>;
 }
 
 export const serviceWaitOptions = (
-  { zone, options }: ServiceWait,
+  { zone, options }: ServiceWaitTarget,
   what: string,
   extraMs = 0,
-): WaitOptions => ({
+): OperationWaitOptions => ({
   what,
   zone,
   progressMs: options.progressSeconds * 1_000 + extraMs,
@@ -29,7 +29,10 @@ export const serviceWaitOptions = (
  * Waits until service discovery accepts changes for the service, and returns the service's state. If all its instances
  * lose their registrations at once, discovery is assumed to be at fault, and routes are frozen until one registers again.
  */
-export const waitUntilUnfrozen = (operation: Operation, target: ServiceWait): Promise<ServiceDescription> =>
+export const waitUntilRoutesUnfrozen = (
+  operation: Operation,
+  target: ServiceWaitTarget,
+): Promise<ServiceDescription> =>
   operation.waitFor['service.thawed'](
     { service: target.service },
     {
@@ -45,20 +48,20 @@ export const waitUntilUnfrozen = (operation: Operation, target: ServiceWait): Pr
 /** Runs `wait`. If it finds the service's routes frozen by a service discovery fault, repeats it after the recovery. */
 async function retryWhileFrozen<T extends { readonly frozenSince?: string | undefined }>(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   wait: () => Promise<T>,
 ): Promise<T> {
   for (;;) {
     const result = await wait();
     if (result.frozenSince === undefined) return result;
-    await waitUntilUnfrozen(operation, target);
+    await waitUntilRoutesUnfrozen(operation, target);
   }
 }
 
 /** Waits until `atLeast` of the instances are registered and known to every router. */
 export function waitUntilRegistered(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   instances: InstanceRange,
   atLeast: number,
 ): Promise<RegistrationWaitResult> {
@@ -72,7 +75,7 @@ export function waitUntilRegistered(
 /** Waits until every router has loaded the service definition. */
 export function waitUntilDefinitionLoaded(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
 ): Promise<RouterWaitResult> {
   const { service } = target;
   const what = `every router to load the definition of ${service}`;
@@ -88,7 +91,7 @@ export function waitUntilDefinitionLoaded(
  */
 export async function waitUntilDrained(
   operation: Operation,
-  target: ServiceWait,
+  target: ServiceWaitTarget,
   going: readonly Generation[],
   drainSeconds: number,
 ): Promise<readonly string[]> {

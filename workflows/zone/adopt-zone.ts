@@ -8,7 +8,7 @@
  * No step has an undo.
  */
 import { operations } from '../../domain/operations.ts';
-import { LISTED_KINDS } from '../../domain/zone/operations/adopt.ts';
+import { TAG_LISTABLE_KINDS } from '../../domain/zone/operations/adopt.ts';
 import { approve } from '../runtime/approval.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
@@ -32,7 +32,7 @@ export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
     );
     await approve(operation, found.hash, `adopt ${zone}`);
     const strays = remove ? found.strays.map(({ id }) => id) : [];
-    const sweep = { scope: { zone, environment }, kinds: [...LISTED_KINDS], only: strays };
+    const sweep = { scope: { zone, environment }, kinds: [...TAG_LISTABLE_KINDS], only: strays };
     const left =
       strays.length === 0
         ? []

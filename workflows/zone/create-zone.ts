@@ -14,16 +14,16 @@ import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { dependenciesOf, requireOutput, type PlannedStep, type Refs } from '../../domain/plan.ts';
+import { dependenciesOf, requireOutput, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { manifestKey, type ResourceRef } from '../../domain/zone/state/manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 import type { DelegationGate, HealthGate, ZonePlan } from '../../domain/zone/operations/create.ts';
 import {
-  FIRST_WORKERS,
-  hasWaves,
-  WAVE_SIZE,
-  type RemainingWaves,
+  MAX_INITIAL_WORKERS,
+  needsWorkerBatches,
+  WORKER_BATCH_SIZE,
+  type RemainingWorkerBatches,
 } from '../../domain/zone/operations/waves.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -31,8 +31,8 @@ import { makePlanOutline, readPlanItem, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { MAX_EVENTS_BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
-import { newManifestWriter } from '../manifest/manifest.ts';
+import { MAX_EVENTS_BEFORE_JOIN_BATCH, joinWorkerBatch } from '../manifest/joins.ts';
+import { createManifestWriter } from '../manifest/manifest.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;
@@ -62,19 +62,19 @@ export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
     const { result, hash, waves, done, uses } = active;
     const place = { zone: result.zone, bucket: input.facts.bucket };
     for (let at = done; at < waves; at++) {
-      const workers = `${FIRST_WORKERS + at * WAVE_SIZE} workers ("zonewright zone update" adds the others)`;
+      const workers = `${MAX_INITIAL_WORKERS + at * WORKER_BATCH_SIZE} workers ("zonewright zone update" adds the others)`;
       const stays = `${place.zone} is active with ${workers}`;
       if (at === 0) operation.commit(stays);
       collapseFinishedSteps(operation, stays);
-      await continueAsNewIfLong(operation, { active: { ...active, done: at } }, MAX_EVENTS_BEFORE_WAVE);
+      await continueAsNewIfLong(operation, { active: { ...active, done: at } }, MAX_EVENTS_BEFORE_JOIN_BATCH);
       const wave = await readPlanItem(operation, 'CreateZone', 'waves', at);
-      await joinWave(operation, place, { ...wave, hash }, new Map(Object.entries(uses)));
+      await joinWorkerBatch(operation, place, { ...wave, hash }, new Map(Object.entries(uses)));
     }
     return result;
   });
 
 async function createActiveZone(operation: Operation, input: Input): Promise<Checkpoint> {
-  const plan: ZonePlan & { readonly later?: RemainingWaves } = hasWaves(input.spec)
+  const plan: ZonePlan & { readonly later?: RemainingWorkerBatches } = needsWorkerBatches(input.spec)
     ? await makePlanOutline(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
   const { zone, domain, hash, later = { waves: 0, needs: [] } } = plan;
@@ -82,9 +82,9 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   await refuseOtherAccount(operation, plan);
   if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
   await approve(operation, hash, `create zone ${domain}`);
-  const manifest = newManifestWriter(operation, input);
+  const manifest = createManifestWriter(operation, input);
   await manifest.open();
-  const { ground, machines } = stages(plan.steps);
+  const { ground, machines } = splitStepsAtFirstInstance(plan.steps);
   const baseRefs = await applyPlan(operation, ground, { ledger: manifest, inRuns: true });
   await waitForDelegation(operation, plan, baseRefs);
   const refs = await applyPlan(operation, machines, { refs: baseRefs, ledger: manifest, inRuns: true });
@@ -135,7 +135,10 @@ async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise
  * Splits the plan in two. The zone's domain must resolve before any machine boots, so instances and all steps that
  * depend on them come second.
  */
-export function stages(steps: readonly PlannedStep[]): { ground: PlannedStep[]; machines: PlannedStep[] } {
+export function splitStepsAtFirstInstance(steps: readonly PlannedStep[]): {
+  ground: PlannedStep[];
+  machines: PlannedStep[];
+} {
   const late = new Set<string>(steps.filter(({ kind }) => kind === 'instance').map(({ step }) => step));
   for (let before = -1; before !== late.size;) {
     before = late.size;
@@ -148,13 +151,13 @@ export function stages(steps: readonly PlannedStep[]): { ground: PlannedStep[]; 
   };
 }
 
-const publicAddresses = ({ gates }: ZonePlan, refs: Refs): string[] =>
+const publicAddresses = ({ gates }: ZonePlan, refs: StepOutputs): string[] =>
   gates
     .flatMap((gate) => (gate.gate === 'health' ? Object.values(gate.publicNames) : []))
     .map((step) => requireOutput(refs, step, 'publicIp'));
 
 /** Waits until public DNS returns the zone's name servers. That can take days if the records are added by hand. */
-async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Refs): Promise<void> {
+async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: StepOutputs): Promise<void> {
   for (const gate of plan.gates.filter((one): one is DelegationGate => one.gate === 'delegation')) {
     const nameServers = requireOutput(refs, gate.nameServersOf, 'nameServers');
     await operation.waitFor['dns.delegated'](
@@ -177,7 +180,7 @@ async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Ref
  * Checks a new zone with real requests from inside it: etcd, API server, controllers, nodes, router, a test pod and its
  * DNS lookups. Applies the zone's initial resources before starting the test pod.
  */
-async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
+async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: StepOutputs) {
   const { zone, hash, gates } = plan;
   const gate = gates.find((one): one is HealthGate => one.gate === 'health');
   const members = gate?.etcdEndpoints.length ?? 1;

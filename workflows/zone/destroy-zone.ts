@@ -10,9 +10,9 @@ import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { machineFolders, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
+import { machineStorePrefixes, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { MutationInput, ReadResult } from '../runtime/activities.ts';
+import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
 import { leftoverFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -33,7 +33,7 @@ export interface DestroyZoneResult {
 /** Limit on the resources deleted concurrently, to keep payloads small in a zone of any size. */
 const BATCH = 20;
 
-type Found = ReadResult<'manifest.summary'> & { readonly left?: string };
+type Found = ReadActivityResult<'manifest.summary'> & { readonly left?: string };
 
 export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
   runOperation(operations.DestroyZone, raw, async (operation, { zone, bucket }) => {
@@ -45,7 +45,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
       const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
       if (next.length === 0) break;
       await deleteResources(operation, found, next);
-      const prefixes = machineFolders(zone, next);
+      const prefixes = machineStorePrefixes(zone, next);
       if (prefixes.length > 0)
         await operation.mutate['store.purge'](
           { zone, prefixes },

@@ -4,13 +4,13 @@
  */
 import { accessRequestSchema, type AccessPass } from '../../domain/access.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
 import { scheduleUnfenced } from '../runtime/activities.ts';
 
 export async function grantAccess(raw: unknown): Promise<AccessPass> {
   const request = parse(accessRequestSchema, raw, 'the input of LetIn');
   return scheduleUnfenced['access.grant'](request, {
-    taskQueue: QUEUES.pki,
+    taskQueue: TASK_QUEUES.pki,
     startToCloseTimeout: '15 seconds',
     scheduleToCloseTimeout: '18 seconds',
     summary: `granting access to ${request.zone}`,

@@ -10,8 +10,8 @@ import type { ClusterState, ClusterStateOptions } from '../../domain/cluster.ts'
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { scheduleRead } from '../runtime/activities.ts';
-import { SHORT_OPTIONS } from '../runtime/retries.ts';
-import { HEALTH_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
+import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { HEALTH_CHECK_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
 
 const nodeInput = z.strictObject({
   zone: z.string().min(1),
@@ -29,7 +29,7 @@ const shortTimeouts = (summary: string, moreMs = 0) => ({
 });
 
 /** Describes a node and its pods, for the plan of its removal. */
-export async function lookAtNode(raw: unknown) {
+export async function inspectNode(raw: unknown) {
   const { zone, ...node } = parse(nodeInput, raw, 'the input of LookAtNode');
   return scheduleRead['node.look'](node, shortTimeouts(`describing ${node.node}`), zone);
 }
@@ -37,10 +37,10 @@ export async function lookAtNode(raw: unknown) {
 const lostInput = zoneInput.extend({ environment: z.string().min(1) });
 
 /** Lists the resources tagged for a zone, for the plan of a wipe. */
-export async function lookAtLostZone(raw: unknown) {
+export async function inspectZoneForWipe(raw: unknown) {
   const lost = parse(lostInput, raw, 'the input of LookAtLostZone');
   return scheduleRead['zone.lost'](lost, {
-    ...SHORT_OPTIONS,
+    ...SHORT_ACTIVITY_OPTIONS,
     summary: `listing the resources tagged for ${lost.zone}`,
   });
 }
@@ -48,28 +48,28 @@ export async function lookAtLostZone(raw: unknown) {
 const foundInput = lostInput.extend({ remove: z.boolean() });
 
 /** Reads a zone's state from the zone store and AWS, to plan its adoption after Temporal's state was lost. */
-export async function lookAtFoundZone(raw: unknown) {
+export async function inspectZoneForAdoption(raw: unknown) {
   const found = parse(foundInput, raw, 'the input of LookAtFoundZone');
   return scheduleRead['zone.found'](found, {
-    ...SHORT_OPTIONS,
+    ...SHORT_ACTIVITY_OPTIONS,
     summary: `reading the state of ${found.zone}`,
   });
 }
 
 /** Describes service discovery: the routed instances, each router's loaded revision, and any entries that were skipped. */
-export async function lookAtDiscovery(raw: unknown) {
+export async function inspectDiscovery(raw: unknown) {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtDiscovery');
   return scheduleRead['discovery.look']({}, shortTimeouts('describing service discovery'), zone);
 }
 
 /** Describes each instance of a service. */
-export async function lookAtService(raw: unknown) {
+export async function inspectService(raw: unknown) {
   const { zone, service } = parse(serviceInput, raw, 'the input of LookAtService');
   return scheduleRead['service.instances']({ service }, shortTimeouts(`describing ${service}`), zone);
 }
 
 /** Describes the state of a zone's cluster. */
-export const lookAtZone = async (raw: unknown): Promise<ClusterState> =>
+export const inspectZone = async (raw: unknown): Promise<ClusterState> =>
   checkCluster(parse(zoneInput, raw, 'the input of LookAtZone').zone);
 
 const healthInput = zoneInput.extend({
@@ -78,17 +78,17 @@ const healthInput = zoneInput.extend({
 });
 
 /** Runs once the health checks that the ZoneWatch workflow runs continuously. */
-export async function lookAtHealth(raw: unknown) {
+export async function inspectZoneHealth(raw: unknown) {
   const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
   return scheduleRead['cluster.watch'](
     { directors, limitMs: 0 },
-    shortTimeouts(`checking the health of ${zone}`, machines * HEALTH_MS_PER_MACHINE),
+    shortTimeouts(`checking the health of ${zone}`, machines * HEALTH_CHECK_MS_PER_MACHINE),
     zone,
   );
 }
 
 /** Lists the AWS resources that the cluster's controllers created, for a plan that destroys the zone. */
-export async function lookAtClusterMade(raw: unknown): Promise<ClusterResources> {
+export async function inspectClusterAwsResources(raw: unknown): Promise<ClusterResources> {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtClusterMade');
   return scheduleRead['cluster.made'](
     {},
@@ -121,7 +121,7 @@ export async function checkCluster(zone: string, wanted: ClusterStateOptions = {
 }
 
 /** Checks once whether the given Kubernetes objects are ready. Returns the problems, if any. */
-export async function objectProblems(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
+export async function checkObjectReadiness(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
   if (objects.length === 0) return [];
   const what = 'initial resources';
   const check = scheduleRead['objects.ready'](

@@ -13,10 +13,10 @@ import { approve } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { updateResource, manifestEditor } from '../manifest/manifest.ts';
+import { updateResource, createManifestEditor } from '../manifest/manifest.ts';
 import { registerBorder } from '../node/border.ts';
 import { describeMachine } from '../node/remove-machine.ts';
-import { replaceInSlot } from '../node/replace-in-slot.ts';
+import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 
 export interface MigrateZoneResult {
   readonly zone: string;
@@ -32,7 +32,7 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
     const { zone, imageId, temporal, schedules } = input;
     const plan = await makePlan(operation, 'MigrateZone', input);
     await approve(operation, plan.hash, `migrate ${plan.domain}`);
-    const manifest = manifestEditor(operation, input, plan.authorities);
+    const manifest = createManifestEditor(operation, input, plan.authorities);
     await manifest.hold();
     await applyPlan(operation, plan.authorities, { ledger: manifest });
     await operation.passCommitPoint('the zone has the settings of this release', async () => {
@@ -45,7 +45,12 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
       for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
     });
     for (const border of plan.borders)
-      await replaceInSlot(operation, input, border, await describeMachine(operation, input, border.remove));
+      await replaceMachineInPlace(
+        operation,
+        input,
+        border,
+        await describeMachine(operation, input, border.remove),
+      );
     const { bootstrap } = plan;
     if (bootstrap !== undefined)
       await operation.passCommitPoint('cluster DNS is installed', async () => {

@@ -17,13 +17,13 @@ import {
   promotionStep,
   type PromotePlan,
 } from '../../domain/zone/operations/promote.ts';
-import { healthCheckSteps, type ZoneCheck } from '../../domain/zone/dns/weights.ts';
+import { healthCheckSteps, type Route53HealthCheck } from '../../domain/zone/dns/weights.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { manifestEditor } from '../manifest/manifest.ts';
+import { createManifestEditor } from '../manifest/manifest.ts';
 
 export interface PromoteZoneResult {
   readonly zone: string;
@@ -72,10 +72,10 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
 async function createHealthChecks(
   operation: Operation,
   input: InputOf<'PromoteZone'>,
-  checks: readonly ZoneCheck[],
+  checks: readonly Route53HealthCheck[],
 ) {
   const steps = healthCheckSteps(checks);
-  const manifest = manifestEditor(operation, input, steps);
+  const manifest = createManifestEditor(operation, input, steps);
   await manifest.hold();
   return applyPlan(operation, steps, { ledger: manifest });
 }

@@ -9,19 +9,19 @@
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { UpdateOutline } from '../../domain/zone/operations/update.ts';
-import { WAVE_SIZE } from '../../domain/zone/operations/waves.ts';
+import { WORKER_BATCH_SIZE } from '../../domain/zone/operations/waves.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import { makePlanOutline, readPlanItem } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfLong, isHistoryLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
-import { MAX_EVENTS_BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
-import { updateResource, manifestEditor } from '../manifest/manifest.ts';
+import { MAX_EVENTS_BEFORE_JOIN_BATCH, joinWorkerBatch } from '../manifest/joins.ts';
+import { updateResource, createManifestEditor } from '../manifest/manifest.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
 import { describeMachine, removeMachine } from '../node/remove-machine.ts';
-import { replaceInSlot } from '../node/replace-in-slot.ts';
+import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -52,7 +52,7 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
         await continueAsNewIfLong(
           operation,
           { outline, done: at } satisfies Checkpoint,
-          waveSize > 1 ? MAX_EVENTS_BEFORE_WAVE : undefined,
+          waveSize > 1 ? MAX_EVENTS_BEFORE_JOIN_BATCH : undefined,
         );
       }
       await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
@@ -93,7 +93,7 @@ async function changeInPlace(
 ): Promise<void> {
   const { zone, environment } = input;
   const { tags, labels = 0 } = outline;
-  const manifest = manifestEditor(operation, input);
+  const manifest = createManifestEditor(operation, input);
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
     if (at > labelled && isHistoryLong())
@@ -125,7 +125,7 @@ async function changeInPlace(
 
 /** Returns how many machine changes, starting at index `at`, run concurrently. Only added workers are batched. */
 const waveAt = ({ adds }: UpdateOutline, at: number): number =>
-  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WAVE_SIZE, adds.to - at) : 1;
+  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WORKER_BATCH_SIZE, adds.to - at) : 1;
 
 async function runWave(
   operation: Operation,
@@ -140,14 +140,14 @@ async function runWave(
   const joins = (await Promise.all(read)).flatMap(({ join = [] }) => join);
   const [machines, steps] = [joins.map(({ machine }) => machine), joins.flatMap((join) => join.steps)];
   const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
-  await joinWave(operation, input, { machines, steps, hash }, refs);
+  await joinWorkerBatch(operation, input, { machines, steps, hash }, refs);
 }
 
 /** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */
 async function runMove(operation: Operation, input: Input, at: number): Promise<void> {
   const { join, remove, inSlot } = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   if (join && remove && inSlot) {
-    await replaceInSlot(
+    await replaceMachineInPlace(
       operation,
       input,
       { join, remove, inSlot },

@@ -14,19 +14,19 @@ import type { FailureType } from '../../domain/errors.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { operations, type InputOf, type ChildOperation } from '../../domain/operations.ts';
 import type { UpgradePlan } from '../../domain/upgrade.ts';
-import { mustBeRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { uncheckedRecordsText, type LiveRecords } from '../../domain/zone/dns/live-records.ts';
-import { approve, questionKey } from '../runtime/approval.ts';
+import { uncheckedRecordsText, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { approve, planQuestionKey } from '../runtime/approval.ts';
 import { readClusterResources } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runChildOperation, registerChildUndo } from '../runtime/child-operations.ts';
 import { makePlan } from '../runtime/plan.ts';
-import { declined } from '../runtime/questions.ts';
+import { declinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfLong } from '../runtime/continue-as-new.ts';
-import { checkCluster, objectProblems } from './inspect.ts';
+import { checkCluster, checkObjectReadiness } from './inspect.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;
@@ -72,7 +72,7 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs } = input;
   const plan = await makePlan(operation, 'UpgradeZone', input);
   const { to, creation } = plan;
-  if (!input.loseVolumes) mustBeRecreatable(zone, await readClusterResources(zone));
+  if (!input.loseVolumes) assertVolumesRecreatable(zone, await readClusterResources(zone));
   await approve(operation, plan.hash, `replace ${zone} by ${plan.domain}`);
   const create: ChildOperation = {
     type: 'CreateZone',
@@ -151,25 +151,29 @@ async function confirmDestruction(
   const clusterResources = await readClusterResources(zone);
   const lost =
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
-  const checkNames = async (): Promise<LiveRecords> =>
+  const checkNames = async (): Promise<LiveDnsRecords> =>
     patched(CHECKS_NAMES)
       ? operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`)
       : { names: [] };
   for (let round = 1, led = await checkNames(); ; round++) {
     const choice = await operation.ask({
-      id: `destroy-${questionKey(hash)}${round === 1 ? '' : `-${round}`}`,
+      id: `destroy-${planQuestionKey(hash)}${round === 1 ? '' : `-${round}`}`,
       text: questionText(plan, led, lost),
       choices: ['approve', 'keep', 'roll-back'],
       default: 'keep',
     });
-    if (choice === 'roll-back') throw declined(`Replacing ${zone} with ${to} was declined`);
+    if (choice === 'roll-back') throw declinedFailure(`Replacing ${zone} with ${to} was declined`);
     if (choice !== 'approve') return false;
     led = await checkNames();
     if (led.names.length === 0) return true;
   }
 }
 
-function questionText({ zone, to, domain }: UpgradePlan, led: LiveRecords, lost: string | undefined): string {
+function questionText(
+  { zone, to, domain }: UpgradePlan,
+  led: LiveDnsRecords,
+  lost: string | undefined,
+): string {
   const unseen = uncheckedRecordsText(zone, led);
   return [
     led.names.length === 0
@@ -216,7 +220,7 @@ async function checkHealthUntil(
     for (let healthyAt = Date.now(); ;) {
       await operation.waitIfPaused();
       const ofCluster = clusterProblems(await checkCluster(zone, { onlyIll: true }));
-      const problems = [...ofCluster, ...(await objectProblems(zone, objects))];
+      const problems = [...ofCluster, ...(await checkObjectReadiness(zone, objects))];
       const now = Date.now();
       if (problems.length === 0) healthyAt = now;
       else if (now - healthyAt >= RECOVERY_MS) throw unhealthy(zone, problems);

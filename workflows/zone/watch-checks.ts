@@ -11,35 +11,36 @@ import {
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
-  firstProblem,
-  healthKey,
-  HEALTH_MS_PER_MACHINE,
+  firstHealthProblem,
+  healthChangeKey,
+  HEALTH_CHECK_MS_PER_MACHINE,
   type ClusterHealth,
 } from '../../domain/zone/state/health.ts';
-import { approvalOf, type StandingApproval } from '../../domain/zone/operations/watch.ts';
+import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/operations/watch.ts';
 import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { scheduleRead } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
 /** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
-export const retryDelayMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
+export const watchRetryDelayMs = (failures: number): number =>
+  Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
 /** Maximum duration of each long poll. The cluster poll sends no heartbeats, so a dead border goes unnoticed this long. */
 const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
-type Place = Pick<WatchState, 'zone' | 'bucket'> & StandingApproval;
+type Place = Pick<WatchState, 'zone' | 'bucket'> & AutoReplaceApproval;
 
 /**
  * Returns an activity failure's reason as text, and rethrows cancellations and other errors. This lets the ZoneWatch
  * workflow survive expired credentials or a temporarily wrong IAM policy.
  */
-export function reasonOrThrow(error: unknown): string {
+export function activityFailureReason(error: unknown): string {
   if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
   return reasonOf(error);
 }
 
-export const pollMachines = (place: Place, known: readonly string[], limitMs: number) =>
+export const pollMachineStates = (place: Place, known: readonly string[], limitMs: number) =>
   scheduleRead['machines.watch'](
-    { bucket: place.bucket, zone: place.zone, known, limitMs, approval: approvalOf(place) },
+    { bucket: place.bucket, zone: place.zone, known, limitMs, approval: pickAutoReplaceApproval(place) },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
       heartbeatTimeout: '3 minutes',
@@ -60,7 +61,7 @@ const pollFromBorder = (
     {
       scheduleToStartTimeout: MINUTE,
       startToCloseTimeout:
-        (known === undefined ? 0 : POLL_MS.cluster) + MINUTE / 3 + machines * HEALTH_MS_PER_MACHINE,
+        (known === undefined ? 0 : POLL_MS.cluster) + MINUTE / 3 + machines * HEALTH_CHECK_MS_PER_MACHINE,
       cancellationType: ActivityCancellationType.ABANDON,
       retry: { maximumAttempts: 5 },
       summary: 'checking the health of the zone',
@@ -92,12 +93,12 @@ export class ZoneMonitor {
     return typeof this.cluster === 'object' ? this.cluster : undefined;
   }
 
-  /** The zone's first health problem, if any. Rewording it would break replay: see `publishIfChanged`. */
+  /** The zone's first health problem, if any. Rewording it would break replay: see `publishWatchStatusIfChanged`. */
   get unhealthy(): string | undefined {
     const { cluster } = this;
     return typeof cluster === 'string'
       ? `nobody in the zone answers: ${cluster}`
-      : cluster && firstProblem(cluster);
+      : cluster && firstHealthProblem(cluster);
   }
 
   /** Returns when either check has a new result, or after `ms`. */
@@ -122,7 +123,7 @@ export class ZoneMonitor {
       [this.machines, this.#isNew] = [seen, true];
       failures = typeof seen === 'string' ? failures + 1 : 0;
       if (typeof seen === 'string')
-        await sleep(retryDelayMs(failures), { summary: 'retry delay: cannot check the machines' });
+        await sleep(watchRetryDelayMs(failures), { summary: 'retry delay: cannot check the machines' });
       else if (!seen.active) return;
       else if (JSON.stringify(seen) !== JSON.stringify(before)) {
         // Restart the border's check, because it may have been running on the machine that went down.
@@ -136,13 +137,13 @@ export class ZoneMonitor {
   /** Polls EC2 until the machine states differ from `before`, or returns the current states at once if it is absent. */
   async #pollEc2(before: MachineStates | undefined): Promise<MachineStates | string> {
     const poll = () =>
-      pollMachines(this.#place, before ? knownProblemKeys(before) : [], before ? POLL_MS.machines : 0);
+      pollMachineStates(this.#place, before ? knownProblemKeys(before) : [], before ? POLL_MS.machines : 0);
     this.#atEc2 = new CancellationScope();
     try {
       return await this.#atEc2.run(poll);
     } catch (error) {
       const isRestart = isCancellation(error) && !this.#scope.consideredCancelled;
-      return isRestart ? this.#pollEc2(undefined) : reasonOrThrow(error);
+      return isRestart ? this.#pollEc2(undefined) : activityFailureReason(error);
     }
   }
 
@@ -159,14 +160,14 @@ export class ZoneMonitor {
   async #watchCluster(seen: MachineStates): Promise<void> {
     for (let known: string | undefined, failures = 0; ;) {
       const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known).catch(
-        reasonOrThrow,
+        activityFailureReason,
       );
       [this.cluster, this.#isNew] = [health, true];
       if (typeof health === 'object') this.#noteSilent(health);
-      known = typeof health === 'string' ? undefined : healthKey(health);
+      known = typeof health === 'string' ? undefined : healthChangeKey(health);
       failures = known === undefined ? failures + 1 : 0;
       if (known === undefined)
-        await sleep(retryDelayMs(failures), {
+        await sleep(watchRetryDelayMs(failures), {
           summary: "retry delay: the zone's Temporal worker is not responding",
         });
     }

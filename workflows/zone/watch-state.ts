@@ -4,11 +4,11 @@ import { z } from 'zod';
 import { displayText } from '../../domain/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { watchRulesSchema, type WatchStatus } from '../../domain/zone/operations/watch.ts';
-import { machineOffSchema, machineStateText } from '../../domain/zone/state/witnesses.ts';
+import { autoReplaceRulesSchema, type WatchStatus } from '../../domain/zone/operations/watch.ts';
+import { downMachineSchema, machineStateText } from '../../domain/zone/state/witnesses.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 
-const watchInput = watchRulesSchema.extend({
+const watchInput = autoReplaceRulesSchema.extend({
   zone: z.string().min(1),
   environment: z.string().min(1),
   bucket: z.string().min(3),
@@ -16,7 +16,7 @@ const watchInput = watchRulesSchema.extend({
   approvedBy: z.string().min(1),
   /** This and the following fields are state carried over from the previous run. */
   createdAt: z.string().optional(),
-  off: z.array(machineOffSchema).default([]),
+  off: z.array(downMachineSchema).default([]),
   done: z.array(z.iso.datetime()).default([]),
   failed: z.record(z.string(), z.string()).default({}),
   /** The instance whose replacement users have been asked to approve. */
@@ -36,7 +36,7 @@ export function parseWatchState(raw: unknown): WatchState {
   }
 }
 
-export const watchStatus = (
+export const buildWatchStatus = (
   { approvedBy, afterMs, most, off, done, failed }: WatchState,
   because: string | undefined,
   unhealthy?: string,
@@ -62,7 +62,7 @@ export function publishWatchStatus(watched: WatchStatus): void {
  * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
  * replay of such a run, and needs `patched()`.
  */
-export function publishIfChanged(watched: WatchStatus): void {
+export function publishWatchStatusIfChanged(watched: WatchStatus): void {
   if (JSON.stringify(workflowInfo().memo?.['watch']) === JSON.stringify(watched)) show(watched);
   else publishWatchStatus(watched);
 }

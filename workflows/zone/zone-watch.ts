@@ -33,19 +33,19 @@ import {
 } from '../../domain/zone/operations/watch.ts';
 import {
   knownProblemKeys,
-  SILENT,
+  UNRESPONSIVE_STATE,
   machineStateText,
   findDownMachines,
-  type MachineOff,
+  type DownMachine,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
-import { pollMachines, reasonOrThrow, ZoneMonitor, retryDelayMs } from './watch-checks.ts';
+import { pollMachineStates, activityFailureReason, ZoneMonitor, watchRetryDelayMs } from './watch-checks.ts';
 import {
   parseWatchState,
   publishWatchStatus,
-  publishIfChanged,
-  watchStatus,
+  publishWatchStatusIfChanged,
+  buildWatchStatus,
   type WatchState,
 } from './watch-state.ts';
 
@@ -70,17 +70,17 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
     const { machines: seen, cluster } = monitor;
     if (typeof seen !== 'object') {
       judged = {};
-      publishIfChanged(watchStatus(state, `its machines cannot be looked at: ${seen}`));
+      publishWatchStatusIfChanged(buildWatchStatus(state, `its machines cannot be looked at: ${seen}`));
       continue;
     }
     if (isZoneGone(state, seen)) return undefined;
     // A machine that was unresponsive in the previous run does not count as recovered until a border has reported.
-    if (cluster === undefined && state.off.some((one) => one.state === SILENT)) continue;
+    if (cluster === undefined && state.off.some((one) => one.state === UNRESPONSIVE_STATE)) continue;
     const { health } = monitor;
     state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
     const isBlind = !health || !canListNodes(health);
     judged = decideReplacement(state, { ...seen, off: state.off, isBlind }, state, Date.now());
-    publishIfChanged(watchStatus(state, judged.because, monitor.unhealthy));
+    publishWatchStatusIfChanged(buildWatchStatus(state, judged.because, monitor.unhealthy));
     // Results from before a replacement are stale afterwards, so the next run starts over.
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
     if (judged.ask !== undefined)
@@ -91,14 +91,14 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
 }
 
 /** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
-async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, off: MachineOff) {
+async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, off: DownMachine) {
   if (!patched('looks-while-it-replaces')) {
     monitor.close();
     return (await replaceFailedMachine(state, off))(state);
   }
   // Poll EC2 again first: the last result might be an hour old, or come from a restored Temporal database.
-  const now = await pollMachines(state, [], 0).catch(reasonOrThrow);
-  if (typeof now === 'string') return sleep(retryDelayMs(1)).then(() => state);
+  const now = await pollMachineStates(state, [], 0).catch(activityFailureReason);
+  if (typeof now === 'string') return sleep(watchRetryDelayMs(1)).then(() => state);
   if (isZoneGone(state, now)) return undefined;
   let hasEnded = false;
   const replacing = replaceFailedMachine(state, off).finally(() => {
@@ -110,7 +110,9 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
     const { machines: seen, health } = monitor;
     if (typeof seen === 'object' && seen.active)
       state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
-    publishIfChanged(watchStatus(state, `${off.machine} is being replaced`, monitor.unhealthy));
+    publishWatchStatusIfChanged(
+      buildWatchStatus(state, `${off.machine} is being replaced`, monitor.unhealthy),
+    );
   }
   monitor.close();
   return (await replacing)(state);
@@ -119,16 +121,16 @@ async function replaceWhileMonitoring(state: WatchState, monitor: ZoneMonitor, o
 /** Monitors through EC2 only, for runs that predate the border's check. Short polls make them continue as new soon. */
 async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefined> {
   while (!isHistoryLong(MAX_EVENTS)) {
-    const seen = await pollMachines(state, knownProblemKeys(state), 10_000).catch(reasonOrThrow);
+    const seen = await pollMachineStates(state, knownProblemKeys(state), 10_000).catch(activityFailureReason);
     if (typeof seen === 'string') {
-      publishWatchStatus(watchStatus(state, `its machines cannot be looked at: ${seen}`));
+      publishWatchStatus(buildWatchStatus(state, `its machines cannot be looked at: ${seen}`));
       await sleep('5 minutes', { summary: 'retry delay: cannot check the machines' });
       continue;
     }
     if (isZoneGone(state, seen)) return undefined;
     state = withObservation(state, seen);
     const judged = decideReplacement(state, { machines: seen.machines, off: state.off }, state, Date.now());
-    publishWatchStatus(watchStatus(state, judged.because));
+    publishWatchStatus(buildWatchStatus(state, judged.because));
     if (judged.replace === undefined) continue;
     state = (await replaceFailedMachine(state, judged.replace))(state);
     if (judged.replace.instanceId in state.failed) await sleep('1 minute');
@@ -157,7 +159,11 @@ function withObservation(state: WatchState, seen: MachineStates): WatchState {
 const parentClosePolicy = ParentClosePolicy.ABANDON;
 
 /** Builds the child workflow options for NodeReplace. `doubt` says why it needs a user's approval, if it does. */
-function replacement({ zone, environment, bucket, approvedBy }: WatchState, off: MachineOff, doubt?: string) {
+function replacement(
+  { zone, environment, bucket, approvedBy }: WatchState,
+  off: DownMachine,
+  doubt?: string,
+) {
   const { machine, instanceId, since, state } = off;
   const input: StartInput<'NodeReplace'> = {
     zone,
@@ -171,7 +177,7 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
     force: true,
     onlyOff: true,
     questionDeadlineMs: HOUR,
-    ...(state === SILENT ? { orSilent: true } : {}),
+    ...(state === UNRESPONSIVE_STATE ? { orSilent: true } : {}),
     ...(doubt === undefined ? {} : { doubt }),
   };
   const staticSummary = `Replace ${machine}, which is ${state}`;
@@ -182,7 +188,7 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
 export type ReplacementOutcome = (state: WatchState) => WatchState;
 
 /** Runs NodeReplace for a failed machine. A failure is recorded and not retried, since each retry would add a machine. */
-export async function replaceFailedMachine(state: WatchState, off: MachineOff): Promise<ReplacementOutcome> {
+export async function replaceFailedMachine(state: WatchState, off: DownMachine): Promise<ReplacementOutcome> {
   // A failed replacement counts toward the limit too, since it may have left an extra machine.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
   try {
@@ -204,9 +210,9 @@ export async function replaceFailedMachine(state: WatchState, off: MachineOff): 
  * Starts a NodeReplace that waits for a user's approval, at most once per instance. A failure to start it is ignored,
  * because a replacement with the same workflow id might already be running.
  */
-async function requestApproval(state: WatchState, off: MachineOff, doubt: string): Promise<WatchState> {
+async function requestApproval(state: WatchState, off: DownMachine, doubt: string): Promise<WatchState> {
   if (state.asked === off.instanceId) return state;
-  await startChild('NodeReplace', replacement(state, off, doubt)).catch(reasonOrThrow);
+  await startChild('NodeReplace', replacement(state, off, doubt)).catch(activityFailureReason);
   return { ...state, asked: off.instanceId };
 }
 
@@ -222,6 +228,6 @@ async function checkDriftWhenDue(state: WatchState): Promise<WatchState> {
     onFailure: 'keep',
   };
   const options = { workflowId: `drift-${zone}`, args: [input], parentClosePolicy };
-  await startChild('CheckDrift', options).catch(reasonOrThrow);
+  await startChild('CheckDrift', options).catch(activityFailureReason);
   return { ...state, comparedAt: Date.now() };
 }

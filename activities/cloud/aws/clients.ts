@@ -10,7 +10,7 @@ import { withMutationCheck, type SdkClient } from './mutation-check.ts';
 import { withNotFoundErrors } from './gone-resources.ts';
 import { withRequestListeners, type RequestListener } from './request-metrics.ts';
 import { withRateLimit } from './rate-limiter.ts';
-import { withRecording } from './recording.ts';
+import { withRequestRecording } from './recording.ts';
 
 /** AWS clients, created once per Temporal worker. Resource handlers pick what they use: `Pick<Clients, 'ec2'>`. */
 export interface Clients {
@@ -47,7 +47,7 @@ export function createAwsClients({
 }: ConnectionOptions): Clients {
   // The middleware that is added last runs last before a request is sent.
   const withMiddleware = <C extends SdkClient>(client: C): C =>
-    withRequestListeners(withMutationCheck(withRecording(client)), listeners);
+    withRequestListeners(withMutationCheck(withRequestRecording(client)), listeners);
   const config = {
     ...options,
     maxAttempts: 1,

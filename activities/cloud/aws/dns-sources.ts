@@ -1,11 +1,15 @@
 import type { Route53Client } from '@aws-sdk/client-route-53';
 import type { Dns } from '../../../domain/network/dns.ts';
-import type { NameSources } from '../../../domain/zone/dns/live-records.ts';
+import type { LiveRecordSources } from '../../../domain/zone/dns/live-records.ts';
 import { undefinedIfNotFound } from './errors.ts';
 import { listHostedZoneRecords } from './record-sets.ts';
 
 /** The DNS and Route 53 lookups that a Temporal worker uses to find the records that point at a zone. */
-export const dnsRecordSources = (route53: Route53Client, dns: Dns, signal: AbortSignal): NameSources => ({
+export const dnsRecordSources = (
+  route53: Route53Client,
+  dns: Dns,
+  signal: AbortSignal,
+): LiveRecordSources => ({
   dns,
   signal,
   recordSets: async (hostedZoneId) =>

@@ -1,5 +1,5 @@
 /** Classifies AWS errors. `test/aws-answers.jsonl` lists sample errors and the source of each. */
-import { awsErrorCode, remedyOf } from '../../../domain/failures/remedies.ts';
+import { awsErrorCode, awsErrorRemedy } from '../../../domain/failures/remedies.ts';
 
 export type AwsErrorClass =
   /** The request was throttled. */
@@ -66,6 +66,6 @@ export function classifyAwsError({ name, message, $metadata }: AwsServiceError):
   const code = awsErrorCode(name);
   const rule = RULES.find(([, codes, messages]) => codes.test(code) && (messages?.test(message) ?? true));
   if (rule) return rule[0];
-  if (remedyOf(code, message) !== undefined) return 'ask';
+  if (awsErrorRemedy(code, message) !== undefined) return 'ask';
   return ($metadata.httpStatusCode ?? 0) >= 500 ? 'retry' : 'final';
 }

@@ -21,7 +21,7 @@ export interface FoundResource<Ref> {
 }
 
 /** A resource that an operation or zone left behind, as found by a sweep (a search by owner tags). */
-export interface Leftover<Ref = unknown> {
+export interface LeftoverResource<Ref = unknown> {
   readonly id: string;
   readonly ref: Ref;
   /** The step id in the resource's owner tags. Like `operation` and `zone`, absent if the resource has no tags. */

@@ -20,7 +20,7 @@ import {
   DescribeVpcsCommand,
   type EC2Client,
 } from '@aws-sdk/client-ec2';
-import { NEEDS_OUR_TAG } from '../../../domain/aws/worker-roles.ts';
+import { TAG_RESTRICTED_ACTIONS } from '../../../domain/aws/worker-roles.ts';
 
 /** Describes resources by id. Returns one entry per resource: its state, for types that EC2 lists after deletion. */
 type Describe = (ec2: EC2Client, ids: string[]) => Promise<readonly unknown[] | undefined>;
@@ -111,7 +111,8 @@ export function withNotFoundErrors(ec2: EC2Client): EC2Client {
           return await next(args);
         } catch (error) {
           const action = `ec2:${commandName.replace(/Command$/, '')}`;
-          if (isUnauthorized(error) && NEEDS_OUR_TAG.test(action)) await mustExist(ec2, args.input, error);
+          if (isUnauthorized(error) && TAG_RESTRICTED_ACTIONS.test(action))
+            await mustExist(ec2, args.input, error);
           throw error;
         }
       },

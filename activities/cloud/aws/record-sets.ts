@@ -32,7 +32,7 @@ export const listHostedZoneRecords = (route53: Route53Client, HostedZoneId: stri
   });
 
 /** Applies changes to a hosted zone as one atomic batch. Returns the change id. */
-export async function changeRecords(
+export async function changeDnsRecords(
   route53: Route53Client,
   HostedZoneId: string,
   Changes: Change[],
@@ -60,7 +60,7 @@ export async function pendingChangeReason(
 }
 
 /** Deletes all records of a hosted zone except the SOA and NS records at its apex, which Route 53 manages. */
-export async function deleteAllRecords(
+export async function emptyHostedZone(
   route53: Route53Client,
   id: string,
   signal: AbortSignal,
@@ -69,7 +69,7 @@ export async function deleteAllRecords(
   const apex = sets.find(({ Type }) => Type === 'SOA')?.Name;
   const own = sets.filter(({ Name, Type }) => !(Name === apex && (Type === 'SOA' || Type === 'NS')));
   const changes = own.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set }));
-  for (const batch of splitIntoBatches(changes)) await changeRecords(route53, id, batch, signal);
+  for (const batch of splitIntoBatches(changes)) await changeDnsRecords(route53, id, batch, signal);
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html#limits-api-requests-changeresourcerecordsets */
@@ -127,7 +127,7 @@ function valueText(type: DnsRecord['type'], value: string): string {
 }
 
 /** Identifies a record in a hosted zone by name and type. */
-export const recordKey = (name: string | undefined, type: string | undefined): string =>
+export const dnsRecordKey = (name: string | undefined, type: string | undefined): string =>
   `${normalizeDnsName(name)} ${type}`;
 
 /** The values of a record set, sorted for comparison. */

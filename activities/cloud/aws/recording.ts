@@ -19,7 +19,10 @@ export interface RecordedCall {
  * Makes a client append each completed call to a file. The file holds no secrets: payloads are replaced by their
  * digest, and account ids by zeros.
  */
-export function withRecording<C extends SdkClient>(client: C, file = process.env['ZONEWRIGHT_RECORD']): C {
+export function withRequestRecording<C extends SdkClient>(
+  client: C,
+  file = process.env['ZONEWRIGHT_RECORD'],
+): C {
   if (file === undefined) return client;
   client.middlewareStack.add(
     (next, { commandName = '', clientName = '' }) =>

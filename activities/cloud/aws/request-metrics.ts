@@ -15,7 +15,7 @@ const OUTCOMES: Readonly<Record<AwsErrorClass, string>> = {
   final: 'refused',
 };
 
-export const REQUEST_SECONDS = 'zonewright_aws_request_seconds';
+export const AWS_REQUEST_SECONDS_METRIC = 'zonewright_aws_request_seconds';
 
 /** Identifies an AWS request by its service and action, e.g. `EC2` and `DescribeVpcs`. */
 export interface AwsRequest {
@@ -29,7 +29,12 @@ export type RequestListener = (request: AwsRequest, outcome: string, tookMs: num
 /** Records request counts by outcome, and request latency. */
 export function requestMetrics(meter: MetricMeter): RequestListener {
   const requests = meter.createCounter('zonewright_aws_requests_total', undefined, 'AWS requests by outcome');
-  const seconds = meter.createHistogram(REQUEST_SECONDS, 'float', undefined, 'Latency of AWS requests');
+  const seconds = meter.createHistogram(
+    AWS_REQUEST_SECONDS_METRIC,
+    'float',
+    undefined,
+    'Latency of AWS requests',
+  );
   return ({ service, action }, outcome, tookMs) => {
     requests.add(1, { service, action, outcome });
     seconds.record(tookMs / 1_000, { service, action });

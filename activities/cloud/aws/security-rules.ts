@@ -59,7 +59,13 @@ function rulesOfPermission(
 }
 
 /** Identifies a rule. EC2 treats rules that differ only in their description as the same rule. */
-export const ruleKey = ({ direction, protocol, fromPort, toPort, peer }: SecurityGroupRule): string => {
+export const securityGroupRuleKey = ({
+  direction,
+  protocol,
+  fromPort,
+  toPort,
+  peer,
+}: SecurityGroupRule): string => {
   const ports = protocol === '-1' ? '' : ` ${fromPort ?? -1}-${toPort ?? -1}`;
   return `${direction} ${protocol}${ports} ${'cidr' in peer ? peer.cidr : peer.securityGroupId}`;
 };

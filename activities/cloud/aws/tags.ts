@@ -1,7 +1,12 @@
 import type { Filter, ResourceType, TagSpecification } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../../domain/resources/resource.ts';
-import type { FoundResource, Leftover, SweepScope } from './found.ts';
+import {
+  attemptFromTags,
+  tagsMatchOwner,
+  TAG_PREFIX,
+  type Owner,
+} from '../../../domain/resources/resource.ts';
+import type { FoundResource, LeftoverResource, SweepScope } from './found.ts';
 
 type Tags = Readonly<Record<string, string>>;
 type TagPairs = readonly { Key?: string | undefined; Value?: string | undefined }[] | undefined;
@@ -14,7 +19,7 @@ export const tagList = (tags: Tags): { Key: string; Value: string }[] =>
   Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
 
 /** Tag specifications that make EC2 tag a resource in the request that creates it. */
-export const tagAtCreation = (tags: Tags, ...types: ResourceType[]): TagSpecification[] =>
+export const tagSpecificationsFor = (tags: Tags, ...types: ResourceType[]): TagSpecification[] =>
   types.map((ResourceType) => ({ ResourceType, Tags: tagList(tags) }));
 
 const tagFilter = (key: string, value: string): Filter => ({
@@ -23,14 +28,14 @@ const tagFilter = (key: string, value: string): Filter => ({
 });
 
 /** Returns EC2 tag filters that match the resources that one step of an operation created. */
-export const ownerFilters = (owner: Owner): Filter[] => [
+export const ownerTagFilters = (owner: Owner): Filter[] => [
   tagFilter('operation', owner.operation),
   tagFilter('step', owner.step),
   tagFilter('incarnation', String(owner.incarnation)),
 ];
 
 /** Returns EC2 tag filters that match all resources of an operation, a zone or an environment. */
-export const scopeFilters = (scope: SweepScope): Filter[] =>
+export const sweepScopeFilters = (scope: SweepScope): Filter[] =>
   Object.entries(scope).map(([key, value]) => tagFilter(key, String(value)));
 
 export const isInSweepScope = (scope: SweepScope, tags: Tags): boolean =>
@@ -48,7 +53,7 @@ const text = (value: unknown): string =>
   value === undefined ? 'none' : typeof value === 'string' ? value : JSON.stringify(value);
 
 /** Describes an existing tagged resource: whether this step created it, and how it differs from the plan. */
-export function foundByTags<Ref>(
+export function toFoundResource<Ref>(
   owner: Owner,
   tags: TagPairs,
   ref: Ref,
@@ -57,14 +62,17 @@ export function foundByTags<Ref>(
   const record = tagsOf(tags);
   return {
     ref,
-    owned: ownsByTags(owner, record),
-    attempt: attemptOf(record),
+    owned: tagsMatchOwner(owner, record),
+    attempt: attemptFromTags(record),
     mismatch: describeDifferences(compared),
   };
 }
 
 /** Describes a resource that was left behind, with the zone, operation and step from its owner tags. */
-export function leftoverOf<Ref extends { readonly id: string }>(ref: Ref, tags: Tags): Leftover<Ref> {
+export function toLeftoverResource<Ref extends { readonly id: string }>(
+  ref: Ref,
+  tags: Tags,
+): LeftoverResource<Ref> {
   const step = tags[`${TAG_PREFIX}step`];
   const operation = tags[`${TAG_PREFIX}operation`];
   const zone = tags[`${TAG_PREFIX}zone`];
@@ -88,5 +96,6 @@ export function requiredField<T>(value: T | undefined, field: string): T {
 }
 
 /** Returns `{ lacks }`, the list of a resource's missing components, or an empty object if none are missing. */
-export const lacksField = (lacks: readonly string[] = []): Pick<FoundResource<unknown>, 'lacks'> =>
-  lacks.length === 0 ? {} : { lacks };
+export const missingComponentsField = (
+  lacks: readonly string[] = [],
+): Pick<FoundResource<unknown>, 'lacks'> => (lacks.length === 0 ? {} : { lacks });

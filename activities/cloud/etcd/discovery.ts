@@ -5,7 +5,7 @@ import {
   EtcdUserNotFoundError,
   type Etcd3,
 } from 'etcd3';
-import type { DiscoveryUser, Grant } from '../../../domain/discovery/access.ts';
+import type { DiscoveryUser, EtcdKeyGrant } from '../../../domain/discovery/access.ts';
 import { prefixRangeEnd } from '../../../domain/discovery/keys.ts';
 import type { EtcdEntry } from '../../../domain/discovery/values.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
@@ -26,7 +26,10 @@ const sharedClients = new Map<string, SharedClient>();
  *
  * @throws {NotYet} if no member responds
  */
-export async function withDiscovery<T>(access: EtcdAccess, run: (client: Etcd3) => Promise<T>): Promise<T> {
+export async function withDiscoveryEtcd<T>(
+  access: EtcdAccess,
+  run: (client: Etcd3) => Promise<T>,
+): Promise<T> {
   const name = JSON.stringify(access);
   const shared: SharedClient = sharedClients.get(name) ?? { client: openEtcd(access), users: 0 };
   sharedClients.set(name, shared);
@@ -100,7 +103,7 @@ export async function removeDiscoveryUser({ auth }: Etcd3, { name }: DiscoveryUs
 }
 
 /** Converts a grant to an etcd permission. A key that ends with a slash covers every key with that prefix. */
-const permission = ({ key, permission: permType }: Grant) => ({
+const permission = ({ key, permission: permType }: EtcdKeyGrant) => ({
   permType,
   key: Buffer.from(key),
   range_end: Buffer.from(key.endsWith('/') ? prefixRangeEnd(key) : ''),

@@ -86,7 +86,7 @@ export async function requireSafeMembershipChange(
 }
 
 /** @throws {ZonewrightError} `GateFailed` if etcd could not accept writes while this member is down */
-export async function requireQuorumWithout(
+export async function requireQuorumWithoutMember(
   access: EtcdAccess,
   member: EtcdMembership,
   signal: AbortSignal,
@@ -130,7 +130,7 @@ function fromEtcdError(action: string, error: Error): Error {
 }
 
 /** Checks that a member can be removed; `undefined` if it is already gone. @throws {ZonewrightError} `GateFailed` */
-export const requireRemovable = (access: EtcdAccess, member: EtcdMembership, signal: AbortSignal) =>
+export const requireMemberRemovable = (access: EtcdAccess, member: EtcdMembership, signal: AbortSignal) =>
   requireSafeMembershipChange(
     access,
     `remove etcd member "${member.name}"`,
@@ -155,7 +155,7 @@ export async function removeMember(
   afterwards: (client: Etcd3) => Promise<void>,
 ): Promise<void> {
   const action = `remove etcd member "${member.name}"`;
-  const projection = await requireRemovable(access, member, signal);
+  const projection = await requireMemberRemovable(access, member, signal);
   const id = projection && findMemberByPeerUrl(await listMembers(access), member)?.id;
   if (id !== undefined) await transferLeadership(access, action, id);
   const remove = async (client: Etcd3) => {

@@ -33,11 +33,14 @@ export async function readNodeOfInstance(
 export const nodeUid = (node: V1Node): string => requiredField(node.metadata?.uid, 'uid');
 
 /** The values of the given labels on a node; `null` for missing labels. */
-export const labelsOn = ({ metadata }: V1Node, keys: readonly string[]): Record<string, string | null> =>
+export const nodeLabelValues = (
+  { metadata }: V1Node,
+  keys: readonly string[],
+): Record<string, string | null> =>
   Object.fromEntries(keys.map((key) => [key, metadata?.labels?.[key] ?? null]));
 
 /** Describes an existing Kubernetes node. It counts as `owned` only if it belongs to the planned EC2 instance. */
-export function foundNode(node: V1Node, { instanceId }: NodePlan): FoundResource<{ id: string }> {
+export function toFoundNode(node: V1Node, { instanceId }: NodePlan): FoundResource<{ id: string }> {
   const mismatch = describeDifferences({ instance: [instanceIdOfNode(node), instanceId] });
   return { ref: { id: nodeUid(node) }, owned: mismatch.length === 0, attempt: 0, mismatch };
 }

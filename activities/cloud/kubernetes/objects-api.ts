@@ -2,10 +2,10 @@
 import { ApiException } from '@kubernetes/client-node';
 import { fetch } from 'undici';
 import { NotYet } from '../../../domain/errors.ts';
-import { exactJson } from '../../../domain/input/exact-json.ts';
+import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
 import {
-  refOf,
+  objectRefOf,
   type KubernetesObject,
   type ObjectRef,
 } from '../../../domain/zone/kubernetes/initial-resources.ts';
@@ -47,7 +47,7 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
       signal,
       dispatcher: apiServerPool(access),
       ...(body && {
-        body: exactJson(body),
+        body: stringifyExactJson(body),
         headers: { 'content-type': contentType },
       }),
     });
@@ -98,7 +98,7 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
   const writing =
     (write: (path: string, object: KubernetesObject) => Promise<unknown>) =>
     async (object: KubernetesObject, namespace: string): Promise<ObjectRef> => {
-      const ref = refOf(object, namespace);
+      const ref = objectRefOf(object, namespace);
       const path = await pathOf(ref);
       try {
         await write(path, object);

@@ -1,7 +1,12 @@
 /** Manages the node labels that decide where services may run. The pods' node affinity selects on them. */
 import type { V1Node } from '@kubernetes/client-node';
 import { nodeName } from '../../../domain/pki/facts.ts';
-import { groupsIn, NO_PODS, placementLabel, servicesIn } from '../../../domain/zone/spec/node-labels.ts';
+import {
+  schedulingGroupsInLabels,
+  NO_PODS_LABEL,
+  placementLabel,
+  placedServicesInLabels,
+} from '../../../domain/zone/spec/node-labels.ts';
 import { placeOnRemainingWorkers, type WorkerNode } from '../../../domain/services/plan/placement.ts';
 import type { Placement } from '../../../domain/resources/service-placement.ts';
 import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
@@ -57,15 +62,15 @@ const workerOf = (node: V1Node): WorkerNode => ({
   machine: `worker-${labelsOf(node)['zonewright.dev/slot']}`,
   instanceId: node.metadata?.name?.split('.')[0] ?? '',
   availabilityZone: labelsOf(node)['topology.kubernetes.io/zone'] ?? '',
-  groups: groupsIn(labelsOf(node)),
+  groups: schedulingGroupsInLabels(labelsOf(node)),
 });
 
 /** For each service, the zone-internal host names of the machines that it is placed on. */
-export async function hostGroups({ core }: Cluster): Promise<ReadonlyMap<string, readonly string[]>> {
+export async function hostNamesByService({ core }: Cluster): Promise<ReadonlyMap<string, readonly string[]>> {
   const groups = new Map<string, string[]>();
   for (const node of (await core.listNode()).items) {
     const host = `${workerOf(node).machine}.zone.local`;
-    for (const service of servicesIn(labelsOf(node)))
+    for (const service of placedServicesInLabels(labelsOf(node)))
       groups.set(service, [...(groups.get(service) ?? []), host].toSorted());
   }
   return groups;
@@ -80,7 +85,7 @@ export type ReplacementNodes = Readonly<Record<string, string>>;
  */
 export async function chooseReplacementNodes({ core }: Cluster, leaving: V1Node): Promise<ReplacementNodes> {
   const others = (await core.listNode()).items.filter((node) => node.metadata?.uid !== leaving.metadata?.uid);
-  const chosen = servicesIn(labelsOf(leaving)).flatMap((service) => {
+  const chosen = placedServicesInLabels(labelsOf(leaving)).flatMap((service) => {
     const key = placementLabel(service);
     const placed = [leaving, ...others].filter((node) => labelsOf(node)[key] !== undefined);
     const nodes = Object.fromEntries(
@@ -100,7 +105,7 @@ export async function chooseReplacementNodes({ core }: Cluster, leaving: V1Node)
 
 const isSchedulable = ({ spec }: V1Node): boolean =>
   spec?.unschedulable !== true &&
-  spec?.taints?.some(({ key }) => key === JOINING_TAINT || key === NO_PODS) !== true;
+  spec?.taints?.some(({ key }) => key === JOINING_TAINT || key === NO_PODS_LABEL) !== true;
 
 /** Adds or removes the placement labels on the replacement nodes. */
 export async function labelReplacementNodes(

@@ -1,8 +1,11 @@
 import type { CoreV1Api, CoreV1Event, V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
-import { SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../../domain/discovery/values.ts';
+import { SERVICE_LABEL, DEREGISTERED_ANNOTATION } from '../../../domain/discovery/values.ts';
 import { allPages } from '../../../domain/pagination.ts';
 import { whyPodIsNotReady, type PodStatusView } from '../../../domain/failures/pod.ts';
-import type { BudgetView, LabelSelector } from '../../../domain/zone/kubernetes/disruption-budgets.ts';
+import type {
+  DisruptionBudgetView,
+  LabelSelector,
+} from '../../../domain/zone/kubernetes/disruption-budgets.ts';
 import type { PodView } from '../../../domain/zone/kubernetes/pods.ts';
 import { undefinedIf404 } from './errors.ts';
 import type { connectKubernetes } from './client.ts';
@@ -35,10 +38,12 @@ export async function podsByNode(
 export const listServicePods = async ({ core }: KubernetesApis): Promise<readonly V1Pod[]> =>
   (await core.listPodForAllNamespaces({ labelSelector: SERVICE_LABEL })).items;
 
-export const listDisruptionBudgets = async ({ policy }: KubernetesApis): Promise<readonly BudgetView[]> =>
+export const listDisruptionBudgets = async ({
+  policy,
+}: KubernetesApis): Promise<readonly DisruptionBudgetView[]> =>
   (await policy.listPodDisruptionBudgetForAllNamespaces()).items.map(budgetView);
 
-function budgetView({ metadata, spec, status }: V1PodDisruptionBudget): BudgetView {
+function budgetView({ metadata, spec, status }: V1PodDisruptionBudget): DisruptionBudgetView {
   const condition = status?.conditions?.find(({ type }) => type === 'DisruptionAllowed');
   const failure = condition?.reason === 'SyncFailed' ? condition.message : undefined;
   return {
@@ -70,7 +75,7 @@ export function podView({ metadata, spec, status }: V1Pod): PodView {
     emptied: spec?.volumes?.some(({ emptyDir }) => emptyDir !== undefined) === true,
     createdAt: metadata?.creationTimestamp?.toISOString() ?? '',
     ...(service === undefined ? {} : { service }),
-    withdrawn: annotations[WITHDRAWN_ANNOTATION] !== undefined,
+    withdrawn: annotations[DEREGISTERED_ANNOTATION] !== undefined,
   };
 }
 
@@ -105,7 +110,7 @@ export const setPodDeregistered = (
   pod: PodName,
   operation: string | null,
 ): Promise<void> =>
-  annotatePod(cluster, pod, { [WITHDRAWN_ANNOTATION]: operation, [UNROUTED_ANNOTATION]: null });
+  annotatePod(cluster, pod, { [DEREGISTERED_ANNOTATION]: operation, [UNROUTED_ANNOTATION]: null });
 
 /** Explains why a pod is not running. Includes its events, the only place that has an image registry's error. */
 export async function whyPodIsDown(

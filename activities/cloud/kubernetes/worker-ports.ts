@@ -3,8 +3,8 @@
  * are those of all worker nodes, where kube-proxy serves it. Unlike with a `hostPort`, pods do not compete for the
  * node's port, so two versions can run side by side.
  */
-import { SERVE_PORT, SERVICE_LABEL } from '../../../domain/discovery/values.ts';
-import { MANAGED_BY_LABEL, NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
+import { SERVING_PORT_NAME, SERVICE_LABEL } from '../../../domain/discovery/values.ts';
+import { MANAGED_BY_LABEL, SERVICES_NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
 import type { connectKubernetes } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
 
@@ -13,7 +13,7 @@ type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 /** A custom `loadBalancerClass`, so that no load balancer controller handles the Services that expose worker ports. */
 const CLASS = 'zonewright.dev/host-port';
 
-const named = (service: string) => ({ name: `${service}-host`, namespace: NAMESPACE });
+const named = (service: string) => ({ name: `${service}-host`, namespace: SERVICES_NAMESPACE });
 
 /** Opens a service's port on all worker nodes, replacing its previous port. `undefined` closes the port. */
 export async function openWorkerPort(
@@ -28,7 +28,7 @@ export async function openWorkerPort(
     await undefinedIf404(core.deleteNamespacedService(named(service)));
   if (before !== port && port !== undefined)
     await core.createNamespacedService({
-      namespace: NAMESPACE,
+      namespace: SERVICES_NAMESPACE,
       body: {
         metadata: { ...named(service), labels: { ...MANAGED_BY_LABEL, [SERVICE_LABEL]: service } },
         spec: {
@@ -36,7 +36,7 @@ export async function openWorkerPort(
           loadBalancerClass: CLASS,
           allocateLoadBalancerNodePorts: false,
           selector: { [SERVICE_LABEL]: service },
-          ports: [{ name: SERVE_PORT, port, targetPort: SERVE_PORT }],
+          ports: [{ name: SERVING_PORT_NAME, port, targetPort: SERVING_PORT_NAME }],
         },
       },
     });
@@ -45,7 +45,10 @@ export async function openWorkerPort(
 
 /** Sets the ingress addresses of every Service that exposes a worker port to the IPs of the current worker nodes. */
 export async function syncWorkerPortAddresses({ core }: Cluster): Promise<void> {
-  const all = await core.listNamespacedService({ namespace: NAMESPACE, labelSelector: SERVICE_LABEL });
+  const all = await core.listNamespacedService({
+    namespace: SERVICES_NAMESPACE,
+    labelSelector: SERVICE_LABEL,
+  });
   const ours = all.items.filter(({ spec }) => spec?.loadBalancerClass === CLASS);
   if (ours.length === 0) return;
   const nodes = (await core.listNode()).items.flatMap(({ status }) => status?.addresses ?? []);
@@ -55,7 +58,7 @@ export async function syncWorkerPortAddresses({ core }: Cluster): Promise<void> 
     await undefinedIf404(
       core.patchNamespacedServiceStatus({
         name: metadata?.name ?? '',
-        namespace: NAMESPACE,
+        namespace: SERVICES_NAMESPACE,
         fieldManager: 'zonewright',
         body: { status: { loadBalancer: { ingress } } },
       }),

@@ -2,7 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { readStored } from '../../../domain/store/formats.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import { MAX_LARGE_OBJECT_BYTES, readObject, type ObjectName } from './objects.ts';
+import { MAX_LARGE_OBJECT_BYTES, readObject, type S3ObjectLocation } from './objects.ts';
 
 export interface StoredManifest {
   readonly manifest: ZoneManifest;
@@ -11,7 +11,7 @@ export interface StoredManifest {
 
 export async function readManifest(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   signal: AbortSignal,
 ): Promise<StoredManifest | undefined> {
   const object = await readObject(s3, name, signal, MAX_LARGE_OBJECT_BYTES);
@@ -23,7 +23,7 @@ export async function readManifest(
 /** @throws {ZonewrightError} `InvalidInput` if the manifest does not exist */
 export async function mustReadManifest(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   signal: AbortSignal,
 ): Promise<StoredManifest> {
   const found = await readManifest(s3, name, signal);

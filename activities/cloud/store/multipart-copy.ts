@@ -8,11 +8,11 @@ import {
   type CompletedPart,
   type S3Client,
 } from '@aws-sdk/client-s3';
-import type { ObjectName } from './objects.ts';
+import type { S3ObjectLocation } from './objects.ts';
 import { requiredField } from '../aws/tags.ts';
 
 /** An object version and its size. */
-export interface CopySource extends ObjectName {
+export interface CopySource extends S3ObjectLocation {
   readonly versionId: string;
   readonly bytes: number;
 }
@@ -39,7 +39,7 @@ const CONCURRENCY = 4;
 export async function copyVersion(
   s3: S3Client,
   from: CopySource,
-  { bucket: Bucket, key: Key }: ObjectName,
+  { bucket: Bucket, key: Key }: S3ObjectLocation,
   { metadata: Metadata, signal: abortSignal, partBytes }: CopyOptions,
 ): Promise<CopyResult> {
   const version = from.versionId === 'null' ? '' : `?versionId=${from.versionId}`;

@@ -12,12 +12,17 @@ import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
-import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../../domain/resources/resource.ts';
-import { refuseNewerObject, type ObjectMetadata } from '../../../domain/store/formats.ts';
+import {
+  attemptFromTags,
+  tagsMatchOwner,
+  TAG_PREFIX,
+  type Owner,
+} from '../../../domain/resources/resource.ts';
+import { refuseNewerObjectFormat, type ObjectMetadata } from '../../../domain/store/formats.ts';
 import { ignoreNotFound, isAlreadyExists, undefinedIfNotFound } from '../aws/errors.ts';
 import { withMutationGuard } from '../mutation-guard.ts';
 
-export interface ObjectName {
+export interface S3ObjectLocation {
   readonly bucket: string;
   readonly key: string;
 }
@@ -53,8 +58,9 @@ export const tagsOfMetadata = (metadata: Tags = {}): Record<string, string> =>
   );
 
 export const ownsObject = (owner: Owner, object: Pick<StoredObject, 'tags'>): boolean =>
-  ownsByTags(owner, object.tags);
-export const attemptOfObject = (object: Pick<StoredObject, 'tags'>): number => attemptOf(object.tags);
+  tagsMatchOwner(owner, object.tags);
+export const attemptThatWroteObject = (object: Pick<StoredObject, 'tags'>): number =>
+  attemptFromTags(object.tags);
 
 /** Size limit for objects that grow with a zone and that machines cannot write. A worker node adds about 8 KB. */
 export const MAX_LARGE_OBJECT_BYTES = 64 * 1_048_576;
@@ -67,7 +73,7 @@ export const MAX_LARGE_OBJECT_BYTES = 64 * 1_048_576;
  */
 export async function readObject(
   s3: S3Client,
-  { bucket: Bucket, key: Key }: ObjectName,
+  { bucket: Bucket, key: Key }: S3ObjectLocation,
   signal: AbortSignal,
   maxBytes = 1_048_576,
 ): Promise<StoredObject | undefined> {
@@ -83,7 +89,7 @@ export async function readObject(
     );
   }
   const text = (await response.Body?.transformToString()) ?? '';
-  refuseNewerObject(response.Metadata, Bucket, Key);
+  refuseNewerObjectFormat(response.Metadata, Bucket, Key);
   return {
     text,
     etag: response.ETag ?? '',
@@ -102,7 +108,7 @@ type Condition = { readonly ifNew: true } | { readonly ifMatch: string };
 /** Writes an object, conditionally if `condition` is set. */
 export async function putObject(
   s3: S3Client,
-  { bucket: Bucket, key: Key }: ObjectName,
+  { bucket: Bucket, key: Key }: S3ObjectLocation,
   text: string,
   condition: Condition | undefined,
   { signal, tags = {}, metadata, contentType = 'application/json' }: PutOptions,
@@ -130,7 +136,11 @@ const UNMATCHABLE_ETAG = `"${'0'.repeat(32)}"`;
  *
  * @throws the S3 error, if the write fails for any other reason
  */
-export async function mustBeWritable(s3: S3Client, name: ObjectName, signal: AbortSignal): Promise<void> {
+export async function mustBeWritable(
+  s3: S3Client,
+  name: S3ObjectLocation,
+  signal: AbortSignal,
+): Promise<void> {
   try {
     await withMutationGuard(
       () => Promise.resolve(),
@@ -158,7 +168,7 @@ export interface PutOptions {
 /** Permanently deletes one object version, without leaving a delete marker. */
 export async function deleteVersion(
   s3: S3Client,
-  { bucket: Bucket, key: Key }: ObjectName,
+  { bucket: Bucket, key: Key }: S3ObjectLocation,
   versionId: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -191,7 +201,7 @@ export const listObjectVersions = (s3: S3Client, Bucket: string, Prefix: string,
   });
 
 /** @throws {ZonewrightError} `GateFailed` if the text is not JSON */
-export function parseObjectJson(text: string, { bucket, key }: ObjectName): unknown {
+export function parseObjectJson(text: string, { bucket, key }: S3ObjectLocation): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
@@ -206,7 +216,7 @@ export function parseObjectJson(text: string, { bucket, key }: ObjectName): unkn
  */
 export async function putOnce(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   content: unknown,
   metadata?: ObjectMetadata,
 ): Promise<void> {
@@ -234,7 +244,7 @@ export async function putOnce(
  */
 export async function writeIfUnchanged(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   document: object,
   etag: string | undefined,
 ): Promise<void> {

@@ -5,7 +5,7 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
 import type { PlannedOperation, PlannerResult } from '../../../domain/planners.ts';
 import type { StoredText } from '../../../domain/resources/instance.ts';
-import { pageKey, type PageName } from '../../../domain/store/operation-text.ts';
+import { pageKey, type TextPageId } from '../../../domain/store/operation-text.ts';
 import { planKey } from '../../../domain/store/plan.ts';
 import { FORMAT_METADATA } from '../../../domain/store/formats.ts';
 import { isAlreadyExists } from '../aws/errors.ts';
@@ -36,7 +36,7 @@ export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
 /** Reads one page of an operation's stored text. @throws {ZonewrightError} `GateFailed` if it does not exist */
 export async function mustReadPage(
   { bucket, read }: PlanStore,
-  page: PageName,
+  page: TextPageId,
   signal: AbortSignal,
 ): Promise<string> {
   const key = pageKey(page);
@@ -48,7 +48,7 @@ export async function mustReadPage(
 /** Reads and joins all pages of an operation's stored text. */
 export async function mustReadPages(
   store: PlanStore,
-  text: Omit<PageName, 'page'>,
+  text: Omit<TextPageId, 'page'>,
   pages: number,
   signal: AbortSignal,
 ): Promise<string> {

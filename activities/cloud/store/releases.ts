@@ -1,11 +1,11 @@
 /** Reads which zonewright release each machine of a zone runs. The CLI's version is clients/zones/releases.ts. */
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { collectPages } from '../../../domain/pagination.ts';
-import { mustHaveCapableBorders, type OperationOn } from '../../../domain/zone/state/border-needs.ts';
+import { mustHaveCapableBorders, type OperationOnMachine } from '../../../domain/zone/state/border-needs.ts';
 import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import {
-  findReleases,
-  mustNotBeOutdated,
+  findMachineReleases,
+  assertImagesNotOutdated,
   type MachineRelease,
   type ReleaseSources,
   type Tags,
@@ -26,14 +26,14 @@ export function machineReleases(
     imageTags: (ids) => imageTags(ec2, ids, signal),
     text: async (name) => (await readObject(s3, name, signal))?.text,
   };
-  return findReleases(manifest, sources, role);
+  return findMachineReleases(manifest, sources, role);
 }
 
 /** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
-export async function mustHaveBordersFor(
+export async function requireBordersSupportOperation(
   clients: Pick<Clients, 'ec2' | 's3'>,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
-  operation: OperationOn,
+  operation: OperationOnMachine,
   signal: AbortSignal,
 ): Promise<void> {
   const found = await readManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
@@ -51,7 +51,7 @@ export async function mustHaveUsableImages(
   imageIds: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  if (imageIds.length > 0) mustNotBeOutdated(zone, await imageTags(ec2, imageIds, signal));
+  if (imageIds.length > 0) assertImagesNotOutdated(zone, await imageTags(ec2, imageIds, signal));
 }
 
 async function imageTags(

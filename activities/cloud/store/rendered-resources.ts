@@ -6,10 +6,10 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import { parseExactJson } from '../../../domain/input/exact-json.ts';
 import {
   MAX_RENDERED_BYTES,
-  renderedKey,
+  renderedResourcesKey,
   type KubernetesObject,
 } from '../../../domain/zone/kubernetes/initial-resources.ts';
-import type { RenderedDocument, Stage } from '../../../domain/zone/kubernetes/resource-stages.ts';
+import type { RenderedDocument, ApplyStage } from '../../../domain/zone/kubernetes/resource-stages.ts';
 import { readObject } from './objects.ts';
 
 /** @throws {ZonewrightError} `GateFailed` if the document is missing or its digest differs from the plan */
@@ -18,7 +18,7 @@ export async function readRenderedResources(
   bucket: string,
   digest: string,
 ): Promise<RenderedDocument> {
-  const name = { bucket, key: renderedKey(digest) };
+  const name = { bucket, key: renderedResourcesKey(digest) };
   const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_RENDERED_BYTES);
   if (found === undefined || hash('sha256', found.text) !== digest) {
     const why = found === undefined ? 'it no longer exists' : 'its content differs from the plan';
@@ -43,7 +43,7 @@ export interface StagedObject {
 }
 
 interface LoadedStage {
-  readonly action: Stage['action'];
+  readonly action: ApplyStage['action'];
   readonly namespace: string;
   readonly objects: readonly StagedObject[];
   readonly awaited: readonly StagedObject[];
@@ -61,7 +61,7 @@ export async function readStage(s3: S3Client, { bucket, digest, stage }: StageRe
   if (found === undefined)
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot use "${bucket}/${renderedKey(digest)}": it has no stage ${stage}`,
+      `Cannot use "${bucket}/${renderedResourcesKey(digest)}": it has no stage ${stage}`,
     );
   const sealedPositions = new Map(sealed?.objects.map((at, position) => [at, position]));
   const load = (at: number): StagedObject => {

@@ -4,17 +4,21 @@ import pMap from 'p-map';
 import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { SCHEDULES_FOLDER, storedScheduleSchema, type StoredSchedule } from '../../../domain/schedules.ts';
 import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
-import { storedWatchSchema, watchKey, type StoredWatch } from '../../../domain/zone/operations/watch.ts';
-import { readObject, type ObjectName } from './objects.ts';
+import {
+  storedWatchSchema,
+  zoneWatchStoreKey,
+  type StoredWatch,
+} from '../../../domain/zone/operations/watch.ts';
+import { readObject, type S3ObjectLocation } from './objects.ts';
 
 /** Reads the stored settings of a zone's ZoneWatch workflow; undefined if the zone is not watched. */
-export async function readWatch(
+export async function readWatchSettings(
   s3: S3Client,
   bucket: string,
   zone: string,
   signal: AbortSignal,
 ): Promise<StoredWatch | undefined> {
-  const name = { bucket, key: watchKey(zone) };
+  const name = { bucket, key: zoneWatchStoreKey(zone) };
   const object = await readObject(s3, name, signal);
   if (object === undefined) return undefined;
   const watch = readStored(storedWatchSchema, object.text, `watch "${name.key}"`);
@@ -53,7 +57,7 @@ export async function readSchedules(
 
 async function readSchedule(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   signal: AbortSignal,
 ): Promise<StoredSchedule | undefined> {
   const object = await readObject(s3, name, signal);

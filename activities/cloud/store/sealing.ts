@@ -10,7 +10,7 @@ import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { parseStored } from '../../../domain/store/formats.ts';
 import { TAG_PREFIX } from '../../../domain/resources/resource.ts';
-import { SEALING_KEY } from '../../../domain/store/keys.ts';
+import { SECRETS_KMS_KEY_ALIAS } from '../../../domain/store/keys.ts';
 import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
 
 const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
@@ -24,7 +24,7 @@ export const sealedSchema = z.strictObject({
   authTag: z.base64(),
   ciphertext: z.base64(),
 });
-export type Sealed = z.infer<typeof sealedSchema>;
+export type SealedText = z.infer<typeof sealedSchema>;
 
 /** Encrypts a text with a new KMS data key. Decrypting requires the same `place`, the location where it is stored. */
 export async function seal(
@@ -32,7 +32,7 @@ export async function seal(
   text: string,
   place: string,
   signal: AbortSignal,
-): Promise<Sealed> {
+): Promise<SealedText> {
   const { Plaintext, CiphertextBlob } = await generateDataKey(kms, place, signal);
   const key = Buffer.from(Plaintext ?? []);
   try {
@@ -80,7 +80,7 @@ export async function unseal(
 async function generateDataKey(kms: KMSClient, place: string, signal: AbortSignal) {
   const generate = () => {
     const command = new GenerateDataKeyCommand({
-      KeyId: SEALING_KEY,
+      KeyId: SECRETS_KMS_KEY_ALIAS,
       KeySpec: 'AES_256',
       EncryptionContext: { place },
     });
@@ -119,7 +119,7 @@ async function createAliasedKey(kms: KMSClient): Promise<void> {
   const { KeyMetadata } = await kms.send(create);
   const KeyId = KeyMetadata?.KeyId;
   try {
-    await kms.send(new CreateAliasCommand({ AliasName: SEALING_KEY, TargetKeyId: KeyId }));
+    await kms.send(new CreateAliasCommand({ AliasName: SECRETS_KMS_KEY_ALIAS, TargetKeyId: KeyId }));
   } catch (error) {
     // Nothing was encrypted with this key, and a key that is pending deletion costs nothing.
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));

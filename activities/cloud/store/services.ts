@@ -14,7 +14,7 @@ import { manifestKey } from '../../../domain/zone/state/manifest.ts';
 import { mustReadManifest } from './manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
 
-export interface ServicesName {
+export interface ZoneServicesLocation {
   readonly bucket: string;
   readonly zone: string;
 }
@@ -25,7 +25,11 @@ export interface StoredServices {
 }
 
 /** Reads a zone's manifest and, if it exists, its services record. */
-export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesName, signal: AbortSignal) {
+export async function readZoneServices(
+  s3: S3Client,
+  { bucket, zone }: ZoneServicesLocation,
+  signal: AbortSignal,
+) {
   const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
   const key = servicesRecordKey(zone);
   const found = await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES);
@@ -39,7 +43,7 @@ export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesN
 /** Reads the zone state for planning service changes. @throws {ZonewrightError} `Conflict` unless the zone is active */
 export async function readActiveZoneState(
   s3: S3Client,
-  name: ServicesName,
+  name: ZoneServicesLocation,
   signal: AbortSignal,
 ): Promise<ZoneState> {
   const { manifest, stored } = await readZoneServices(s3, name, signal);

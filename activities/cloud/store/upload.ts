@@ -15,7 +15,7 @@ import type { HttpRequest } from '@smithy/types';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { allPages } from '../../../domain/pagination.ts';
 import { fromCloudError, ignoreNotFound } from '../aws/errors.ts';
-import type { ObjectName } from './objects.ts';
+import type { S3ObjectLocation } from './objects.ts';
 import { requiredField } from '../aws/tags.ts';
 
 export interface UploadOptions {
@@ -44,7 +44,7 @@ const PART_BYTES = 5 * 1024 * 1024;
  */
 export async function uploadStream(
   s3: S3Client,
-  name: ObjectName,
+  name: S3ObjectLocation,
   source: AsyncIterable<Uint8Array>,
   options: UploadOptions,
 ): Promise<UploadResult> {
@@ -73,7 +73,7 @@ export async function uploadStream(
 
 async function sendParts(
   s3: S3Client,
-  upload: Upload,
+  upload: MultipartUploadRef,
   source: AsyncIterable<Uint8Array>,
   { signal, onBytes, partBytes = PART_BYTES }: UploadOptions,
 ) {
@@ -110,7 +110,7 @@ async function sendParts(
 
 async function compareStored(
   s3: S3Client,
-  { bucket: Bucket, key: Key, versionId }: ObjectName & { readonly versionId: string },
+  { bucket: Bucket, key: Key, versionId }: S3ObjectLocation & { readonly versionId: string },
   sent: Pick<UploadResult, 'bytes' | 'partsSha256'>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -166,7 +166,7 @@ const IN_FLIGHT = 3;
 const MAX_ATTEMPTS = 4;
 
 /** Identifies a multipart upload in progress. */
-export interface Upload {
+export interface MultipartUploadRef {
   readonly Bucket: string;
   readonly Key: string;
   readonly UploadId: string;
@@ -175,7 +175,7 @@ export interface Upload {
 /** Uploads a few parts in parallel and reuses their buffers. */
 class PartUploader {
   readonly #s3: S3Client;
-  readonly #upload: Upload;
+  readonly #upload: MultipartUploadRef;
   readonly #signal: AbortSignal;
   readonly #parts: CompletedPart[] = [];
   readonly #digests: Buffer[] = [];
@@ -184,7 +184,7 @@ class PartUploader {
   #launched = 0;
   #failure: Error | undefined;
 
-  constructor(s3: S3Client, upload: Upload, signal: AbortSignal) {
+  constructor(s3: S3Client, upload: MultipartUploadRef, signal: AbortSignal) {
     this.#s3 = s3;
     this.#upload = upload;
     this.#signal = signal;

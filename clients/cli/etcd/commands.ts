@@ -11,7 +11,7 @@ import {
   type Output,
 } from '../../terminal/output.ts';
 import { parseDuration, reasonOption } from '../shared/operation-options.ts';
-import { startsOperation } from '../shared/operation-command.ts';
+import { setStartOperationAction } from '../shared/operation-command.ts';
 
 interface BackUpOptions {
   readonly every?: number;
@@ -26,7 +26,7 @@ const BACKUP = 'backup name, a unique part of it, or "latest"';
 
 export function addEtcdCommands(program: CliCommand): void {
   const etcd = program.command('etcd').description("back up and restore a zone's etcd");
-  startsOperation(
+  setStartOperationAction(
     etcd
       .command('backup')
       .argument('<zone>', ZONE)
@@ -55,7 +55,7 @@ export function addEtcdCommands(program: CliCommand): void {
     },
   );
   addBackupCommands(etcd);
-  startsOperation(
+  setStartOperationAction(
     etcd
       .command('prove')
       .argument('<zone>', ZONE)
@@ -65,7 +65,7 @@ export function addEtcdCommands(program: CliCommand): void {
     async (sources, zone: string, selector: string) =>
       (await import('../../requests/prove-backup.ts')).prepareProveBackup(sources, zone, selector),
   );
-  startsOperation(
+  setStartOperationAction(
     etcd
       .command('restore')
       .argument('<zone>', ZONE)
@@ -113,7 +113,7 @@ async function list(output: Output, name: string): Promise<void> {
   const { withSnapshotHashes } = await import('../../terminal/deprecated-fields.ts');
   const { rulesText } = await import('../../../domain/etcd/retention.ts');
   const { listZoneBackups, readZoneRetention } = await import('../../etcd/backups.ts');
-  const { retentionAfterNext } = await import('../../requests/etcd-backup-restore.ts');
+  const { retentionAfterNextBackup } = await import('../../requests/etcd-backup-restore.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
   const context = loadContext();
   const { zone } = await findZone(name, context);
@@ -121,7 +121,7 @@ async function list(output: Output, name: string): Promise<void> {
     listZoneBackups(context, zone),
     readZoneRetention(context, zone),
   ]);
-  const { keep } = retentionAfterNext(backups, retention);
+  const { keep } = retentionAfterNextBackup(backups, retention);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
   const rows = backups.map((one) => [
     ...backupColumns(one),

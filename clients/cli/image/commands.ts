@@ -2,12 +2,12 @@
 import { InvalidArgumentError } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
-import { DEFAULT_KUBERNETES } from '../../../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../../domain/zone/spec/versions.ts';
 import type { BakedImage } from '../../images/catalog.ts';
 import type { BakeOptions } from '../../requests/bake-ami.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
-import { startsOperation } from '../shared/operation-command.ts';
+import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addImageCommands(program: CliCommand): void {
   const image = program.command('image').description('bake, list and delete machine images (AMIs)');
@@ -19,13 +19,13 @@ export function addImageCommands(program: CliCommand): void {
 }
 
 const addBakeCommand = (image: CliCommand): CliCommand =>
-  startsOperation(
+  setStartOperationAction(
     image
       .command('bake')
       .argument('<recipe-folder>', 'a folder with a recipe.yaml, or builtin:zone')
       .option(
         '--kubernetes <version>',
-        `Kubernetes version (default: the recipe's, or ${DEFAULT_KUBERNETES})`,
+        `Kubernetes version (default: the recipe's, or ${DEFAULT_KUBERNETES_VERSION})`,
       )
       .option('--log', "also print the logs of the bake's instances")
       .option('--source <image>', 'id or name of the source AMI, if the recipe specifies none')
@@ -146,9 +146,9 @@ function addCollectCommand(image: CliCommand): void {
     .example('image gc --keep 1 --plan', 'Preview the cleanup')
     .action(
       commandAction(async (output, { keep, plan, yes }: CollectOptions) => {
-        const { imagesToCollect } = await import('../../images/catalog.ts');
+        const { imagesToGarbageCollect } = await import('../../images/catalog.ts');
         const images = await findImagesWithUsers();
-        const old = new Set(imagesToCollect(images, keep).map(({ id }) => id));
+        const old = new Set(imagesToGarbageCollect(images, keep).map(({ id }) => id));
         const unused = images.filter(({ id, users }) => old.has(id) && users.length === 0);
         if (plan === true || unused.length === 0) {
           const text = unused.map(({ id, recipe, createdAt }) => `${id} ${recipe} ${createdAt}`).join('\n');

@@ -11,12 +11,12 @@ import type { MachineLogOptions } from '../../access/machine-logs.ts';
 import type { ZoneCredentials } from '../../access/credentials.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
-import { parseLookBack } from '../shared/operation-options.ts';
+import { parseLogsSince } from '../shared/operation-options.ts';
 
 const withLogOptions = (command: CliCommand): CliCommand =>
   command
     .option('--follow', 'stream new lines until Ctrl-C')
-    .option('--since <duration>', 'only lines newer than this, e.g. 10m or 2h', parseLookBack)
+    .option('--since <duration>', 'only lines newer than this, e.g. 10m or 2h', parseLogsSince)
     .option(
       '--tail <lines>',
       'number of recent lines to show (default: 100, or all with --since or --grep)',
@@ -28,14 +28,14 @@ const withLogOptions = (command: CliCommand): CliCommand =>
       pattern,
     );
 
-export function addZoneLogs(zone: CliCommand): void {
+export function addZoneLogsCommand(zone: CliCommand): void {
   withLogOptions(zone.command('logs').argument('<zone>', 'zone name'))
     .description('search all stored logs of a zone (requires "monitoring: true")')
     .example('zone logs zone03 --since 1h --grep "(?i)error"')
     .action(commandAction(zoneLogs));
 }
 
-export function addServiceLogs(service: CliCommand): void {
+export function addServiceLogsCommand(service: CliCommand): void {
   withLogOptions(
     service.command('logs').argument('<zone>', 'zone name').argument('<service>', 'service name'),
   )
@@ -50,7 +50,7 @@ export function addServiceLogs(service: CliCommand): void {
     .action(commandAction(serviceLogs));
 }
 
-export function addNodeLogs(node: CliCommand): void {
+export function addNodeLogsCommand(node: CliCommand): void {
   withLogOptions(
     node.command('logs').argument('<zone>', 'zone name').argument('<node>', 'machine name, e.g. worker-2'),
   )
@@ -97,7 +97,7 @@ async function serviceLogs(
     );
   const matches = grepExpression(options.grep ?? '');
   return readThroughTunnel(output, zone, undefined, ({ address, entry, signal, problem }) =>
-    showLines(output, zone, options, (onLine) =>
+    printLogLines(output, zone, options, (onLine) =>
       streamInstanceLogs(
         { address, entry },
         service,
@@ -126,7 +126,7 @@ async function nodeLogs(
   if (machine !== undefined)
     return showStoredLogs(output, manifest, { machine, unit: options.unit }, options);
   return withSsh(manifest.zone, node, (connection) =>
-    showLines(output, manifest.zone, options, (onLine) => streamMachineLogs(connection, options, onLine)),
+    printLogLines(output, manifest.zone, options, (onLine) => streamMachineLogs(connection, options, onLine)),
   );
 }
 
@@ -138,7 +138,7 @@ async function showStoredLogs(
   options: LogFilter,
 ): Promise<ExitCode> {
   const { streamStoredLogs } = await import('../../access/stored-logs.ts');
-  const { machinesOf } = await import('../../zones/machines.ts');
+  const { listZoneMachines } = await import('../../zones/machines.ts');
   const { LOG_STORE_PORT } = await import('../../../domain/machines/logs.ts');
   const { zone, spec } = manifest;
   if (spec.monitoring !== true)
@@ -146,10 +146,12 @@ async function showStoredLogs(
       expectation:
         'a zone with "monitoring: true"; use "node logs" or "service logs" for running machines and instances',
     });
-  const names = new Map(machinesOf(manifest).map(({ machine, instanceId = '' }) => [instanceId, machine]));
+  const names = new Map(
+    listZoneMachines(manifest).map(({ machine, instanceId = '' }) => [instanceId, machine]),
+  );
   const machines = whose === 'all' ? names : undefined;
   return readThroughTunnel(output, zone, LOG_STORE_PORT, ({ address, signal }) =>
-    showLines(output, zone, options, (onLine) =>
+    printLogLines(output, zone, options, (onLine) =>
       streamStoredLogs(address, { whose, wish: options, ...(machines && { machines }) }, onLine, signal),
     ),
   );
@@ -177,13 +179,13 @@ async function readThroughTunnel(
   read: (tunnel: LogTunnel) => Promise<void>,
 ): Promise<ExitCode> {
   const { withSsh } = await import('../../access/ssh.ts');
-  const { freePort } = await import('../../access/free-port.ts');
+  const { findFreeLocalPort } = await import('../../access/free-port.ts');
   const { openTunnel } = await import('../../access/tunnel.ts');
   const { waitForShutdownSignal } = await import('../../shutdown-signal.ts');
-  const { LOG_BORDER } = await import('../../../domain/machines/logs.ts');
+  const { LOG_STORE_MACHINE } = await import('../../../domain/machines/logs.ts');
   // Users without full access may tunnel only to the API server.
-  return withSsh(zone, port === undefined ? undefined : LOG_BORDER, async (connection) => {
-    const { address, ended, close } = await openTunnel(connection, port, await freePort());
+  return withSsh(zone, port === undefined ? undefined : LOG_STORE_MACHINE, async (connection) => {
+    const { address, ended, close } = await openTunnel(connection, port, await findFreeLocalPort());
     const stop = new AbortController();
     let exitCode: ExitCode = EXIT.done;
     const problem = (text: string) => {
@@ -207,7 +209,7 @@ async function readThroughTunnel(
 }
 
 /** Prints log lines: as they arrive with `--follow`, and otherwise sorted by time once all have been read. */
-export async function showLines(
+export async function printLogLines(
   output: Output,
   zone: string,
   options: LogFilter,

@@ -1,13 +1,13 @@
 /** `zonewright node`: joins, lists, labels, replaces and removes a zone's machines. */
 import type { CliCommand } from '../shared/command.ts';
-import type { ScriptOptions } from '../../requests/join-script.ts';
+import type { JoinScriptOptions } from '../../requests/join-script.ts';
 import type { JoinOptions } from '../../requests/node-join.ts';
 import type { RemoveOptions } from '../../requests/node-remove.ts';
 import type { ReplaceOptions } from '../../requests/node-replace.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
-import { addNodeLogs } from '../logs/commands.ts';
+import { addNodeLogsCommand } from '../logs/commands.ts';
 import { parseWholeNumber } from '../shared/numbers.ts';
-import { startsOperation } from '../shared/operation-command.ts';
+import { setStartOperationAction } from '../shared/operation-command.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 
 const NODE = 'machine name (e.g. worker-2), instance id or Kubernetes node name';
@@ -18,7 +18,7 @@ const DRAIN_DEADLINE = 'ask what to do if the drain takes longer than this (defa
 export function addNodeCommands(program: CliCommand): void {
   const node = program.command('node').description("add, list, label, replace and remove a zone's nodes");
 
-  startsOperation(
+  setStartOperationAction(
     node
       .command('join')
       .argument('<zone>', 'zone name')
@@ -37,7 +37,7 @@ export function addNodeCommands(program: CliCommand): void {
       (await import('../../requests/node-join.ts')).prepareNodeJoins(sources, zone, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     node
       .command('join-script')
       .argument('<zone>', 'name of a zone whose zone file has "hosts"')
@@ -51,7 +51,7 @@ export function addNodeCommands(program: CliCommand): void {
       .option('--machine <name>', MACHINE)
       .description('write a join script for a host outside EC2, and wait for the host to join')
       .example('node join-script zone03 --address 192.168.10.5 --via tgw-0123456789abcdef0'),
-    async (sources, zone: string, options: ScriptOptions) =>
+    async (sources, zone: string, options: JoinScriptOptions) =>
       (await import('../../requests/join-script.ts')).prepareJoinScript(sources, zone, options),
   );
 
@@ -62,9 +62,9 @@ export function addNodeCommands(program: CliCommand): void {
     .example('node list zone03')
     .action(commandAction(list));
 
-  addNodeLogs(node);
+  addNodeLogsCommand(node);
 
-  startsOperation(
+  setStartOperationAction(
     node
       .command('label')
       .argument('<zone>', 'zone name')
@@ -76,7 +76,7 @@ export function addNodeCommands(program: CliCommand): void {
       (await import('../../requests/label-node.ts')).prepareLabelNode(sources, zone, name, labels),
   );
 
-  startsOperation(
+  setStartOperationAction(
     node
       .command('remove')
       .argument('<zone>', 'zone name')
@@ -90,7 +90,7 @@ export function addNodeCommands(program: CliCommand): void {
       (await import('../../requests/node-remove.ts')).prepareNodeRemove(sources, zone, name, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     node
       .command('replace')
       .argument('<zone>', 'zone name')
@@ -114,7 +114,7 @@ async function list(output: Output, zone: string): Promise<void> {
   const { readMachines } = await import('../../overview/zone.ts');
   const { PartialReader } = await import('../../overview/partial-reader.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
-  const { machinesTable, unavailableLines } = await import('../../terminal/zone.ts');
+  const { machinesTable, formatUnavailableSources } = await import('../../terminal/zone.ts');
   const context = loadContext();
   const manifest = await findZone(zone, context);
   const reader = new PartialReader();
@@ -122,6 +122,8 @@ async function list(output: Output, zone: string): Promise<void> {
   const { unseen } = reader;
   output.result(
     { format: 'machines/1', zone: manifest.zone, machines, unseen },
-    [machines.length > 0 ? machinesTable(machines) : 'No machines', ...unavailableLines(unseen)].join('\n'),
+    [machines.length > 0 ? machinesTable(machines) : 'No machines', ...formatUnavailableSources(unseen)].join(
+      '\n',
+    ),
   );
 }

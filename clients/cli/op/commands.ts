@@ -1,27 +1,27 @@
 /** `zonewright op`: inspects and controls operations. This file holds the group, `op clean-up` and `op explain`. */
 import type { CliCommand } from '../shared/command.ts';
-import { withTemporal, type Session } from '../../../connections/session.ts';
+import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
 import type { ExplainResult } from '../../operations/explain.ts';
 import { commandAction } from '../../terminal/output.ts';
-import { addAbortCommand, addControlCommand, addDecideCommands } from './decide.ts';
-import { addListCommands } from './list.ts';
-import { addShowCommand } from './show.ts';
+import { addAbortCommand, addPauseOrResumeCommand, addDecideCommands } from './decide.ts';
+import { addOpListCommands } from './list.ts';
+import { addOpShowCommand } from './show.ts';
 import { parseDuration } from '../shared/operation-options.ts';
-import { startsOperation } from '../shared/operation-command.ts';
+import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addOpCommands(program: CliCommand): void {
   const op = program.command('op').description('inspect, approve, pause and abort operations');
-  addListCommands(op);
-  addShowCommand(op);
+  addOpListCommands(op);
+  addOpShowCommand(op);
   addExplainCommand(op);
   addDecideCommands(op);
-  for (const control of ['pause', 'resume'] as const) addControlCommand(op, control);
+  for (const control of ['pause', 'resume'] as const) addPauseOrResumeCommand(op, control);
   addAbortCommand(op);
   addCleanUpCommand(op);
 }
 
 const addCleanUpCommand = (op: CliCommand): CliCommand =>
-  startsOperation(
+  setStartOperationAction(
     op
       .command('clean-up')
       .option('--remove', 'delete the leftover resources (default: only list them)')
@@ -52,7 +52,7 @@ function addExplainCommand(op: CliCommand): void {
 }
 
 /** Explains an operation's status. Reads its record in the zone store if Temporal has deleted its history. */
-async function explain(session: Session, id: string): Promise<ExplainResult> {
+async function explain(session: TemporalSession, id: string): Promise<ExplainResult> {
   const { explainOperation } = await import('../../operations/explain.ts');
   const { withRecordFallback } = await import('../../operations/history.ts');
   const { explanationOfRecord } = await import('../../operations/records.ts');

@@ -80,7 +80,7 @@ function openQuestion({ operation, state, question, decisions }: Explanation, ch
   throw new ClientError(EXIT.refused, `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
 }
 
-export function addControlCommand(op: CliCommand, control: 'pause' | 'resume'): void {
+export function addPauseOrResumeCommand(op: CliCommand, control: 'pause' | 'resume'): void {
   op.command(control)
     .argument('<operation>', 'operation id')
     .description(

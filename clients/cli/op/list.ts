@@ -2,18 +2,18 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
-import { withTemporal, type Session } from '../../../connections/session.ts';
+import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
 import { OPEN_STATES, OUTCOMES } from '../../../domain/operations/states.ts';
-import { QUEUES } from '../../../domain/queues.ts';
+import { TASK_QUEUES } from '../../../domain/queues.ts';
 import { printableJson } from '../../../domain/text/printable.ts';
-import { durationMs } from '../../duration.ts';
+import { parsePositiveDurationMs } from '../../duration.ts';
 import type { OperationFilter, OperationSummary } from '../../operations/operations.ts';
 import { cellText, cutToColumns } from '../../terminal/columns.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
 import { operationDisplayId, operationDurationText } from './show.ts';
 
-export function addListCommands(op: CliCommand): void {
+export function addOpListCommands(op: CliCommand): void {
   withFilter(op.command('list'))
     .description('list open operations; --all, --outcome, --since and --until include finished ones')
     .example('op list --state blocked', 'Find blocked operations')
@@ -90,7 +90,11 @@ const rowOf = (one: OperationSummary): string[] => [
   cutToColumns(cellText(one.headline ?? ''), 70),
 ];
 
-async function list(session: Session, output: Output, filter: OperationFilter): Promise<OperationSummary[]> {
+async function list(
+  session: TemporalSession,
+  output: Output,
+  filter: OperationFilter,
+): Promise<OperationSummary[]> {
   await checkOperationType(filter.type);
   const { listOperations } = await import('../../operations/operations.ts');
   const known = await listOperations(session.client, filter);
@@ -107,9 +111,9 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
   return [...known, ...archived].toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)).slice(0, limit);
 }
 
-async function warnOfUnservedVersions({ client }: Session, output: Output): Promise<void> {
+async function warnOfUnservedVersions({ client }: TemporalSession, output: Output): Promise<void> {
   const { missingWorkerAdvice, versionsWithoutWorkers } = await import('../../../connections/pollers.ts');
-  for (const one of await versionsWithoutWorkers(client, QUEUES.workflows))
+  for (const one of await versionsWithoutWorkers(client, TASK_QUEUES.workflows))
     output.progress(`warning: no worker runs version ${one.version}, so ${missingWorkerAdvice(one)}`);
 }
 
@@ -138,7 +142,7 @@ async function checkOperationType(type: string | undefined): Promise<void> {
 
 /** Parses a duration before now, or a date. The default time zone is UTC, as in all output. */
 function parsePastTime(text: string): Date {
-  const ago = durationMs(text);
+  const ago = parsePositiveDurationMs(text);
   if (ago !== undefined) return new Date(Date.now() - ago);
   const hasTime = /T\d\d:\d\d/.test(text);
   const at = new Date(hasTime && !/(Z|[+-]\d\d:?\d\d)$/.test(text) ? `${text}Z` : text);

@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { withTemporal, type Session } from '../../../connections/session.ts';
+import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
 import type { StepView } from '../../../domain/explain.ts';
 import { printableMessage } from '../../../domain/text/printable.ts';
 import type { OperationSummary } from '../../operations/operations.ts';
@@ -13,7 +13,7 @@ import { drawStepTree, NO_COLORS } from '../../terminal/progress-tree.ts';
 import { withFollowOptions } from '../shared/operation-options.ts';
 import type { TimelineFormat } from './timeline.ts';
 
-export function addShowCommand(op: CliCommand): void {
+export function addOpShowCommand(op: CliCommand): void {
   withFollowOptions(op.command('show').argument('<run>', 'operation id, optionally with a run suffix'))
     .option('--follow', 'follow the operation until it ends (implied by --wait)')
     .addOption(
@@ -42,7 +42,12 @@ interface ShowOptions {
   readonly timeline?: TimelineFormat;
 }
 
-async function show(session: Session, output: Output, name: string, options: ShowOptions): Promise<ExitCode> {
+async function show(
+  session: TemporalSession,
+  output: Output,
+  name: string,
+  options: ShowOptions,
+): Promise<ExitCode> {
   const { describeOperation } = await import('../../operations/operations.ts');
   const { withRecordFallback } = await import('../../operations/history.ts');
   const { client } = session;
@@ -50,7 +55,7 @@ async function show(session: Session, output: Output, name: string, options: Sho
   if ('workflowId' in operation) return showRecord(output, operation);
   if (options.follow === true || options.wait !== undefined) {
     const { followOperation } = await import('../../terminal/follow.ts');
-    const { resultText } = await import('../../terminal/explanation.ts');
+    const { formatOperationResult } = await import('../../terminal/explanation.ts');
     const { id, endedAt } = operation;
     // Do not pin the run id of an open operation: Temporal's Continue-As-New would give it a new one.
     const runId = endedAt === undefined ? undefined : operation.runId;
@@ -58,13 +63,13 @@ async function show(session: Session, output: Output, name: string, options: Sho
       ...options,
       runId,
     });
-    return reportOutcome(output, outcome, options, resultText);
+    return reportOutcome(output, outcome, options, formatOperationResult);
   }
   return showKnown(session, output, operation);
 }
 
 async function showKnown(
-  session: Session,
+  session: TemporalSession,
   output: Output,
   { said: _explanation, ...operation }: OperationSummary,
 ) {
@@ -73,19 +78,19 @@ async function showKnown(
     : showEnded(session, output, operation);
 }
 
-async function showOpen({ client }: Session, output: Output, operation: OperationSummary) {
+async function showOpen({ client }: TemporalSession, output: Output, operation: OperationSummary) {
   const { pollOperation } = await import('../../operations/explain.ts');
-  const { startedLine } = await import('../../terminal/explanation.ts');
-  const { unpolledLine, waitLines } = await import('../../terminal/screen.ts');
+  const { formatStartedBy } = await import('../../terminal/explanation.ts');
+  const { formatUnpolledQueueWarning, waitLines } = await import('../../terminal/screen.ts');
   const { id, runId } = operation;
   const { progress, explanation, unpolled } = await pollOperation(client, id, undefined, runId);
   const noWorker = 'No Temporal worker is responding; "zonewright op explain" shows the last reported status';
   const lines = progress === undefined ? [noWorker] : tree(progress.steps, output);
   if (explanation !== undefined) {
-    lines.unshift(startedLine(explanation));
+    lines.unshift(formatStartedBy(explanation));
     lines.push(...waitLines(explanation));
   }
-  lines.push(...unpolled.map(unpolledLine));
+  lines.push(...unpolled.map(formatUnpolledQueueWarning));
   output.result(
     {
       format: 'operation/1',
@@ -98,10 +103,11 @@ async function showOpen({ client }: Session, output: Output, operation: Operatio
   return EXIT.done;
 }
 
-async function showEnded(session: Session, output: Output, operation: OperationSummary) {
+async function showEnded(session: TemporalSession, output: Output, operation: OperationSummary) {
   const { explainOperation, queryFinalProgress } = await import('../../operations/explain.ts');
   const { tryReadRecord } = await import('../../operations/history.ts');
-  const { decisionLines, resultText, startedLine } = await import('../../terminal/explanation.ts');
+  const { decisionLines, formatOperationResult, formatStartedBy } =
+    await import('../../terminal/explanation.ts');
   const { id, runId } = operation;
   const [progress, { explanation, result }] = await Promise.all([
     queryFinalProgress(session.client, id, runId),
@@ -114,7 +120,7 @@ async function showEnded(session: Session, output: Output, operation: OperationS
   const { state, headline: error, decisions } = explanation;
   const failed = state === 'done' ? {} : { error: { message: error } };
   const lines = steps === undefined ? [noWorker] : tree(steps, output);
-  const ending = state === 'done' ? resultText(result) : `error: ${printableMessage(error)}`;
+  const ending = state === 'done' ? formatOperationResult(result) : `error: ${printableMessage(error)}`;
   const end = [record === undefined ? '' : NO_WORKER, ending].filter((line) => line !== '');
   output.result(
     {
@@ -126,7 +132,7 @@ async function showEnded(session: Session, output: Output, operation: OperationS
       ...failed,
       ...(result === undefined ? {} : { result }),
     },
-    [headline(operation), startedLine(explanation), ...lines, ...decisionLines(explanation), ...end].join(
+    [headline(operation), formatStartedBy(explanation), ...lines, ...decisionLines(explanation), ...end].join(
       '\n',
     ),
   );
@@ -147,12 +153,12 @@ const NO_WORKER = 'read from the zone store: no Temporal worker is responding';
 
 async function showRecord(output: Output, record: OperationRecord): Promise<ExitCode> {
   const { explanationOfRecord, summaryOfRecord } = await import('../../operations/records.ts');
-  const { decisionLines, startedLine } = await import('../../terminal/explanation.ts');
+  const { decisionLines, formatStartedBy } = await import('../../terminal/explanation.ts');
   const operation = summaryOfRecord(record);
   const explanation = explanationOfRecord(record);
   const lines = [
     headline(operation),
-    startedLine(explanation),
+    formatStartedBy(explanation),
     ...tree(record.steps, output),
     ...decisionLines(explanation),
     HISTORY_EXPIRED,

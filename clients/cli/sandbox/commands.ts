@@ -1,7 +1,7 @@
 /** `zonewright sandbox`: manages the local environment of Temporal, an emulated AWS and containers as machines. */
 import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
-import type { ProfileName } from '../../../sandbox/aws/proxy/profiles.ts';
+import type { SimulatedAwsProfileName } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxOptions } from '../../../sandbox/prepare.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatDuration, formatTable, commandAction, type Output } from '../../terminal/output.ts';
@@ -19,8 +19,8 @@ export function addSandboxCommands(program: CliCommand): void {
         '--aws <profile>',
         'behaviour of the emulated AWS; "hostile" imitates a new account with slow, unreliable APIs',
       )
-        .choices(['usual', 'hostile'] satisfies ProfileName[])
-        .default('usual' satisfies ProfileName),
+        .choices(['usual', 'hostile'] satisfies SimulatedAwsProfileName[])
+        .default('usual' satisfies SimulatedAwsProfileName),
     )
     .option(
       '--speed <times>',
@@ -81,9 +81,9 @@ export function addSandboxCommands(program: CliCommand): void {
 
 /** Starts the sandbox and reports each step on stderr. Ctrl-C stops the processes that were started. */
 async function bringUp(output: Output, options: SandboxOptions): Promise<void> {
-  const { up } = await import('../../../sandbox/up.ts');
+  const { bringSandboxUp } = await import('../../../sandbox/up.ts');
   await runInterruptible((signal) =>
-    up({
+    bringSandboxUp({
       signal,
       ...options,
       onProgress: ({ step, state, message, elapsedMs }) => {
@@ -117,8 +117,8 @@ async function stopOnSignal(): Promise<void> {
 }
 
 async function printStatus(output: Output): Promise<void> {
-  const { status } = await import('../../../sandbox/status.ts');
-  const found = await status();
+  const { getSandboxStatus } = await import('../../../sandbox/status.ts');
+  const found = await getSandboxStatus();
   const { sandbox, processes } = found;
   const lines = [`sandbox   ${found.state}`, `home      ${found.home} (${mebibytes(found.diskBytes)})`];
   if (found.repair !== undefined) lines.push(`repair    ${found.repair}`);

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import { startLoad, type Load, type LoadReport } from '../../../sandbox/load/load.ts';
+import { startLoad, type LoadGenerator, type LoadReport } from '../../../sandbox/load/load.ts';
 import { mergeLoadReports } from '../../../sandbox/load/merge-reports.ts';
 import { formatDuration } from '../../terminal/output.ts';
 import { commandLine, commandList, displayPath } from '../shell/invocation.ts';
-import type { CommandResult, Narrator } from './narrator.ts';
+import type { CommandResult, DemoNarrator } from './narrator.ts';
 
 const SERVICES = join(CODE_ROOT, 'examples/services.yml');
 /** Name of the service in `examples/services.yml`. */
@@ -42,7 +42,7 @@ const BAKE_TITLE = '1/6 Bake a machine image, and test it on a second machine';
 const CREATE_TITLE = '2/6 Create a zone: network, certificate authorities, DNS, machines, Kubernetes';
 
 /** Runs the demo's first two steps with one command: `zone create` also bakes the image if no verified one exists. */
-export function createZone(narrator: Narrator, file: string): Promise<CommandResult> {
+export function createDemoZone(narrator: DemoNarrator, file: string): Promise<CommandResult> {
   const args = ['zone', 'create', displayPath(file), '--yes', '--reason', 'demo'];
   narrator.print(`\n── ${BAKE_TITLE}\n$ ${commandLine(args)}`);
   let baked = false;
@@ -104,7 +104,11 @@ function writeSecondVersion(home: string): string {
 }
 
 /** Runs the demo's steps that follow the zone's creation. Stops at the first failed command or failed HTTP request. */
-export async function operateZone(narrator: Narrator, zone: DemoZone, home: string): Promise<DemoResult> {
+export async function runDemoOperations(
+  narrator: DemoNarrator,
+  zone: DemoZone,
+  home: string,
+): Promise<DemoResult> {
   const results: Record<string, unknown> = {};
   const reports: LoadReport[] = [];
   let code: ExitCode = EXIT.done;
@@ -133,7 +137,7 @@ export async function operateZone(narrator: Narrator, zone: DemoZone, home: stri
 
 export const indentLines = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');
 
-function sendRequests({ border, domain }: DemoZone): Load {
+function sendRequests({ border, domain }: DemoZone): LoadGenerator {
   return startLoad({
     url: `http://${border}/`,
     host: `${DEMO_SERVICE}.${domain}`,
@@ -162,7 +166,7 @@ function byVersion(answers: Readonly<Record<string, number>>): Record<string, nu
   return sum;
 }
 
-export interface HintOptions {
+export interface ClosingHintOptions {
   readonly temporalUi: string;
   /** Whether the example service runs in the zone. */
   readonly hasService: boolean;
@@ -171,7 +175,10 @@ export interface HintOptions {
 }
 
 /** Commands to try in the zone that the demo leaves running. */
-export function closingHints({ zone, domain, border, allowsSsh }: DemoZone, options: HintOptions): string {
+export function closingHints(
+  { zone, domain, border, allowsSsh }: DemoZone,
+  options: ClosingHintOptions,
+): string {
   const { temporalUi, hasService, userContext = 'sandbox' } = options;
   const hints: [applies: boolean, command: string, comment: string][] = [
     [

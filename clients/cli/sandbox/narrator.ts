@@ -14,7 +14,7 @@ export interface CommandResult {
   readonly text: string;
 }
 
-export interface NarratorOptions {
+export interface DemoNarratorOptions {
   readonly verbose: boolean;
   readonly run: RunCommand;
 }
@@ -22,7 +22,7 @@ export interface NarratorOptions {
 /** After the demo has printed nothing for this long, it prints its current status. */
 export const MAX_SILENCE_MS = 20_000;
 
-export class Narrator {
+export class DemoNarrator {
   readonly verbose: boolean;
   readonly #output: Output;
   readonly #run: RunCommand;
@@ -30,7 +30,7 @@ export class Narrator {
   #silence: NodeJS.Timeout | undefined;
   #status: string | undefined;
 
-  constructor(output: Output, { verbose, run }: NarratorOptions) {
+  constructor(output: Output, { verbose, run }: DemoNarratorOptions) {
     this.#output = output;
     this.#run = run;
     this.verbose = verbose;

@@ -7,10 +7,10 @@ import type { CliCommand } from '../shared/command.ts';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import type { Progress } from '../../../toolchain/index.ts';
+import type { ToolProgress } from '../../../toolchain/index.ts';
 import { formatDuration, commandAction, type Output } from '../../terminal/output.ts';
 import type { LoadedZoneSpec } from '../../zones/read-spec.ts';
-import type { Narrator, RunCommand } from './narrator.ts';
+import type { DemoNarrator, RunCommand } from './narrator.ts';
 import { runCommand } from '../run.ts';
 import { runInterruptible } from './commands.ts';
 
@@ -23,7 +23,7 @@ interface StartCommandOptions {
 
 interface Demo {
   readonly output: Output;
-  readonly narrator: Narrator;
+  readonly narrator: DemoNarrator;
   readonly options: StartCommandOptions;
   readonly file: string;
   readonly read: LoadedZoneSpec;
@@ -60,12 +60,12 @@ export function addStartCommand(program: CliCommand, build: () => CliCommand): v
 
 async function start(output: Output, options: StartCommandOptions, run: RunCommand): Promise<ExitCode> {
   const { once = false, verbose = false, file = EXAMPLE } = options;
-  const { Narrator } = await import('./narrator.ts');
-  const narrator = new Narrator(output, { verbose, run });
-  const { currentContextName, SANDBOX } = await import('../../../connections/contexts.ts');
+  const { DemoNarrator } = await import('./narrator.ts');
+  const narrator = new DemoNarrator(output, { verbose, run });
+  const { currentContextName, SANDBOX_CONTEXT_NAME } = await import('../../../connections/contexts.ts');
   const { readZoneSpec } = await import('../../zones/read-spec.ts');
   const userContext = currentContextName();
-  process.env['ZONEWRIGHT_CONTEXT'] = SANDBOX;
+  process.env['ZONEWRIGHT_CONTEXT'] = SANDBOX_CONTEXT_NAME;
   // Validate the file before anything starts.
   const read = await readZoneSpec(file);
   const demo: Demo = { output, narrator, options, file, read, userContext };
@@ -83,38 +83,41 @@ async function start(output: Output, options: StartCommandOptions, run: RunComma
 
 async function runDemo(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
-  const { readState, sandboxHome } = await import('../../../sandbox/state.ts');
-  const { withOldStartFields } = await import('../../terminal/deprecated-fields.ts');
-  const { createZone, demoZoneOf, indentLines, operateZone } = await import('./demo.ts');
-  narrator.print(`Temporal UI: ${readState()?.temporalUi ?? ''}`);
+  const { readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
+  const { withDeprecatedStartFields } = await import('../../terminal/deprecated-fields.ts');
+  const { createDemoZone, demoZoneOf, indentLines, runDemoOperations } = await import('./demo.ts');
+  narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
   const existing = await activeZone(read);
   if (existing !== undefined) {
     const { zone, domain, state, createdAt } = existing;
     output.result(
-      withOldStartFields({ format: 'start/1', zone: { zone, domain, state, createdAt } }),
+      withDeprecatedStartFields({ format: 'start/1', zone: { zone, domain, state, createdAt } }),
       `${domain} already exists (created ${createdAt})`,
     );
     await printHints(demo, existing);
     return EXIT.done;
   }
-  const created = await createZone(narrator, file);
+  const created = await createDemoZone(narrator, file);
   const manifest = created.code === EXIT.done ? await activeZone(read) : undefined;
   if (manifest !== undefined && options.zoneOnly !== true) narrator.print(indentLines(created.text));
   narrator.print(
     `  ${manifest === undefined ? 'the zone was not created' : 'the zone is ready'} after ${narrator.elapsed()}`,
   );
   if (manifest === undefined || options.zoneOnly === true) {
-    output.result(withOldStartFields({ format: 'start/1', zone: created.document ?? null }), created.text);
+    output.result(
+      withDeprecatedStartFields({ format: 'start/1', zone: created.document ?? null }),
+      created.text,
+    );
     if (manifest !== undefined) await printHints(demo, manifest);
     return created.code;
   }
-  const { code, results, load } = await operateZone(narrator, demoZoneOf(manifest), sandboxHome());
+  const { code, results, load } = await runDemoOperations(narrator, demoZoneOf(manifest), sandboxHome());
   narrator.print(
     `\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`,
   );
   const requests = load === undefined ? '' : `; ${load.sent} requests, ${load.failed} failed`;
   output.result(
-    withOldStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
+    withDeprecatedStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
     `${manifest.domain}: ${code === EXIT.done ? 'every operation succeeded' : 'the last step did not succeed'}${requests}`,
   );
   if (code === EXIT.done) await printHints(demo, manifest);
@@ -142,9 +145,9 @@ async function printHints({ narrator, options, userContext }: Demo, manifest: Zo
  */
 async function ensureUp(demo: Demo): Promise<void> {
   const { narrator, options } = demo;
-  const { status } = await import('../../../sandbox/status.ts');
-  const { checkComputer, thisComputer } = await import('../../../sandbox/preflight.ts');
-  const { state, home, processes } = await status();
+  const { getSandboxStatus } = await import('../../../sandbox/status.ts');
+  const { assertHostRequirements, readHostFacts } = await import('../../../sandbox/preflight.ts');
+  const { state, home, processes } = await getSandboxStatus();
   const wasRunning = processes.some(({ alive }) => alive);
   if (options.once === true && wasRunning) {
     throw new ClientError(
@@ -158,7 +161,7 @@ async function ensureUp(demo: Demo): Promise<void> {
   }
   if (state === 'up') return;
   // Check the prerequisites first, to avoid useless downloads on a machine that cannot run the sandbox.
-  checkComputer(await thisComputer(home), home);
+  assertHostRequirements(await readHostFacts(home), home);
   narrator.print(
     `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
   );
@@ -166,7 +169,7 @@ async function ensureUp(demo: Demo): Promise<void> {
     await runInterruptible((signal) => startSandbox(demo, signal));
   } catch (error) {
     // Stop the sandbox if it started successfully and the failure came from obtaining a tool for the image.
-    if (!wasRunning && (await status()).state === 'up') await takeDown(narrator);
+    if (!wasRunning && (await getSandboxStatus()).state === 'up') await takeDown(narrator);
     throw error;
   }
 }
@@ -174,7 +177,7 @@ async function ensureUp(demo: Demo): Promise<void> {
 /** Starts the sandbox and prepares the image recipe concurrently. The first task to fail aborts the others. */
 async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void> {
   const { narrator, options } = demo;
-  const { up } = await import('../../../sandbox/up.ts');
+  const { bringSandboxUp } = await import('../../../sandbox/up.ts');
   const { createProgressEstimator } = await import('../../../toolchain/index.ts');
   const { installSsh } = await import('../../access/programs.ts');
   const failed = new AbortController();
@@ -186,7 +189,7 @@ async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void>
     narrator.detail(`  tools: ${line}`);
   });
   const tasks = [
-    up({
+    bringSandboxUp({
       signal,
       speed: AWS_SPEED,
       onToolProgress,
@@ -211,7 +214,7 @@ async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void>
 /** Obtains the recipe's tools and packs it, so that the bake finds the archive in the cache. */
 async function prepareRecipe(
   { output, narrator, read }: Demo,
-  onToolProgress: (progress: Progress) => void,
+  onToolProgress: (progress: ToolProgress) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { spec, recipeFolder } = read;
@@ -244,7 +247,7 @@ async function activeZone({ spec }: LoadedZoneSpec): Promise<ZoneManifest | unde
   return manifest?.state === 'active' ? manifest : undefined;
 }
 
-async function takeDown(narrator: Narrator): Promise<void> {
+async function takeDown(narrator: DemoNarrator): Promise<void> {
   const { stopSandbox } = await import('../../../sandbox/down.ts');
   const began = performance.now();
   narrator.detail('taking the sandbox down');

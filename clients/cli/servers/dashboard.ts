@@ -1,6 +1,6 @@
 /** `zonewright dashboard`: serves the output of read-only commands as local web pages. */
 import type { CliCommand } from '../shared/command.ts';
-import type { RunCommand } from '../../dashboard/pages.ts';
+import type { CliCommandRunner } from '../../dashboard/pages.ts';
 import type { Document } from '../../terminal/documents.ts';
 import { commandAction } from '../../terminal/output.ts';
 import { waitForShutdownSignal } from '../../shutdown-signal.ts';
@@ -29,7 +29,7 @@ export function addDashboardCommand(program: CliCommand, buildProgram: () => Cli
 
 /** Returns a function that runs a command in this process and captures its output. */
 export const inProcessRunner =
-  (buildProgram: () => CliCommand): RunCommand =>
+  (buildProgram: () => CliCommand): CliCommandRunner =>
   async (...args) => {
     let document: Document | undefined;
     const captured = { text: '', said: '' };

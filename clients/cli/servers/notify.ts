@@ -25,8 +25,8 @@ export function addNotifyCommands(program: CliCommand): void {
 }
 
 async function serve(output: Output, { file }: Options): Promise<void> {
-  const { readReceivers } = await import('../../notify/settings.ts');
-  const receivers = await readReceivers(file);
+  const { readNotificationReceivers } = await import('../../notify/settings.ts');
+  const receivers = await readNotificationReceivers(file);
   const { Notifier } = await import('../../notify/notifier.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
@@ -47,9 +47,9 @@ async function serve(output: Output, { file }: Options): Promise<void> {
 }
 
 async function test(output: Output, { file }: Options): Promise<ExitCode> {
-  const { readReceivers } = await import('../../notify/settings.ts');
+  const { readNotificationReceivers } = await import('../../notify/settings.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const receivers = await readReceivers(file);
+  const receivers = await readNotificationReceivers(file);
   const { sendTestNotifications } = await import('../../notify/send-test.ts');
   const results = await sendTestNotifications(receivers, loadContext().environment.name);
   const lines = results.map(({ name, error }) =>

@@ -4,12 +4,12 @@ import type { ApplyOptions } from '../../requests/apply-services.ts';
 import type { RollFlags } from '../../requests/roll-options.ts';
 import type { RollingUpdateOptions } from '../../requests/rolling-service-update.ts';
 import { parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
-import type { Prepare } from '../shared/perform.ts';
-import { addServiceQueries } from './inspect.ts';
-import { plansOperation, startsOperation } from '../shared/operation-command.ts';
+import type { PrepareOperation } from '../shared/perform.ts';
+import { addReadOnlyServiceCommands } from './inspect.ts';
+import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
 import { parseCount, parseCountOrPercent } from '../shared/numbers.ts';
 
-const apply: Prepare<[file: string, options: ApplyOptions]> = async (sources, file, options) =>
+const apply: PrepareOperation<[file: string, options: ApplyOptions]> = async (sources, file, options) =>
   (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, options);
 
 const withRollOptions = (command: CliCommand): CliCommand =>
@@ -44,14 +44,14 @@ export function addServiceCommands(program: CliCommand): void {
       .option('--queue', 'if the service is already rolling, start after that roll ends')
       .option('--supersede', 'if the service is already rolling, undo that roll and then start');
 
-  plansOperation(
+  setPrintPlanAction(
     withApplyOptions(service.command('plan'))
       .description('preview what "service apply" would change')
       .example('service plan services.yml --zone zone03'),
     apply,
   );
 
-  startsOperation(
+  setStartOperationAction(
     withApplyOptions(service.command('apply'))
       .description("create or update a zone's services from a file, one service at a time")
       .example('service apply services.yml --zone zone03')
@@ -63,7 +63,7 @@ export function addServiceCommands(program: CliCommand): void {
   );
 
   const changes = () => import('../../requests/rolling-service-update.ts');
-  startsOperation(
+  setStartOperationAction(
     rollCommand('roll')
       .option(
         '--image <image...>',
@@ -77,24 +77,24 @@ export function addServiceCommands(program: CliCommand): void {
       (await changes()).prepareRollingUpdate(sources, zone, name, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     rollCommand('restart')
       .description("replace a service's instances with new ones of the same version")
       .example('service restart zone03 web'),
     async (sources, zone: string, name: string, options: RollFlags) =>
-      (await changes()).prepareRestart(sources, zone, name, options),
+      (await changes()).prepareServiceRestart(sources, zone, name, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     rollCommand('scale')
       .argument('<instances>', 'number of instances, or "all" for one on each eligible worker node')
       .description('change the number of instances without restarting the others')
       .example('service scale zone03 web 8'),
     async (sources, zone: string, name: string, count: string, options: RollFlags) =>
-      (await changes()).prepareScale(sources, zone, name, count, options),
+      (await changes()).prepareServiceScale(sources, zone, name, count, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     rollCommand('rollback')
       .option(
         '--to <revision>',
@@ -105,10 +105,10 @@ export function addServiceCommands(program: CliCommand): void {
       .example('service rollback zone03 web')
       .example('service rollback zone03 web --to 3'),
     async (sources, zone: string, name: string, options: RollFlags & { readonly to?: number }) =>
-      (await changes()).prepareRollback(sources, zone, name, options),
+      (await changes()).prepareServiceRollback(sources, zone, name, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     serviceCommand('rm')
       .description('stop and remove a service; "service rollback" restores it')
       .example('service rm zone03 web'),
@@ -116,5 +116,5 @@ export function addServiceCommands(program: CliCommand): void {
       (await import('../../requests/apply-services.ts')).prepareServiceRemoval(sources, zone, name, options),
   );
 
-  addServiceQueries(service);
+  addReadOnlyServiceCommands(service);
 }

@@ -1,7 +1,7 @@
 /** The read-only commands of `zonewright service`. */
 import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
-import { displayedChanges } from '../../../domain/services/plan/difference.ts';
+import { displayedSpecDifferences } from '../../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { instancesText } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
@@ -9,9 +9,9 @@ import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';
-import { addServiceLogs } from '../logs/commands.ts';
+import { addServiceLogsCommand } from '../logs/commands.ts';
 
-export function addServiceQueries(service: CliCommand): void {
+export function addReadOnlyServiceCommands(service: CliCommand): void {
   service
     .command('list')
     .argument('[zone]', 'zone name (default: all active zones)')
@@ -42,7 +42,7 @@ export function addServiceQueries(service: CliCommand): void {
       ),
     );
 
-  addServiceLogs(service);
+  addServiceLogsCommand(service);
 
   service
     .command('history')
@@ -73,7 +73,7 @@ async function history(output: Output, zone: string, service: string): Promise<v
   const state = await readZoneState(context, zone);
   const revisions = await readRevisions(context, state, service);
   const lines = revisions.map(({ revision, at, version, actor, reason, spec }, index) => {
-    const changes = displayedChanges(revisions[index - 1]?.spec, spec).map((line) => `    ${line}`);
+    const changes = displayedSpecDifferences(revisions[index - 1]?.spec, spec).map((line) => `    ${line}`);
     const head = `${revision}  ${at.slice(0, 19)}  ${version}  ${printable(actor)}${reasonSuffix(reason)}`;
     return [head, ...changes].join('\n');
   });

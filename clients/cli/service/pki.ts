@@ -12,9 +12,9 @@ export function addPkiCommands(program: CliCommand): void {
     .example('pki convert examples/pki-catalog.yaml')
     .action(
       commandAction(async (output, file: string) => {
-        const { convertedText, readCatalogs } = await import('../../services/read-catalogs.ts');
-        const converted = await readCatalogs(file);
-        output.result({ format: 'converted-catalog/1', converted }, convertedText(converted));
+        const { renderConvertedCatalog, readPkiCatalogs } = await import('../../services/read-catalogs.ts');
+        const converted = await readPkiCatalogs(file);
+        output.result({ format: 'converted-catalog/1', converted }, renderConvertedCatalog(converted));
       }),
     );
 }

@@ -5,7 +5,7 @@ import type {
   DiscoveryState,
   PublicCertificate,
   RouterReport,
-  ServiceView,
+  ServiceRoute,
 } from '../../../domain/discovery/values.ts';
 import { readZoneState } from '../../services/zone-state.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
@@ -66,7 +66,7 @@ export function routesText(domain: string, state: DiscoveryState): string {
   ].join('\n');
 }
 
-const reachedBy = (service: string, { scheme, names, hostPort, signIn }: ServiceView): string =>
+const reachedBy = (service: string, { scheme, names, hostPort, signIn }: ServiceRoute): string =>
   scheme !== 'tcp'
     ? `${[service, ...names].join(', ')}${signIn ? ' (sign-in required)' : ''}`
     : hostPort === undefined

@@ -54,11 +54,11 @@ async function set(output: Output, name: string, { file }: { readonly file?: str
 
 async function list(output: Output): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readSecrets, secretNames } = await import('../../secrets/store.ts');
+  const { readSecrets, listSecretNames } = await import('../../secrets/store.ts');
   const { usersOfSecrets } = await import('../../secrets/users.ts');
   const context = loadContext();
   const [stored, users] = [
-    await readSecrets(context, await secretNames(context), warnUnreadable),
+    await readSecrets(context, await listSecretNames(context), warnUnreadable),
     await usersOfSecrets(context, warnUnreadable),
   ];
   const secrets = Object.entries(stored).map(([name, { values }]) => ({

@@ -3,7 +3,7 @@ import type { Change, CloudFormationClient, StackEvent } from '@aws-sdk/client-c
 import { stringify } from 'yaml';
 import type { AwsClients } from '../../../connections/aws.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
-import { boundaryArn, workerRoleArn } from '../../../domain/aws/account-names.ts';
+import { permissionsBoundaryArn, workerRoleArn } from '../../../domain/aws/account-names.ts';
 import { WORKER_ROLES } from '../../../domain/aws/worker-roles.ts';
 import { zoneFileLines } from '../../../domain/resources/dns-records.ts';
 import { delegationRecord } from '../../../domain/zone/dns/delegation.ts';
@@ -12,14 +12,14 @@ import type { AccountSetup } from '../../setup/account.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
 
-export interface SetupOptions {
+export interface AwsSetupOptions {
   readonly trust?: readonly string[];
   readonly template?: true;
   readonly plan?: true;
   readonly yes?: true;
 }
 
-export async function setUpAccount(output: Output, options: SetupOptions): Promise<void> {
+export async function setUpAccount(output: Output, options: AwsSetupOptions): Promise<void> {
   const { CloudFormationClient } = await import('@aws-sdk/client-cloudformation');
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
@@ -41,17 +41,17 @@ interface SetupClients {
   readonly cloudFormation: CloudFormationClient;
 }
 
-async function propose(output: Output, clients: SetupClients, options: SetupOptions): Promise<void> {
+async function propose(output: Output, clients: SetupClients, options: AwsSetupOptions): Promise<void> {
   const { context, aws, cloudFormation } = clients;
   const { executeChangeSet, discardChangeSet } = await import('../../setup/change-set.ts');
-  const { proposeSetup, planAccountSetup } = await import('../../setup/account.ts');
+  const { createSetupChangeSet, planAccountSetup } = await import('../../setup/account.ts');
   const setup = await planAccountSetup(cloudFormation, aws, context);
   const { accountId, template } = setup;
   if (options.template) {
     output.result({ format: 'template/1', template }, JSON.stringify(template, null, 2));
     return;
   }
-  const proposed = await proposeSetup(cloudFormation, setup, options.trust);
+  const proposed = await createSetupChangeSet(cloudFormation, setup, options.trust);
   const result = documentOf(setup, proposed);
   const plan = formatTable(
     ['change', 'type', 'name'],
@@ -85,11 +85,12 @@ async function propose(output: Output, clients: SetupClients, options: SetupOpti
 /** Returns the IAM principals that an earlier `aws setup --trust` stored in the CloudFormation stack. */
 async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {
   const { waitForStableStack } = await import('../../setup/change-set.ts');
-  const { STACK_NAME, TRUSTED_PARAMETER } = await import('../../../domain/iam/account-stack.ts');
+  const { STACK_NAME, TRUSTED_ARNS_PARAMETER } = await import('../../../domain/iam/account-stack.ts');
   const { Parameters = [] } = (await waitForStableStack(cloudFormation, STACK_NAME)) ?? {};
   return (
-    Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED_PARAMETER)?.ParameterValue?.split(',') ??
-    []
+    Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED_ARNS_PARAMETER)?.ParameterValue?.split(
+      ',',
+    ) ?? []
   );
 }
 
@@ -136,7 +137,7 @@ function nextSteps(
   const place = { region, accountId };
   const roles = Object.fromEntries(WORKER_ROLES.map((host) => [host, workerRoleArn(host, place)]));
   const settings = stringify({
-    aws: { permissionsBoundary: boundaryArn(place), ...(trusted.length > 0 && { roles }) },
+    aws: { permissionsBoundary: permissionsBoundaryArn(place), ...(trusted.length > 0 && { roles }) },
   });
   const records = zoneFileLines(delegationRecord(environment.domain, servers));
   return [

@@ -1,9 +1,9 @@
 /** `zonewright aws`: sets up an AWS account and prints the IAM policies. */
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
-import { POLICY_HOSTS, type PolicyHost } from '../../../domain/aws/worker-roles.ts';
+import { IAM_POLICY_NAMES, type IamPolicyName } from '../../../domain/aws/worker-roles.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
-import type { SetupOptions } from './aws-setup.ts';
+import type { AwsSetupOptions } from './aws-setup.ts';
 
 export function addAwsCommands(program: CliCommand): void {
   const aws = program.command('aws').description('set up an AWS account and print IAM policies');
@@ -13,7 +13,7 @@ export function addAwsCommands(program: CliCommand): void {
       new Option(
         '--host <host>',
         'only the policies of this worker role; "zone" is the permissions boundary of zone machines',
-      ).choices(POLICY_HOSTS),
+      ).choices(IAM_POLICY_NAMES),
     )
     .description('print the IAM policies that the Temporal workers need, as JSON')
     .example('aws policy --host aws')
@@ -34,13 +34,13 @@ export function addAwsCommands(program: CliCommand): void {
       'Set up the account for workers that run outside EC2',
     )
     .action(
-      commandAction(async (output, options: SetupOptions) =>
+      commandAction(async (output, options: AwsSetupOptions) =>
         (await import('./aws-setup.ts')).setUpAccount(output, options),
       ),
     );
 }
 
-async function policy(output: Output, { host }: { readonly host?: PolicyHost }): Promise<void> {
+async function policy(output: Output, { host }: { readonly host?: IamPolicyName }): Promise<void> {
   const { GetCallerIdentityCommand } = await import('@aws-sdk/client-sts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
@@ -51,7 +51,7 @@ async function policy(output: Output, { host }: { readonly host?: PolicyHost }):
   );
   const place = { region: context.aws.region, accountId, bucket: context.store.bucket };
   const policies = Object.fromEntries(
-    POLICY_HOSTS.filter((one) => host === undefined || one === host).flatMap((one) =>
+    IAM_POLICY_NAMES.filter((one) => host === undefined || one === host).flatMap((one) =>
       Object.entries(managedPolicies(one, place)),
     ),
   );

@@ -67,12 +67,12 @@ async function initProject(output: Output, directory: string, options: InitOptio
 }
 
 async function forSandbox(directory: string): Promise<Project> {
-  const { SANDBOX } = await import('../../../connections/contexts.ts');
+  const { SANDBOX_CONTEXT_NAME } = await import('../../../connections/contexts.ts');
   const { SANDBOX_ENVIRONMENT } = await import('../../../sandbox/settings.ts');
   const { createProjectForContext } = await import('../../project/create-project.ts');
   const { defaultAvailabilityZones } = await import('../../project/settings.ts');
   const { name, domain, region, kubernetesVersion, hostRange } = SANDBOX_ENVIRONMENT;
-  return createProjectForContext(directory, SANDBOX, {
+  return createProjectForContext(directory, SANDBOX_CONTEXT_NAME, {
     name,
     domain,
     region,
@@ -83,17 +83,17 @@ async function forSandbox(directory: string): Promise<Project> {
 }
 
 async function forAws(output: Output, directory: string, options: InitOptions): Promise<Project> {
-  const { checkDirectory, createAwsProject } = await import('../../project/create-project.ts');
-  const { checkOptions } = await import('../../project/settings.ts');
+  const { assertNoProjectFiles, createAwsProject } = await import('../../project/create-project.ts');
+  const { assertValidProjectOptions } = await import('../../project/settings.ts');
   // Validate before prompting, so that the user does not type answers only to get an error.
-  checkOptions(options);
-  checkDirectory(directory);
+  assertValidProjectOptions(options);
+  assertNoProjectFiles(directory);
   return createAwsProject(directory, { ...options, ...(await askForMissing(output, options)) });
 }
 
 /** Prompts for the region and domain if they were not given. @throws {ClientError} if there is no terminal */
 async function askForMissing(output: Output, options: InitOptions): Promise<Record<RequiredOption, string>> {
-  const { optionIssues } = await import('../../project/settings.ts');
+  const { projectOptionIssues } = await import('../../project/settings.ts');
   const answers = { region: options.region ?? '', domain: options.domain ?? '' };
   const missing = (['region', 'domain'] as const).filter((option) => options[option] === undefined);
   if (missing.length === 0) return answers;
@@ -122,7 +122,7 @@ async function askForMissing(output: Output, options: InitOptions): Promise<Reco
         const line = await lines.next();
         if (line.done === true) throw new ClientError(EXIT.refused, 'Cancelled: no file was created');
         answers[option] = line.value.trim();
-        const [issue] = optionIssues({ [option]: answers[option] });
+        const [issue] = projectOptionIssues({ [option]: answers[option] });
         if (issue === undefined) break;
         output.progress(`  expected ${issue.expected}`);
       }

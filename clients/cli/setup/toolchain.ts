@@ -17,9 +17,9 @@ export function addToolchainCommands(program: CliCommand): void {
     .example('toolchain install temporal etcd')
     .action(
       commandAction(async (output, tools: string[]) => {
-        const { obtainAll, createProgressEstimator } = await import('../../../toolchain/index.ts');
+        const { obtainAllTools, createProgressEstimator } = await import('../../../toolchain/index.ts');
         const onProgress = createProgressEstimator((line) => output.progress(`tools: ${line}`));
-        const paths = await obtainAll(await toolNames(tools), { onProgress });
+        const paths = await obtainAllTools(await toolNames(tools), { onProgress });
         const rows = Object.entries(paths);
         output.result(
           { format: 'installed-tools/1', tools: rows.map(([name, path]) => ({ name, path })) },
@@ -34,8 +34,8 @@ export function addToolchainCommands(program: CliCommand): void {
     .example('toolchain status')
     .action(
       commandAction(async (output) => {
-        const { status } = await import('../../../toolchain/index.ts');
-        const tools = await status();
+        const { getToolStatuses } = await import('../../../toolchain/index.ts');
+        const tools = await getToolStatuses();
         const rows = tools.map(({ name, version, located, problem }) => [
           name,
           version,

@@ -1,7 +1,7 @@
 /** Extends commander's `Command` with usage examples, which appear in the help and in `docs/reference/cli.md`. */
 import { Command, type HelpContext } from 'commander';
 
-export interface Example {
+export interface CommandExample {
   /** The command line without the leading `zonewright`. */
   readonly args: string;
   readonly comment: string | undefined;
@@ -12,7 +12,7 @@ const GROUP_EXAMPLES = 3;
 
 export class CliCommand extends Command {
   declare readonly commands: readonly CliCommand[];
-  readonly #examples: Example[] = [];
+  readonly #examples: CommandExample[] = [];
 
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
@@ -24,7 +24,7 @@ export class CliCommand extends Command {
   }
 
   /** This command's examples. A group that has none shows one from each of its first subcommands. */
-  examples(): readonly Example[] {
+  examples(): readonly CommandExample[] {
     if (this.#examples.length > 0) return this.#examples;
     return this.visibleCommands()
       .flatMap((command) => command.examples().slice(0, 1))
@@ -46,7 +46,7 @@ export class CliCommand extends Command {
 }
 
 /** Formats examples as lines of a shell script, each below its comment. */
-export const exampleLines = (examples: readonly Example[]): string[] =>
+export const exampleLines = (examples: readonly CommandExample[]): string[] =>
   examples.flatMap(({ args, comment }, index) => [
     ...(index === 0 ? [] : ['']),
     ...(comment === undefined ? [] : [`# ${comment}`]),

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { CliCommand } from './command.ts';
 import { YEAR } from '../../../domain/durations.ts';
-import { durationMs, durationOrZeroMs } from '../../duration.ts';
+import { parsePositiveDurationMs, parseDurationOrZeroMs } from '../../duration.ts';
 import { START_OPTIONS } from '../../requests/start-options.ts';
 
 export interface StartOptions {
@@ -48,12 +48,13 @@ export const reasonOption = (): Option =>
   new Option('--reason <text>', 'reason to record with this action').default('', 'none');
 
 export function parseDuration(text: string): number {
-  const value = durationMs(text);
+  const value = parsePositiveDurationMs(text);
   if (value !== undefined) return value;
   throw new InvalidArgumentError('Expected a duration, e.g. 30s, 10m, 2h.');
 }
 
-export const parseDurationOrZero = (text: string): number => durationOrZeroMs(text) ?? parseDuration(text);
+export const parseDurationOrZero = (text: string): number =>
+  parseDurationOrZeroMs(text) ?? parseDuration(text);
 
 /** Parses `--since` for logs, capped at 50 years because journalctl rejects times before 1970. */
-export const parseLookBack = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);
+export const parseLogsSince = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);

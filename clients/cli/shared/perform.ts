@@ -9,7 +9,7 @@ import { parseStartOptions } from '../../requests/start-options.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
 import { deprecatedOutcomesFields, deprecatedScheduleFields } from '../../terminal/deprecated-fields.ts';
 import { formatDuration, type Output } from '../../terminal/output.ts';
-import { approvePlans, startAndFollow, type Invocation } from './run-operation.ts';
+import { approvePlans, startAndFollow, type CliInvocation } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';
 import { toolResolver } from './tools.ts';
 
@@ -17,7 +17,7 @@ import { toolResolver } from './tools.ts';
 export type OperationRequests = OperationRequest | readonly OperationRequest[];
 
 /** Builds an operation request from a command's arguments and options. It must have no side effects. */
-export type Prepare<A extends readonly unknown[]> = (
+export type PrepareOperation<A extends readonly unknown[]> = (
   sources: RequestDependencies,
   ...args: A
 ) => Promise<OperationRequests>;
@@ -29,7 +29,7 @@ export async function performOperation(
 ): Promise<ExitCode> {
   const asker = { actor: currentActor(), ...parseStartOptions((name) => optionValue(options, name)) };
   return withSources(output, async (sources) => {
-    const invocation: Invocation = { output, sources, asker, options };
+    const invocation: CliInvocation = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();
     const [only, ...others] = requests;
     if (options.svg && only?.picture) {
@@ -71,7 +71,10 @@ function showPlans(output: Output, requests: readonly OperationRequest[]): ExitC
 }
 
 /** Runs the operations in order until one fails. With `--detach` all start at once and queue for the zone lock. */
-async function performAll(invocation: Invocation, requests: readonly OperationRequest[]): Promise<ExitCode> {
+async function performAll(
+  invocation: CliInvocation,
+  requests: readonly OperationRequest[],
+): Promise<ExitCode> {
   const { output, options } = invocation;
   await approvePlans(invocation, requests);
   const documents: unknown[] = [];
@@ -97,7 +100,7 @@ async function performAll(invocation: Invocation, requests: readonly OperationRe
 }
 
 async function schedule(
-  { output, sources, asker }: Invocation,
+  { output, sources, asker }: CliInvocation,
   request: OperationRequest,
   everyMs: number,
 ): Promise<ExitCode> {

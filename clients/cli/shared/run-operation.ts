@@ -3,12 +3,12 @@ import type { OperationRequest, OperationResult } from '../../requests/request.t
 import type { RequestDependencies } from '../../requests/sources.ts';
 import type { Requester } from '../../requests/start-options.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import type { Outcome } from '../../terminal/conclude.ts';
+import type { FollowOutcome } from '../../terminal/conclude.ts';
 import type { Output } from '../../terminal/output.ts';
 import type { StartOptions } from './operation-options.ts';
 
 /** Everything that one CLI invocation needs to start an operation. */
-export interface Invocation {
+export interface CliInvocation {
   readonly output: Output;
   readonly sources: RequestDependencies;
   readonly asker: Requester;
@@ -17,7 +17,7 @@ export interface Invocation {
 
 /** Prints the plans and prompts for approval. With `--ask` it does not prompt: the workflow waits for `op approve`. */
 export async function approvePlans(
-  { output, options, asker }: Invocation,
+  { output, options, asker }: CliInvocation,
   requests: readonly OperationRequest[],
 ): Promise<void> {
   for (const { takesAway } of requests) if (takesAway !== undefined) output.progress(takesAway);
@@ -35,9 +35,9 @@ export async function approvePlans(
 
 /** Starts an approved operation and follows it. Bakes its image first if necessary. */
 export async function startAndFollow<T extends OperationType>(
-  invocation: Invocation,
+  invocation: CliInvocation,
   request: OperationRequest<T>,
-): Promise<Outcome<OperationResult<T>>> {
+): Promise<FollowOutcome<OperationResult<T>>> {
   const { output, sources, asker, options } = invocation;
   if (request.needs !== undefined) {
     const { bake, then } = request.needs;

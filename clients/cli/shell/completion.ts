@@ -1,7 +1,7 @@
 /** `zonewright completion <shell>`: prints a completion script, and computes the candidates that the script requests. */
 import { Argument, type Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
-import { shellWord } from './invocation.ts';
+import { quoteShellWord } from './invocation.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { commandAction } from '../../terminal/output.ts';
@@ -51,7 +51,7 @@ function completionCommandLine(shell: keyof typeof SHELLS): string {
   const cache = process.env['NODE_COMPILE_CACHE'];
   const program = [process.execPath, modulePath('clients/cli/main.ts'), 'completion', shell];
   return ['env', ...(cache === undefined ? [] : [`NODE_COMPILE_CACHE=${cache}`]), ...program]
-    .map(shellWord)
+    .map(quoteShellWord)
     .join(' ');
 }
 
@@ -210,7 +210,7 @@ const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly s
   },
   secret: async () => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    return (await import('../../secrets/store.ts')).secretNames(loadContext());
+    return (await import('../../secrets/store.ts')).listSecretNames(loadContext());
   },
   backup: async ({ zone = '' }) => {
     const { loadContext } = await import('../../../connections/contexts.ts');

@@ -7,13 +7,13 @@ import { CODE_ROOT } from '../../../bin/installation.ts';
 /** Root folder of this package. An installed package runs from its `dist/`, so the root is one level up. */
 const PACKAGE_ROOT = import.meta.filename.endsWith('.ts') ? CODE_ROOT : dirname(CODE_ROOT);
 
-export interface Shell {
+export interface ShellEnvironment {
   readonly cwd: string;
   /** The value of `PATH`. */
   readonly path: string;
 }
 
-const currentShell = (): Shell => ({ cwd: process.cwd(), path: process.env['PATH'] ?? '' });
+const currentShell = (): ShellEnvironment => ({ cwd: process.cwd(), path: process.env['PATH'] ?? '' });
 
 function isInside(folder: string, path: string): boolean {
   const relativePath = relative(folder, path);
@@ -26,7 +26,7 @@ function isInside(folder: string, path: string): boolean {
  *
  * @param root folder of this package
  */
-export function commandName(shell: Shell = currentShell(), root: string = PACKAGE_ROOT): string {
+export function commandName(shell: ShellEnvironment = currentShell(), root: string = PACKAGE_ROOT): string {
   const ownRoot = realpathSync(root);
   const isOwn = (file: string): boolean => existsSync(file) && isInside(ownRoot, realpathSync(file));
   // npm adds these folders to PATH for the duration of one command.
@@ -37,7 +37,7 @@ export function commandName(shell: Shell = currentShell(), root: string = PACKAG
   if (onPath !== undefined && isOwn(onPath)) return 'zonewright';
   for (let folder = realpathSync(shell.cwd); ; folder = dirname(folder)) {
     if (folder === ownRoot || isOwn(join(folder, 'node_modules/.bin/zonewright'))) return 'npx zonewright';
-    if (folder === dirname(folder)) return shellWord(join(ownRoot, 'clients/cli/zonewright'));
+    if (folder === dirname(folder)) return quoteShellWord(join(ownRoot, 'clients/cli/zonewright'));
   }
 }
 
@@ -50,10 +50,10 @@ export function displayPath(path: string, cwd: string = process.cwd()): string {
 }
 
 /** Quotes a word if a shell would split or expand it. */
-export const shellWord = (word: string): string => quote(word);
+export const quoteShellWord = (word: string): string => quote(word);
 
 export const commandLine = (args: readonly string[], name: string = commandName()): string =>
-  [name, ...args.map(shellWord)].join(' ');
+  [name, ...args.map(quoteShellWord)].join(' ');
 
 /** Formats commands as indented lines, each followed by its explanation as an aligned shell comment. */
 export function commandList(rows: ReadonlyArray<readonly [command: string, comment: string]>): string[] {

@@ -59,7 +59,7 @@ async function kubeconfig(output: Output, zone: string, { merge }: { merge?: tru
   const file = merge ? config.defaultKubeconfigPath() : config.zoneKubeconfigPath(domain);
   const existing = merge ? config.readKubeconfig(file) : {};
   const entry = await requestZoneCredentials(manifest.zone);
-  const port = config.apiPort(manifest);
+  const port = config.apiTunnelPort(manifest);
   const { api } = manifest.spec;
   const server = api === undefined ? `https://127.0.0.1:${port}` : `https://director.${domain}:6443`;
   config.writeKubeconfig(file, config.addZoneToKubeconfig(existing, domain, server, entry));
@@ -99,10 +99,10 @@ async function tunnel(
   const { openTunnel } = await import('../../access/tunnel.ts');
   const { withSsh } = await import('../../access/ssh.ts');
   const { runInForeground } = await import('../../access/foreground.ts');
-  const { programFor } = await import('../../access/programs.ts');
+  const { resolveExecutable } = await import('../../access/programs.ts');
   return withSsh(zone, to?.node, async (connection) => {
     const { version } = connection.manifest.spec.kubernetes;
-    const command = program && (await programFor(program, version, (line) => output.progress(line)));
+    const command = program && (await resolveExecutable(program, version, (line) => output.progress(line)));
     const { address, ended, close, env } = await openTunnel(connection, to?.port, port);
     try {
       if (command !== undefined) return await runInForeground(output, command, args, env);
@@ -125,11 +125,11 @@ async function ssh(
   node: string,
   command: readonly string[],
 ): Promise<ExitCode> {
-  const { shellLine, withSsh } = await import('../../access/ssh.ts');
+  const { quoteShellCommand, withSsh } = await import('../../access/ssh.ts');
   const { runInForeground } = await import('../../access/foreground.ts');
   return withSsh(zone, node, ({ machine, sshArgs }) => {
     // Several words are quoted and arrive unchanged. A single word is interpreted by the remote shell.
-    const words = command.length > 1 ? [shellLine(command)] : command;
+    const words = command.length > 1 ? [quoteShellCommand(command)] : command;
     return runInForeground(output, 'ssh', [...sshArgs, machine.machine, '--', ...words]);
   });
 }

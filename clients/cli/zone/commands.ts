@@ -2,14 +2,14 @@
 import type { CliCommand } from '../shared/command.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
-import { addZoneLogs } from '../logs/commands.ts';
+import { addZoneLogsCommand } from '../logs/commands.ts';
 import { parsePercent } from '../shared/numbers.ts';
 import { parseDurationOrZero } from '../shared/operation-options.ts';
-import type { Prepare } from '../shared/perform.ts';
-import { plansOperation, startsOperation } from '../shared/operation-command.ts';
+import type { PrepareOperation } from '../shared/perform.ts';
+import { setPrintPlanAction, setStartOperationAction } from '../shared/operation-command.ts';
 import { addAccessCommands } from './access.ts';
 import { addHealthCommands } from './health.ts';
-import type { ShowOptions } from './show.ts';
+import type { ZoneShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
 
 const FILE = 'zone file';
@@ -17,10 +17,10 @@ const FILE = 'zone file';
 export function addZoneCommands(program: CliCommand): void {
   const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
 
-  const create: Prepare<[file: string]> = async (sources, file) =>
+  const create: PrepareOperation<[file: string]> = async (sources, file) =>
     (await import('../../requests/create-zone.ts')).prepareCreateZone(sources, file);
 
-  plansOperation(
+  setPrintPlanAction(
     zone
       .command('plan')
       .argument('<file>', FILE)
@@ -30,7 +30,7 @@ export function addZoneCommands(program: CliCommand): void {
     create,
   );
 
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('create')
       .argument('<file>', FILE)
@@ -62,12 +62,12 @@ export function addZoneCommands(program: CliCommand): void {
     .description("show a zone's health, versions, addresses, machines, services, backups and open operations")
     .example('zone show zone03')
     .action(
-      commandAction(async (output, name: string, options: ShowOptions) =>
+      commandAction(async (output, name: string, options: ZoneShowOptions) =>
         (await import('./show.ts')).printZone(output, name, options),
       ),
     );
 
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('update')
       .argument('<file>', FILE)
@@ -83,7 +83,7 @@ export function addZoneCommands(program: CliCommand): void {
       (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('destroy')
       .argument('<zone>', 'zone name')
@@ -93,7 +93,7 @@ export function addZoneCommands(program: CliCommand): void {
       (await import('../../requests/destroy-zone.ts')).prepareDestroyZone(sources, name),
   );
 
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('promote')
       .argument('<zone>', 'zone name')
@@ -110,7 +110,7 @@ export function addZoneCommands(program: CliCommand): void {
       (await import('../../requests/promote-zone.ts')).preparePromoteZone(sources, name, options),
   );
 
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('wipe')
       .argument('<zone>', 'zone name')
@@ -125,11 +125,11 @@ export function addZoneCommands(program: CliCommand): void {
   addHealthCommands(zone);
   addWatchCommand(zone);
   addAccessCommands(zone);
-  addZoneLogs(zone);
+  addZoneLogsCommand(zone);
 }
 
 const addAdoptCommand = (zone: CliCommand): CliCommand =>
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('adopt')
       .argument('<zone>', 'zone name')
@@ -141,7 +141,7 @@ const addAdoptCommand = (zone: CliCommand): CliCommand =>
   );
 
 function addUpgradeCommand(zone: CliCommand): void {
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('upgrade')
       .argument('<zone>', 'name of the zone to replace')

@@ -5,7 +5,7 @@ import { expiryProblems } from '../../../domain/pki/expiry.ts';
 import type { MachineRelease } from '../../../domain/zone/state/releases.ts';
 import { formatTable, commandAction, type Output } from '../../terminal/output.ts';
 import { parseDuration } from '../shared/operation-options.ts';
-import { startsOperation } from '../shared/operation-command.ts';
+import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addHealthCommands(zone: CliCommand): void {
   zone
@@ -15,7 +15,7 @@ export function addHealthCommands(zone: CliCommand): void {
     .example('zone health zone03')
     .action(commandAction(health));
 
-  startsOperation(
+  setStartOperationAction(
     zone
       .command('drift')
       .argument('<zone>', 'zone name')
@@ -35,7 +35,7 @@ export function addHealthCommands(zone: CliCommand): void {
 async function health(output: Output, name: string): Promise<ExitCode> {
   const { findActiveZone } = await import('../../zones/find-zone.ts');
   const { queryZoneHealth } = await import('../../zones/inspect.ts');
-  const { readReleases } = await import('../../overview/zone.ts');
+  const { readMachineReleases } = await import('../../overview/zone.ts');
   const { PartialReader } = await import('../../overview/partial-reader.ts');
   const { releaseLines } = await import('../../terminal/releases.ts');
   const { readZoneCertificates } = await import('../../zones/certificates.ts');
@@ -46,7 +46,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
     const { zone, domain } = manifest;
     const [found, releases, certificates] = await Promise.all([
       queryZoneHealth(client, manifest),
-      readReleases(context, manifest, new PartialReader()),
+      readMachineReleases(context, manifest, new PartialReader()),
       readZoneCertificates(context, manifest),
     ]);
     const expired = expiryProblems(certificates, 'expired');

@@ -1,10 +1,10 @@
 /** `zonewright migrate`: updates a zone that an earlier release created. */
 import type { CliCommand } from '../shared/command.ts';
 import type { MigrateOptions } from '../../requests/migrate-zone.ts';
-import { startsOperation } from '../shared/operation-command.ts';
+import { setStartOperationAction } from '../shared/operation-command.ts';
 
 export function addMigrateCommand(program: CliCommand): void {
-  startsOperation(
+  setStartOperationAction(
     program
       .command('migrate')
       .argument('<zone>', 'zone name')

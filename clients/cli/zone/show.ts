@@ -6,16 +6,20 @@ import { readZoneOverview } from '../../overview/zone.ts';
 import { formatTable, type Output } from '../../terminal/output.ts';
 import { zoneText } from '../../terminal/zone.ts';
 import { warnUnreadable } from '../../unreadable.ts';
-import { readEnvironment } from '../../zones/environment.ts';
+import { readEnvironmentRecord } from '../../zones/environment.ts';
 import { findZone } from '../../zones/find-zone.ts';
 import { listManifests } from '../../zones/manifests.ts';
 
-export interface ShowOptions {
+export interface ZoneShowOptions {
   readonly parts?: boolean;
   readonly svg?: boolean;
 }
 
-export async function printZone(output: Output, name: string, { parts, svg }: ShowOptions): Promise<void> {
+export async function printZone(
+  output: Output,
+  name: string,
+  { parts, svg }: ZoneShowOptions,
+): Promise<void> {
   const context = loadContext();
   const manifest = await findZone(name, context);
   const overview = await readZoneOverview(context, manifest);
@@ -33,7 +37,7 @@ export async function listZones(output: Output, { all }: { all?: boolean }): Pro
   const context = loadContext();
   const { bucket } = context.store;
   const [manifests, record] = await withAws(context, (aws) =>
-    Promise.all([listManifests(aws, bucket, warnUnreadable), readEnvironment(aws, bucket)]),
+    Promise.all([listManifests(aws, bucket, warnUnreadable), readEnvironmentRecord(aws, bucket)]),
   );
   const zones = manifests
     .filter(({ state }) => all === true || state !== 'destroyed')

@@ -36,9 +36,9 @@ export function addWatchCommand(zone: CliCommand): void {
 
 async function watch(output: Output, name: string, { after, most, end }: Options): Promise<void> {
   const { parse } = await import('../../../domain/input/parse.ts');
-  const { watchRulesSchema } = await import('../../../domain/zone/operations/watch.ts');
+  const { autoReplaceRulesSchema } = await import('../../../domain/zone/operations/watch.ts');
   const { findActiveZone, findZone } = await import('../../zones/find-zone.ts');
-  const { startWatch, stopWatch, watchRulesText } = await import('../../zones/watch.ts');
+  const { startZoneWatch, stopZoneWatch, watchRulesText } = await import('../../zones/watch.ts');
   const { currentActor } = await import('../../operations/actor.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
@@ -48,18 +48,18 @@ async function watch(output: Output, name: string, { after, most, end }: Options
       // The ZoneWatch workflow can outlive the zone's manifest, so fall back to the name that the user typed.
       const { zone } = await findZone(name, context).catch(() => ({ zone: name }));
       const ended = await withAws(context, (aws) =>
-        stopWatch(client, aws, { bucket, zone }, `ended by ${currentActor()}`),
+        stopZoneWatch(client, aws, { bucket, zone }, `ended by ${currentActor()}`),
       );
       const text = ended ? `${zone} is no longer watched` : `${zone} is not being watched`;
       return output.result({ format: 'watch/1', zone, watched: false }, text);
     }
     const { zone, environment, createdAt } = await findActiveZone(name, context);
     const rules = {
-      ...parse(watchRulesSchema, { afterMs: after, most }, 'the options'),
+      ...parse(autoReplaceRulesSchema, { afterMs: after, most }, 'the options'),
       approvedBy: currentActor(),
     };
     await withAws(context, (aws) =>
-      startWatch(client, aws, { zone, environment, bucket, createdAt, ...rules }),
+      startZoneWatch(client, aws, { zone, environment, bucket, createdAt, ...rules }),
     );
     output.result(
       { format: 'watch/1', zone, watched: true, ...rules },

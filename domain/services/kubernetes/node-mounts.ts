@@ -5,7 +5,7 @@
 import { InvalidInput } from '../../errors.ts';
 import {
   CREDENTIALS_ANNOTATION,
-  CREDENTIALS_TARGET,
+  CREDENTIALS_MOUNT_PATH,
   credentialsFolder,
   userFolder,
   type Credential,
@@ -14,13 +14,13 @@ import {
 import { allSecrets } from '../spec/oauth2.ts';
 import {
   SECRETS_ANNOTATION,
-  SECRETS_TARGET,
+  SECRETS_MOUNT_PATH,
   secretsFolder,
   type Secret,
   type SecretsAnnotation,
 } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
-import type { ServiceShape } from './shape.ts';
+import type { ServicePodSettings } from './shape.ts';
 
 interface NodeFolder {
   readonly name: string;
@@ -41,7 +41,7 @@ export function nodeMounts(
     credentials = [],
     secrets = [],
     containers,
-  }: Pick<ServiceShape, 'credentials' | 'secrets' | 'containers'>,
+  }: Pick<ServicePodSettings, 'credentials' | 'secrets' | 'containers'>,
 ) {
   const users = [...new Set(containers.map(({ user }) => user))].toSorted((a, b) => a - b);
   const folders = [
@@ -74,7 +74,7 @@ const credentialsMount = (
 ): NodeFolder => ({
   name: 'credentials',
   folder: credentialsFolder(service, credentials),
-  target: CREDENTIALS_TARGET,
+  target: CREDENTIALS_MOUNT_PATH,
   annotation: [CREDENTIALS_ANNOTATION, { service, credentials: [...credentials], users }],
 });
 
@@ -83,7 +83,7 @@ function secretsMount(service: string, secrets: readonly Secret[], users: number
   return {
     name: 'secrets',
     folder: secretsFolder(service, wanted),
-    target: SECRETS_TARGET,
+    target: SECRETS_MOUNT_PATH,
     annotation: [SECRETS_ANNOTATION, { service, secrets: wanted, users }],
     files: secrets.flatMap(({ name: subPath, path: mountPath }) =>
       mountPath === undefined ? [] : [{ subPath, mountPath }],

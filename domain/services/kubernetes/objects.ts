@@ -1,17 +1,22 @@
-import { NUMBER_LABEL, SERVE_PORT, SERVICE_LABEL, SERVING_GATE } from '../../discovery/values.ts';
+import {
+  INSTANCE_NUMBER_LABEL,
+  SERVING_PORT_NAME,
+  SERVICE_LABEL,
+  SERVING_READINESS_GATE,
+} from '../../discovery/values.ts';
 import { placementLabel } from '../../zone/spec/node-labels.ts';
 import { parseMountTarget, NOBODY_UID, RESERVED_VARIABLE_PREFIX } from '../spec/attributes.ts';
 import { escapeDollars } from '../spec/expansion.ts';
 import { nodeMounts } from './node-mounts.ts';
 import type { Generation } from '../state/record.ts';
-import type { HealthCheck, ServiceShape } from './shape.ts';
-import { UNIT_LABEL, UNIT_USER } from './unit.ts';
+import type { HealthCheck, ServicePodSettings } from './shape.ts';
+import { UNIT_LABEL, SYSTEMD_UNIT_UID } from './unit.ts';
 
 /** Labels and annotations of a service's Kubernetes objects, besides those that node agents read. */
 export const GENERATION_LABEL = 'zonewright.dev/generation';
 export const VERSION_LABEL = 'zonewright.dev/version';
 export const OPERATION_ANNOTATION = 'zonewright.dev/operation';
-export const NAMESPACE = 'default';
+export const SERVICES_NAMESPACE = 'default';
 export const MANAGED_BY_LABEL = { 'app.kubernetes.io/managed-by': 'zonewright' };
 
 /** Name of a generation's StatefulSet; its pods are `web-g2-7`. */
@@ -27,7 +32,7 @@ export interface GenerationObject {
   readonly generation: number;
   readonly version: string;
   readonly first: number;
-  readonly shape: ServiceShape;
+  readonly shape: ServicePodSettings;
 }
 
 /** How long a container is given to exit after SIGTERM. Its connections have been drained before the signal. */
@@ -64,7 +69,7 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
 type Labels = Readonly<Record<string, string>>;
 type NodeMounts = ReturnType<typeof nodeMounts>;
 
-function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNode: NodeMounts) {
+function podSpec(service: string, selected: Labels, shape: ServicePodSettings, fromNode: NodeMounts) {
   const { containers, serving, health } = shape;
   // Use Maps instead of objects, because a container could be named "constructor".
   const args = new Map(Object.entries(shape.args));
@@ -75,7 +80,7 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNod
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     terminationGracePeriodSeconds: GRACE_SECONDS,
-    readinessGates: [{ conditionType: SERVING_GATE }],
+    readinessGates: [{ conditionType: SERVING_READINESS_GATE }],
     affinity: affinityOf(service, selected, shape),
     topologySpreadConstraints: [
       {
@@ -115,7 +120,10 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNod
         ? {}
         : {
             ports: [
-              { name: one.name === serving ? SERVE_PORT : 'other', containerPort: ports.get(one.name) },
+              {
+                name: one.name === serving ? SERVING_PORT_NAME : 'other',
+                containerPort: ports.get(one.name),
+              },
             ],
           }),
       ...(ports.get(one.name) === health.port ? { readinessProbe: probe(health) } : {}),
@@ -133,16 +141,16 @@ const identityVariables = (service: string) => {
   });
   return [
     { name: `${RESERVED_VARIABLE_PREFIX}SERVICE`, value: service },
-    field('INSTANCE', `metadata.labels['${NUMBER_LABEL}']`),
+    field('INSTANCE', `metadata.labels['${INSTANCE_NUMBER_LABEL}']`),
     field('NODE', 'spec.nodeName'),
     field('ADDRESS', 'status.podIP'),
   ];
 };
 
-type ShapedContainer = ServiceShape['containers'][number];
+type ShapedContainer = ServicePodSettings['containers'][number];
 
 /** Returns the uid that a container runs as. The placeholder container of a systemd service runs as `nobody`. */
-const uidOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY_UID : user);
+const uidOf = ({ user }: ShapedContainer): number => (user === SYSTEMD_UNIT_UID ? NOBODY_UID : user);
 
 const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: string) => string) =>
   Object.entries(environment)
@@ -197,7 +205,7 @@ const HOST = 'kubernetes.io/hostname';
 const affinityOf = (
   service: string,
   matchLabels: Readonly<Record<string, string>>,
-  { onePerNode }: Pick<ServiceShape, 'onePerNode'>,
+  { onePerNode }: Pick<ServicePodSettings, 'onePerNode'>,
 ) => ({
   nodeAffinity: {
     requiredDuringSchedulingIgnoredDuringExecution: {
@@ -215,7 +223,7 @@ const affinityOf = (
     : {}),
 });
 
-type Mounting = Pick<ServiceShape['containers'][number], 'volumes' | 'user'>;
+type Mounting = Pick<ServicePodSettings['containers'][number], 'volumes' | 'user'>;
 
 /** Where the init container mounts the volumes to change their owner. */
 const INIT_MOUNTS = '/volumes';

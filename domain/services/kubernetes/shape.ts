@@ -1,6 +1,6 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { InvalidInput } from '../../errors.ts';
-import type { Container, Health } from '../spec/attributes.ts';
+import type { Container, HealthCheckSpec } from '../spec/attributes.ts';
 import type { Credential } from '../spec/credentials.ts';
 import { expandedSequences } from '../spec/expansion.ts';
 import { allSecrets } from '../spec/oauth2.ts';
@@ -8,7 +8,7 @@ import { quantityValue } from '../spec/quantities.ts';
 import type { Secret } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import { placeholderContainer, unitPort } from './unit.ts';
-import { argumentsOf, referenceNotes } from '../spec/values.ts';
+import { argumentsOf, variableReferenceNotes } from '../spec/values.ts';
 
 /** `/definitions/<service>` in the discovery etcd: how a service is routed, apart from its instances. */
 export interface ServiceDefinition {
@@ -45,7 +45,7 @@ export interface HealthCheck {
 }
 
 /** The parts of a service's specification that determine its pods. The service's version is a hash of them. */
-export interface ServiceShape {
+export interface ServicePodSettings {
   readonly containers: readonly Pick<
     Container,
     'name' | 'image' | 'user' | 'volumes' | 'environment' | 'resources'
@@ -72,7 +72,7 @@ export interface ServiceShape {
  *
  * @throws {InvalidInput} if the service has no port, which file validation also refuses
  */
-export function serviceShapeOf(spec: ServiceSpec): ServiceShape {
+export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
   const containers = port === undefined ? spec.containers : [placeholderContainer(port)];
   const secrets = allSecrets(spec);
@@ -120,7 +120,7 @@ const needsEscaping = (container: Container): boolean =>
 const withoutDefaultMode = (volumes: Container['volumes']): Container['volumes'] =>
   Object.fromEntries(Object.entries(volumes).map(([source, target]) => [source, target.replace(/:ro$/, '')]));
 
-const healthOf = (given: Health | undefined, port: number, secure: boolean): HealthCheck => ({
+const healthOf = (given: HealthCheckSpec | undefined, port: number, secure: boolean): HealthCheck => ({
   type: given?.type ?? (given?.path === undefined ? 'tcp' : 'http'),
   ...(secure && (given?.port ?? port) === port ? { secure } : {}),
   port: given?.port ?? port,
@@ -131,7 +131,8 @@ const healthOf = (given: Health | undefined, port: number, secure: boolean): Hea
 });
 
 /** Returns a service's version: a 12-digit hash that changes exactly when its instances must be replaced. */
-export const serviceVersionOf = (shape: ServiceShape): string => sha256Hex(canonicalJson(shape)).slice(0, 12);
+export const serviceVersionOf = (shape: ServicePodSettings): string =>
+  sha256Hex(canonicalJson(shape)).slice(0, 12);
 
 /** The service's `host_port`, which is opened on every worker node. */
 export const workerPortIn = ({ containers }: ServiceSpec): number | undefined =>
@@ -139,7 +140,7 @@ export const workerPortIn = ({ containers }: ServiceSpec): number | undefined =>
 
 export function serviceDefinitionOf(
   spec: ServiceSpec,
-  { port, ports: containers, unit, credentials = [] }: ServiceShape,
+  { port, ports: containers, unit, credentials = [] }: ServicePodSettings,
 ): ServiceDefinition {
   const { public_endpoints: all, drain_seconds: drainSeconds } = spec;
   const published = all.filter(({ scheme }) => scheme !== undefined);
@@ -185,6 +186,6 @@ export function specificationNotes(name: string, spec: ServiceSpec): string[] {
       memory !== undefined && quantityValue(memory) < 2 ** 20,
       `memory "${memory}" is less than 1Mi, in which no container starts: a number without a suffix is bytes`,
     );
-  for (const note of referenceNotes(spec)) noteIf(true, note);
+  for (const note of variableReferenceNotes(spec)) noteIf(true, note);
   return notes;
 }

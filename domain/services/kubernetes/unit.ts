@@ -3,22 +3,22 @@
  * address and a number, so it is started, routed, rolled and evicted like any other. The unit runs in that pod's
  * network.
  */
-import type { Container, Health, PublicEndpoint } from '../spec/attributes.ts';
+import type { Container, HealthCheckSpec, PublicEndpoint } from '../spec/attributes.ts';
 
 /** A placeholder uid for a systemd unit's user, whose real uid only the node knows. No container can run as uid 0. */
-export const UNIT_USER = 0;
+export const SYSTEMD_UNIT_UID = 0;
 
 /** The label of a placeholder pod. It tells the node's agent to start the service's systemd unit for that pod. */
 export const UNIT_LABEL = 'zonewright.dev/unit';
 
 /** Returns the path of a service's systemd unit file. It must be a template, so a service cannot name a system unit. */
-export const templatePath = (service: string): string => `/etc/systemd/system/${service}@.service`;
+export const unitTemplatePath = (service: string): string => `/etc/systemd/system/${service}@.service`;
 export const unitName = (service: string, number: number): string => `${service}@${number}.service`;
 
 interface PortSources {
   readonly public_endpoints: readonly PublicEndpoint[];
   readonly monitoring_endpoints: readonly { readonly port: number }[];
-  readonly health?: Health | undefined;
+  readonly health?: HealthCheckSpec | undefined;
 }
 
 /** The port of a service without containers; `undefined` if no endpoint or health check names one. */
@@ -37,7 +37,7 @@ export function placeholderContainer(port: number): Container {
     name: 'unit',
     image: 'zonewright.dev/pause:1',
     port,
-    user: UNIT_USER,
+    user: SYSTEMD_UNIT_UID,
     volumes: {},
     args: ['/bin/sh', '-c', `trap "${last}" TERM; sleep infinity & wait`],
   };

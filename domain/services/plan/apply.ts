@@ -1,26 +1,26 @@
 import { displayText } from '../../display-text.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
-  changeRequest,
-  changeText,
+  buildChangeRequest,
+  serviceChangeText,
   isRoll,
   planChange,
-  type Adjustment,
+  type InPlaceServiceChange,
   type ServiceChange,
 } from './change.ts';
-import { changesText } from './difference.ts';
+import { specDifferenceLines } from './difference.ts';
 import { definitionsOf, assertClaimsAreFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../spec/endpoints.ts';
 import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';
-import { nodesText } from './placement.ts';
+import { placementNodesText } from './placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import type { Generation, RunningService } from '../state/record.ts';
 import type { RollOptions, RollPlan } from './roll.ts';
 import { specificationNotes } from '../kubernetes/shape.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
-export interface Removal {
+export interface ServiceRemoval {
   readonly service: string;
   readonly generations: readonly Generation[];
 }
@@ -29,7 +29,7 @@ export interface Removal {
 export interface ApplyPlan {
   readonly zone: string;
   readonly rolls: readonly RollPlan[];
-  readonly adjustments: readonly Adjustment[];
+  readonly adjustments: readonly InPlaceServiceChange[];
   readonly unchanged: readonly string[];
   /** The placements of unchanged services, if they are known. */
   readonly placements: Readonly<Record<string, Placement>>;
@@ -38,7 +38,7 @@ export interface ApplyPlan {
   /** How the specification of each changed service differs from the one that was applied last. */
   readonly changes: Readonly<Record<string, readonly string[]>>;
   /** Running services that are not in the file. They are removed only with `prune`. */
-  readonly gone: readonly Removal[];
+  readonly gone: readonly ServiceRemoval[];
   readonly prune: boolean;
   readonly hash: string;
 }
@@ -84,11 +84,11 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   const services = resolveEndpoints(zoneState, request.services);
   const isSelected = (service: string) => only === undefined || only.includes(service);
   const rolls: RollPlan[] = [];
-  const adjustments: Adjustment[] = [];
+  const adjustments: InPlaceServiceChange[] = [];
   const unchanged: string[] = [];
   const named = Object.entries(services).filter(([service]) => isSelected(service));
   for (const [service, spec] of named.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-    const change = planChange(changeRequest(zoneState, { service, spec, options }, running[service]));
+    const change = planChange(buildChangeRequest(zoneState, { service, spec, options }, running[service]));
     if (change === undefined) unchanged.push(service);
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
@@ -117,7 +117,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     changes: Object.fromEntries(
       [...rolls, ...adjustments].map(({ service, spec }) => [
         service,
-        changesText(zoneState.recorded[service]?.spec, spec),
+        specDifferenceLines(zoneState.recorded[service]?.spec, spec),
       ]),
     ),
   };
@@ -157,9 +157,9 @@ const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): App
 export function applyPlanText(plan: ApplyPlan, zoneState: ZoneState): string {
   const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
   const whereIs = (service: string) =>
-    `${service}${placements[service] ? ` (on ${nodesText(placements[service])})` : ''}`;
+    `${service}${placements[service] ? ` (on ${placementNodesText(placements[service])})` : ''}`;
   const lines = [
-    ...[...rolls, ...adjustments].map((one) => changeText(one, zoneState.recorded[one.service]?.spec)),
+    ...[...rolls, ...adjustments].map((one) => serviceChangeText(one, zoneState.recorded[one.service]?.spec)),
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
     ...gone.map(({ service, generations }) =>
       prune
@@ -173,5 +173,5 @@ export function applyPlanText(plan: ApplyPlan, zoneState: ZoneState): string {
   return [...lines, `plan ${plan.hash.slice(0, 12)}`].join('\n');
 }
 
-export const changesAnything = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>
+export const applyPlanHasChanges = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>
   rolls.length + adjustments.length + (prune ? gone.length : 0) > 0;

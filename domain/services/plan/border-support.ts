@@ -45,7 +45,7 @@ function pathsIn({ properties = {}, items, anyOf = [] }: Schema, at: readonly st
  * Returns the `services.yml` attributes that older borders might not support. Each border reports its own list, and
  * planning checks files against it.
  */
-export function newerAttributes(): readonly string[] {
+export function newerServiceAttributes(): readonly string[] {
   const schemaOf = () => z.toJSONSchema(serviceSchema, { io: 'input', unrepresentable: 'any' }) as Schema;
   return (later ??= [...new Set(pathsIn(schemaOf()))].filter((path) => !BASE_ATTRIBUTES.has(path)));
 }
@@ -79,7 +79,7 @@ export function assertBorderSupports(
 ): void {
   if (known === undefined) return;
   const expected = `no value: the border of ${zone} has an older image, which does not support this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
-  const issues = newerAttributes()
+  const issues = newerServiceAttributes()
     .filter((path) => !known.includes(path))
     .flatMap((path) => givenAt(spec, path.split('.'), service))
     .map((one) => ({ ...one, expected }));

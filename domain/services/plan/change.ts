@@ -3,7 +3,7 @@ import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import {
-  serviceShapeOf,
+  servicePodSettingsOf,
   serviceVersionOf,
   type HealthCheck,
   type ServiceDefinition,
@@ -11,12 +11,12 @@ import {
 import { assertNoMachineImpersonation } from '../spec/deprecated.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
-import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from '../spec/values.ts';
+import { ALTERED_VALUES_NOTE, hasValuesAlteredByOldReleases, containerValueLines } from '../spec/values.ts';
 import { instancesText } from '../state/instances.ts';
 import { generationsOf, type Generation, type RunningService } from '../state/record.ts';
 import { assertBorderSupports } from './border-support.ts';
-import { displayedChanges } from './difference.ts';
-import { ALL_WORKERS_GROUP, nodesText, placeAfterScaling } from './placement.ts';
+import { displayedSpecDifferences } from './difference.ts';
+import { ALL_WORKERS_GROUP, placementNodesText, placeAfterScaling } from './placement.ts';
 import {
   assertServiceCanRun,
   definitionForDomain,
@@ -60,7 +60,7 @@ export interface ChangeRequest extends RollRequest {
  *
  * @param running the recorded or observed instances; `undefined` if there are none
  */
-export const changeRequest = (
+export const buildChangeRequest = (
   zoneState: ZoneState,
   desired: DesiredService,
   running: RunningService | undefined,
@@ -81,7 +81,7 @@ export const changeRequest = (
 });
 
 /** A change that keeps a service's instances, apart from scaling up or down. Plain JSON. */
-export interface Adjustment {
+export interface InPlaceServiceChange {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -103,7 +103,7 @@ export interface Adjustment {
   readonly hash: string;
 }
 
-export type ServiceChange = RollPlan | Adjustment;
+export type ServiceChange = RollPlan | InPlaceServiceChange;
 
 export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in change;
 
@@ -120,7 +120,7 @@ export function planChange(request: ChangeRequest): ServiceChange | undefined {
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
   if (only === undefined || others.length > 0 || restart) return planRoll(request);
   const isCurrent =
-    only.version === serviceVersionOf(serviceShapeOf(spec)) ||
+    only.version === serviceVersionOf(servicePodSettingsOf(spec)) ||
     isUnchangedLegacy(only, spec, request.specified);
   const stays = isCurrent && (!request.placedAt || placementFor(request, only));
   return stays ? adjustment(request, only) : planRoll(request);
@@ -144,7 +144,7 @@ export function planRequiredChange(request: ChangeRequest): ServiceChange {
   if (change) return change;
   const { zone, service, spec, running } = request;
   const [only] = running.filter(({ count }) => count > 0);
-  const version = only?.version ?? serviceVersionOf(serviceShapeOf(spec));
+  const version = only?.version ?? serviceVersionOf(servicePodSettingsOf(spec));
   const count = only?.count ?? 0;
   throw new ZonewrightError(
     'Conflict',
@@ -153,7 +153,7 @@ export function planRequiredChange(request: ChangeRequest): ServiceChange {
   );
 }
 
-function adjustment(request: ChangeRequest, runs: Generation): Adjustment | undefined {
+function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceChange | undefined {
   const { zone, service, spec, specified, definedAs, placedAt, options } = request;
   const count = desiredInstanceCount(spec, request.workers);
   const placement = placementFor(request, runs);
@@ -177,7 +177,7 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
       count > runs.count
         ? rollBatches(service, count - runs.count, batch && resolveInstanceCount(batch, count))
         : [],
-    health: serviceShapeOf(spec).health,
+    health: servicePodSettingsOf(spec).health,
     ...(definedAs === undefined ? {} : { definedAs }),
     ...(placement === undefined ? {} : { placement }),
     ...(placedAt === undefined ? {} : { placedAt }),
@@ -187,14 +187,20 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
 }
 
 /** Returns the instances that an in-place change starts when scaling up. The count is 0 if it starts none. */
-export const addedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
+export const addedInstances = ({
+  runs,
+  count,
+}: Pick<InPlaceServiceChange, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + runs.count,
   count: Math.max(0, count - runs.count),
 });
 
 /** Returns the instances that an in-place change stops when scaling down. */
-export const removedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
+export const removedInstances = ({
+  runs,
+  count,
+}: Pick<InPlaceServiceChange, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + count,
   count: Math.max(0, runs.count - count),
@@ -202,24 +208,24 @@ export const removedInstances = ({ runs, count }: Pick<Adjustment, 'runs' | 'cou
 
 /** True if an earlier release started the `old` instances with arguments, variables or mounts that it had altered. */
 function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
-  if (old.length === 0 || !hasCorrectedValues(specified)) return false;
-  const version = serviceVersionOf(serviceShapeOf(specified));
+  if (old.length === 0 || !hasValuesAlteredByOldReleases(specified)) return false;
+  const version = serviceVersionOf(servicePodSettingsOf(specified));
   return !old.some((one) => one.version === version || isUnchangedLegacy(one, specified, specified));
 }
 
 /** Formats a service's planned change for approval. `specified` is the specification that was applied last. */
-export function changeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
-  const differences = displayedChanges(specified, change.spec).map((line) => `  ${line}`);
+export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
+  const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
     const isLegacy = specified !== undefined && change.old.some((one) => isLegacyVersion(one, specified));
     const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);
-    const values = specified === undefined || isCorrection ? valueLines(change.spec) : [];
+    const values = specified === undefined || isCorrection ? containerValueLines(change.spec) : [];
     return [
       rollText(change),
       ...values.map((line) => `  ${line}`),
       ...differences,
       ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),
-      ...(isCorrection ? [`  ${CORRECTED_NOTE}`] : []),
+      ...(isCorrection ? [`  ${ALTERED_VALUES_NOTE}`] : []),
     ].join('\n');
   }
   const { service, runs, minAvailable, spec, placement } = change;
@@ -231,7 +237,7 @@ export function changeText(change: ServiceChange, specified: ServiceSpec | undef
     ...(fewer.count > 0
       ? [`  stop       ${instancesText(service, fewer)}, drained for ${spec.drain_seconds} s at most`]
       : []),
-    ...(placement === undefined ? [] : [`  nodes      ${nodesText(placement)}`]),
+    ...(placement === undefined ? [] : [`  nodes      ${placementNodesText(placement)}`]),
     `  evictions  must leave ${minAvailable} serving`,
     ...differences,
   ].join('\n');
@@ -244,7 +250,7 @@ export function changeText(change: ServiceChange, specified: ServiceSpec | undef
 
 /** True if 0.1.0 would have given this version to instances of this specification. */
 function isLegacyVersion({ version }: Pick<Generation, 'version'>, spec: ServiceSpec): boolean {
-  const { containers, args, ports, serving, port, health } = serviceShapeOf(spec);
+  const { containers, args, ports, serving, port, health } = servicePodSettingsOf(spec);
   const shape = {
     containers: containers.map(({ name, image, volumes }) => ({ name, image, volumes })),
     args,
@@ -272,9 +278,9 @@ const isUnchangedLegacy = (
   applied: ServiceSpec | undefined,
 ): boolean =>
   applied !== undefined &&
-  serviceShapeOf(spec).escaped === undefined &&
+  servicePodSettingsOf(spec).escaped === undefined &&
   isLegacyVersion(running, spec) &&
-  isEqualJson(serviceShapeOf(spec), serviceShapeOf(applied));
+  isEqualJson(servicePodSettingsOf(spec), servicePodSettingsOf(applied));
 
 /** True if `stored` is what 0.1.0 wrote for `wanted`. Later releases list the ports of containers. */
 const isLegacyDefinition = (stored: ServiceDefinition | undefined, wanted: ServiceDefinition): boolean =>

@@ -5,7 +5,7 @@ import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
 /** A value that differs between two service specifications. `before` or `after` is absent if it is not set there. */
-export interface Difference {
+export interface SpecDifference {
   /** A path such as `containers.web.image`. List entries are identified by name. */
   readonly path: string;
   readonly before?: unknown;
@@ -14,10 +14,10 @@ export interface Difference {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export const specDifferences = (before: ServiceSpec, after: ServiceSpec): Difference[] =>
+export const specDifferences = (before: ServiceSpec, after: ServiceSpec): SpecDifference[] =>
   between('', before, after);
 
-function between(path: string, before: unknown, after: unknown): Difference[] {
+function between(path: string, before: unknown, after: unknown): SpecDifference[] {
   if (isEqualJson(before, after)) return [];
   const [one, other] = [fieldsOf(before), fieldsOf(after)];
   if (one === undefined || other === undefined)
@@ -40,7 +40,7 @@ function fieldsOf(value: unknown): Fields | undefined {
  * One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. The lines are part of
  * the plan's hash: reword them only in `displayText`.
  */
-export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
+export const specDifferenceLines = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
   before === undefined
     ? []
     : specDifferences(before, after).map(
@@ -48,8 +48,8 @@ export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec)
       );
 
 /** The lines of `changesText` as they are shown to users. */
-export const displayedChanges = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
-  changesText(before, after).map(displayText);
+export const displayedSpecDifferences = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
+  specDifferenceLines(before, after).map(displayText);
 
 const MAX_VALUE_LENGTH = 100;
 

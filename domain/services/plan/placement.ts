@@ -114,11 +114,11 @@ const nodesOf = (workers: readonly WorkerNode[]): Placement['nodes'] =>
   Object.fromEntries(workers.map(({ machine, instanceId }) => [machine, instanceId]));
 
 /** Formats the nodes of a placement as a sorted list, such as `worker-0, worker-4`. */
-export const nodesText = ({ nodes }: Placement): string =>
+export const placementNodesText = ({ nodes }: Placement): string =>
   Object.keys(nodes)
     .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
     .join(', ');
 
 /** A suffix that names the current nodes, if the planned placement differs. */
 export const currentNodesSuffix = (placement: Placement, before: Placement | undefined): string =>
-  before === undefined || isEqualJson(placement, before) ? '' : ` (now on ${nodesText(before)})`;
+  before === undefined || isEqualJson(placement, before) ? '' : ` (now on ${placementNodesText(before)})`;

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import { isWithin } from '../../zone/spec/host-paths.ts';
+import { isWithinFolders } from '../../zone/spec/host-paths.ts';
 import type { ImageRules } from '../../zone/spec/image-rules.ts';
 import { parseMountTarget } from '../spec/attributes.ts';
 import {
@@ -18,7 +18,7 @@ import { secretLines } from '../spec/oauth2.ts';
 import { statefulSet } from '../kubernetes/objects.ts';
 import {
   eligibleWorkers,
-  nodesText,
+  placementNodesText,
   placeService,
   currentNodesSuffix,
   type WorkerNode,
@@ -28,10 +28,10 @@ import { assertSecretVersions } from '../state/secret-versions.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import {
   serviceDefinitionOf,
-  serviceShapeOf,
+  servicePodSettingsOf,
   serviceVersionOf,
   type ServiceDefinition,
-  type ServiceShape,
+  type ServicePodSettings,
 } from '../kubernetes/shape.ts';
 import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../spec/strategy.ts';
 
@@ -78,7 +78,7 @@ export interface RollPlan extends RolloutSettings {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
-  readonly shape: ServiceShape;
+  readonly shape: ServicePodSettings;
   /** The generations to stop; empty for a new service. */
   readonly old: readonly Generation[];
   readonly next: Generation;
@@ -120,7 +120,7 @@ export const desiredPlacement = (
 export function planRoll(request: RollRequest): RollPlan {
   const { zone, service, spec, running, workers, options, definedAs, placedAt } = request;
   assertServiceCanRun(request);
-  const shape = serviceShapeOf(spec);
+  const shape = servicePodSettingsOf(spec);
   const count = desiredInstanceCount(spec, workers);
   const placement = desiredPlacement(service, spec, workers);
   const version = serviceVersionOf(shape);
@@ -165,7 +165,7 @@ export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: nu
 
 /** Returns a service's routing definition with full host names. Its own name is omitted, as that is always routed. */
 export function definitionForDomain(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {
-  const definition = serviceDefinitionOf(spec, serviceShapeOf(spec));
+  const definition = serviceDefinitionOf(spec, servicePodSettingsOf(spec));
   const others = definition.publicNames.filter((name) => name !== service);
   return { ...definition, publicNames: others.map((name) => `${name}.${domain}`) };
 }
@@ -199,7 +199,7 @@ export function rollText(plan: RollPlan): string {
     shape.unit
       ? `  unit       ${service}@.service of the machines' image`
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
-    `  nodes      ${nodesText(placement)}${currentNodesSuffix(placement, placedAt)}`,
+    `  nodes      ${placementNodesText(placement)}${currentNodesSuffix(placement, placedAt)}`,
     `  routing    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
     ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, generated on each node`),
     ...secretLines(spec).map((line) => `  ${line}`),
@@ -250,7 +250,7 @@ function assertAllowedMounts(
     Object.entries(volumes).flatMap(([source, target]) => {
       const { readOnly } = parseMountTarget(target);
       const allowed = [...(readOnly ? READABLE : WRITABLE), ...hostVolumes];
-      if (isWithin(source, allowed)) return [];
+      if (isWithinFolders(source, allowed)) return [];
       const expected = `a path in ${allowed.join(', ')}${readOnly ? '' : ' for ":rw"'}; "hostVolumes" in the zone's file allows others`;
       return [{ path: `${service}.containers[${index}].volumes`, value: source, expected }];
     }),

@@ -4,11 +4,11 @@
  */
 import { InvalidInput } from '../../errors.ts';
 import {
-  boundText,
+  gateBoundText,
   gateAddressProblem,
   resolveInstanceCount,
   type CountOrPercentage,
-  type Gate,
+  type MetricGate,
   type ServiceStrategy,
 } from '../spec/strategy.ts';
 import type { Generation } from '../state/record.ts';
@@ -19,9 +19,9 @@ export interface RolloutSettings {
   readonly batches: readonly number[];
   /** New instances that serve alongside the old ones first, for `pauseSeconds` or until a user approves. */
   readonly canary?: { readonly count: number; readonly pauseSeconds?: number };
-  readonly gate?: Gate;
+  readonly gate?: MetricGate;
   /** The order of starts and stops, if `surge` or `max_unavailable` is set. */
-  readonly moves?: readonly Move[];
+  readonly moves?: readonly SurgeStep[];
   /** An old instance is deregistered only if at least this many instances keep serving. */
   readonly least: number;
   /** How long the new instances must stay healthy after the old ones have stopped, before the commit point. */
@@ -70,7 +70,7 @@ export function rolloutSettingsOf({
     batches: rollBatches(service, count, options.batch ?? strategy.batch, canary?.count),
     ...(canary ? { canary } : {}),
     ...(strategy.gate ? { gate: strategy.gate } : {}),
-    ...(isTight ? { moves: planRollMoves(service, count, old, room) } : {}),
+    ...(isTight ? { moves: planSurgeSteps(service, count, old, room) } : {}),
     least: count - room.missing,
     soakSeconds: options.soakSeconds ?? defaultSoakSeconds(strategy),
     ...(strategy.on_failure === 'roll-back' ? { onFailure: strategy.on_failure } : {}),
@@ -106,7 +106,7 @@ export function assertGateHasServer(service: string, { gate }: ServiceStrategy =
  * Throws `InvalidInput` if a metric gate's Prometheus URL is invalid. File validation checks this too, but stored
  * services and directly started workflows bypass it.
  */
-function assertUsableGateAddress(service: string, gate: Gate | undefined): void {
+function assertUsableGateAddress(service: string, gate: MetricGate | undefined): void {
   const expected = gateAddressProblem(gate);
   if (expected === undefined) return;
   const path = `${service}.strategy.gate.prometheus`;
@@ -135,7 +135,7 @@ export function rolloutSettingsText({
     `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)} instances`,
     ...(room.length > 0 ? [`order      ${room.join(', ')}`] : []),
     ...(canary ? [`canary     ${canary.count} beside the old ones, ${pause}`] : []),
-    ...(gate ? [`gate       ${gate.query} ${boundText(gate)}`] : []),
+    ...(gate ? [`gate       ${gate.query} ${gateBoundText(gate)}`] : []),
     ...(gate?.auth ? [`           at ${gate.prometheus}, with secret ${gate.auth.secret}`] : []),
     ...(onFailure ? ['failure    rolls back without asking'] : []),
   ];
@@ -171,7 +171,7 @@ export function rollBatches(
 /**
  * One step of a roll with limited surge: scale the new generation up to `start`, or stop the old instances in `stop`.
  */
-export type Move = { readonly start: number } | { readonly stop: readonly Generation[] };
+export type SurgeStep = { readonly start: number } | { readonly stop: readonly Generation[] };
 
 export interface SurgeLimits {
   /** How many instances may run beyond the desired number. */
@@ -184,16 +184,16 @@ export interface SurgeLimits {
 const MAX_MOVES = 40;
 
 /** Orders a roll's starts and stops. @throws {InvalidInput} if the limits allow no progress, or need too many moves */
-export function planRollMoves(
+export function planSurgeSteps(
   service: string,
   count: number,
   old: readonly Generation[],
   { surge, missing }: SurgeLimits,
-): readonly Move[] {
+): readonly SurgeStep[] {
   const refuse = (expected: string) =>
     new InvalidInput(`the roll of "${service}"`, [{ path: 'strategy.surge', value: surge, expected }]);
   if (surge + missing === 0) throw refuse('at least 1 if max_unavailable is 0');
-  const moves: Move[] = [];
+  const moves: SurgeStep[] = [];
   let [staying, started] = [old, 0];
   for (let left = totalInstances(old); started < count || left > 0;) {
     const coming = Math.min(count - started, count + surge - left - started);

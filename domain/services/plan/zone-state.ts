@@ -3,9 +3,9 @@ import type { PlanOf } from '../../resources/index.ts';
 import { authorityStep } from '../../zone/steps/access-steps.ts';
 import type { ManifestEntry, ZoneManifest } from '../../zone/state/manifest.ts';
 import type { ImageRules } from '../../zone/spec/image-rules.ts';
-import { runsPods, groupsIn } from '../../zone/spec/node-labels.ts';
+import { runsPods, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
 import { placeOnRemainingWorkers, type WorkerNode } from './placement.ts';
-import { emptyRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
+import { emptyServicesRecord, type RecordedService, type ServicesRecord } from '../state/record.ts';
 import { isEqualJson } from '../../hash.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
@@ -38,7 +38,7 @@ export interface ZoneState {
 /** Builds the planning state from a zone's manifest and services record. A record of a former zone is ignored. */
 export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | undefined): ZoneState {
   const { zone, environment, domain, createdAt, made, spec } = manifest;
-  const { services: recorded, updatedAt: recordedAt } = currentRecord(manifest, record);
+  const { services: recorded, updatedAt: recordedAt } = currentServicesRecord(manifest, record);
   return {
     zone,
     environment,
@@ -58,7 +58,7 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
 }
 
 /** The specifications of a zone's services, as last applied. */
-export const specsOf = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
+export const recordedServiceSpecs = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
   Object.fromEntries(Object.entries(recorded).map(([service, { spec }]) => [service, spec]));
 
 /** The services that lost a worker node, with the replacement nodes that were chosen when it was cordoned. */
@@ -76,11 +76,20 @@ function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   const { instanceId, labels } = plan as PlanOf<'node-admission'>;
   if (!runsPods(labels)) return [];
   const availabilityZone = labels['topology.kubernetes.io/zone'] ?? '';
-  return [{ machine: step.split('/')[1] ?? '', instanceId, availabilityZone, groups: groupsIn(labels) }];
+  return [
+    {
+      machine: step.split('/')[1] ?? '',
+      instanceId,
+      availabilityZone,
+      groups: schedulingGroupsInLabels(labels),
+    },
+  ];
 }
 
-export const currentRecord = (
+export const currentServicesRecord = (
   { zone, createdAt }: Pick<ZoneManifest, 'zone' | 'createdAt'>,
   record: ServicesRecord | undefined,
 ): ServicesRecord =>
-  record?.zoneCreatedAt === createdAt ? record : emptyRecord(zone, createdAt, new Date(0).toISOString());
+  record?.zoneCreatedAt === createdAt
+    ? record
+    : emptyServicesRecord(zone, createdAt, new Date(0).toISOString());

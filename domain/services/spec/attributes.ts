@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { text, wholeNumber } from '../../zone/spec/fields.ts';
-import { hostPath, isPath } from '../../zone/spec/host-paths.ts';
+import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
+import { hostPathSchema, isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
 import { cpuQuantity, memoryQuantity } from './quantities.ts';
 
 /** Schemas of a service's containers, endpoints and health check in `services.yml`. */
@@ -8,14 +8,14 @@ import { cpuQuantity, memoryQuantity } from './quantities.ts';
 const port = wholeNumber(1, 65_535);
 
 // RFC 1123 labels, because service names appear in host names, pod names and etcd keys.
-export const NAME = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
+export const SERVICE_NAME_PATTERN = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
 const NAME_EXPECTED = 'lower-case letters, digits and dashes, beginning with a letter, at most 40';
-export const serviceName = text(NAME, NAME_EXPECTED);
+export const serviceName = patternSchema(SERVICE_NAME_PATTERN, NAME_EXPECTED);
 
 /** Matches a container image reference (host, path, tag, digest): https://github.com/distribution/reference */
 const IMAGE =
   /^([a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*(:\d{1,5})?\/)?[a-z0-9]+((\.|_{1,2}|-+)[a-z0-9]+)*(\/[a-z0-9]+((\.|_{1,2}|-+)[a-z0-9]+)*)*(:\w[\w.-]{0,127})?(@[a-z0-9]+:[0-9a-f]{32,128})?$/;
-export const imageName = text(
+export const imageName = patternSchema(
   IMAGE,
   'the name of a container image, e.g. "registry.example.com/web:2" (lower case, tag after ":")',
 );
@@ -25,10 +25,10 @@ export function parseMountTarget(target: string): { readonly mountPath: string; 
   return { mountPath: target.replace(/:r[ow]$/, ''), readOnly: !target.endsWith(':rw') };
 }
 
-const targetPath = z.string().refine((target) => isPath(parseMountTarget(target).mountPath), {
+const targetPath = z.string().refine((target) => isCleanAbsolutePath(parseMountTarget(target).mountPath), {
   error: 'an absolute path in the container, e.g. "/data", or "/data:rw" to make it writable',
 });
-const volumes = z.record(hostPath, targetPath);
+const volumes = z.record(hostPathSchema, targetPath);
 
 /** The prefix of the variables that zonewright sets in every container; see `objects.ts`. */
 export const RESERVED_VARIABLE_PREFIX = 'ZONEWRIGHT_';
@@ -59,7 +59,7 @@ const resources = z.strictObject({
 export const NOBODY_UID = 65_534;
 
 export const container = z.strictObject({
-  name: text(
+  name: patternSchema(
     /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
     'lower-case letters, digits and dashes, at most 63, e.g. "app"',
   ).meta({ description: 'The name of the container, unique within the service.' }),
@@ -148,7 +148,7 @@ export const health = z.strictObject({
     description:
       '"http" sends a GET request; "tcp" opens a connection. Default: http if "path" is set, otherwise tcp.',
   }),
-  path: text(/^\/[^\s#]*$/, 'a path, e.g. "/healthz"')
+  path: patternSchema(/^\/[^\s#]*$/, 'a path, e.g. "/healthz"')
     .optional()
     .meta({ description: 'The path of an HTTP check. Default: "/".' }),
   port: port.optional().meta({ description: 'The container port to check. Default: the routed port.' }),
@@ -164,5 +164,5 @@ export const health = z.strictObject({
 });
 
 export type Container = z.output<typeof container>;
-export type Health = z.output<typeof health>;
+export type HealthCheckSpec = z.output<typeof health>;
 export type PublicEndpoint = z.output<typeof publicEndpoint>;

@@ -4,11 +4,11 @@
  */
 import { AGENTS } from '../../agents.ts';
 import { enabledAgents, unitName, type Agent } from '../../machines/agent.ts';
-import { LOCAL_METRICS, MONITORED_PORTS } from '../../machines/monitoring.ts';
-import { ROLES, type MachineRole } from '../../pki/facts.ts';
+import { LOCAL_METRICS_ADDRESSES, MONITORED_PORTS } from '../../machines/monitoring.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { machineConfig } from '../../zone/layout/machine-config.ts';
 import type { ZoneFacts } from '../../zone/layout/facts.ts';
-import { layOut, placeMachine } from '../../zone/layout/layout.ts';
+import { initialZoneLayout, placeMachine } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import type { ServicesSpecInput } from './spec.ts';
 
@@ -39,9 +39,9 @@ const METRICS: Readonly<Record<string, readonly [job: string, port: number, sche
   'etcd-discovery': ['discovery', MONITORED_PORTS.discovery],
   'kube-apiserver': ['api-server', 6443, 'https'],
   'zonewright-node-exporter': ['machine', MONITORED_PORTS.machine],
-  'zonewright-haproxy': ['router', portOf(LOCAL_METRICS.router)],
-  'zonewright-border-agent': ['border-agent', portOf(LOCAL_METRICS.borderAgent)],
-  'zonewright-zone-worker': ['zone-worker', portOf(LOCAL_METRICS.worker)],
+  'zonewright-haproxy': ['router', portOf(LOCAL_METRICS_ADDRESSES.router)],
+  'zonewright-border-agent': ['border-agent', portOf(LOCAL_METRICS_ADDRESSES.borderAgent)],
+  'zonewright-zone-worker': ['zone-worker', portOf(LOCAL_METRICS_ADDRESSES.worker)],
   'zonewright-log-store': ['logs', 9428],
   'zonewright-prometheus': ['prometheus', 9090],
   'zonewright-alertmanager': ['prometheus', 9093],
@@ -49,8 +49,8 @@ const METRICS: Readonly<Record<string, readonly [job: string, port: number, sche
 
 /** The units that run on a zone's machines, from the same table and settings that the join agent uses. */
 export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
-  const layout = layOut(spec, facts);
-  const running = ROLES.flatMap((role) => [
+  const layout = initialZoneLayout(spec, facts);
+  const running = MACHINE_ROLES.flatMap((role) => [
     ...Object.entries(SERVERS)
       .filter(([, [on]]) => on === role)
       .map(([name, [, description]]) => ({ role, unit: `${name}.service`, description, credentials: [] })),
@@ -60,11 +60,11 @@ export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
   ]);
   return running.flatMap(({ role, unit, description, credentials }) => {
     const roles = running.filter((one) => one.unit === unit).length;
-    if (roles === ROLES.length && role !== ROLES[0]) return [];
+    if (roles === MACHINE_ROLES.length && role !== MACHINE_ROLES[0]) return [];
     const name = unit.replace('.service', '');
     const metrics = spec.monitoring === true ? METRICS[name] : undefined;
     const service = {
-      scheduling_group: roles === ROLES.length ? 'all' : role,
+      scheduling_group: roles === MACHINE_ROLES.length ? 'all' : role,
       num_instances: 'all' as const,
       ...(credentials.length === 0 ? {} : { service_credentials: credentials }),
       ...(metrics && {

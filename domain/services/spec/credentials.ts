@@ -6,8 +6,8 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { CertificateProfile } from '../../machines/certificates.ts';
 import { SERVICES_AUTHORITY } from '../../pki/authorities.ts';
 import { nodeName, type MachineFacts } from '../../pki/facts.ts';
-import { text } from '../../zone/spec/fields.ts';
-import { UNIT_USER } from '../kubernetes/unit.ts';
+import { patternSchema } from '../../zone/spec/fields.ts';
+import { SYSTEMD_UNIT_UID } from '../kubernetes/unit.ts';
 
 const keyUsage = z.enum(['client', 'server', 'both']);
 
@@ -16,7 +16,7 @@ export const EXTRA_SAN_PATTERN =
   /^(?=.{1,200}$)(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 export const credential = z.strictObject({
-  name: text(
+  name: patternSchema(
     /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/,
     'a name for this pair, usually that of the service',
   ).meta({
@@ -52,9 +52,9 @@ export const credential = z.strictObject({
 export type Credential = z.output<typeof credential>;
 
 /** The directory of service credentials on a node. */
-export const CREDENTIALS = '/var/lib/zonewright/credentials';
+export const NODE_CREDENTIALS_DIR = '/var/lib/zonewright/credentials';
 /** The path at which service credentials are mounted in containers. */
-export const CREDENTIALS_TARGET = '/etc/credentials';
+export const CREDENTIALS_MOUNT_PATH = '/etc/credentials';
 
 const digestOf = (credentials: readonly Credential[]): string =>
   sha256Hex(canonicalJson(credentials)).slice(0, 12);
@@ -63,7 +63,7 @@ const digestOf = (credentials: readonly Credential[]): string =>
  * A service's directory on a node. Its name includes a digest, because another version may declare other credentials.
  */
 export const credentialsFolder = (service: string, credentials: readonly Credential[]): string =>
-  `${CREDENTIALS}/${service}/${digestOf(credentials)}`;
+  `${NODE_CREDENTIALS_DIR}/${service}/${digestOf(credentials)}`;
 
 /** Returns the subdirectory for one uid. Each uid gets its own copy, as only the owner can read a private key. */
 export const userFolder = (folder: string, user: number): string => `${folder}/user-${user}`;
@@ -73,12 +73,12 @@ export const CREDENTIALS_ANNOTATION = 'zonewright.dev/credentials';
 export const credentialsAnnotationSchema = z.object({
   service: z.string().regex(SERVICE_NAME),
   credentials: z.array(credential).min(1),
-  /** The uids that the containers run as, or `UNIT_USER` for a systemd unit. */
-  users: z.array(z.number().int().min(UNIT_USER)),
+  /** The uids that the containers run as, or `SYSTEMD_UNIT_UID` for a systemd unit. */
+  users: z.array(z.number().int().min(SYSTEMD_UNIT_UID)),
 });
 export type CredentialsAnnotation = z.output<typeof credentialsAnnotationSchema>;
 
-export interface ServiceProfile extends CertificateProfile {
+export interface ServiceCertificateProfile extends CertificateProfile {
   /** The key pair's folder below the mount point: `x509/web/server`. */
   readonly seenAt: string;
   /** The CA file below the mount point. */
@@ -88,13 +88,13 @@ export interface ServiceProfile extends CertificateProfile {
 type Host = Pick<MachineFacts, 'instanceId' | 'role' | 'privateIp'>;
 
 /** The certificate profiles of a service on one node. The node's agent and the signer both derive them here. */
-export const serviceProfiles = (
+export const certificateProfilesOfService = (
   host: Host,
   service: string,
   credentials: readonly Credential[],
-): readonly ServiceProfile[] =>
+): readonly ServiceCertificateProfile[] =>
   credentials.flatMap((one) =>
-    credentialSides(one).map((side): ServiceProfile => {
+    credentialCertificateKinds(one).map((side): ServiceCertificateProfile => {
       const mode = one.coordination ? 'client' : one[`${side}_cert_mode`];
       const usages = mode === 'both' ? (['client', 'server'] as const) : [mode];
       const isServer = usages.includes('server');
@@ -116,7 +116,7 @@ export const serviceProfiles = (
   );
 
 /** Returns which certificates to issue for a credential: `client`, `server` or both. */
-export const credentialSides = (one: Credential): readonly ('client' | 'server')[] =>
+export const credentialCertificateKinds = (one: Credential): readonly ('client' | 'server')[] =>
   one.coordination ? ['client'] : (['client', 'server'] as const).filter((side) => one[`enable_${side}`]);
 
 const serverNames = (host: Host, service: string, { extra_san: more }: Credential): string[] => [
@@ -133,4 +133,4 @@ const serverNames = (host: Host, service: string, { extra_san: more }: Credentia
 
 /** Formats a credential for display, such as `web (client, server)`. */
 export const credentialText = (one: Credential): string =>
-  `${one.name} (${one.coordination ? 'coordination' : credentialSides(one).join(', ')})`;
+  `${one.name} (${one.coordination ? 'coordination' : credentialCertificateKinds(one).join(', ')})`;

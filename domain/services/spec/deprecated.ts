@@ -5,7 +5,7 @@ import { defaultSoakSeconds } from '../plan/rollout-settings.ts';
 import type { RollOptions } from '../plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from './service.ts';
 import { unitPort } from '../kubernetes/unit.ts';
-import { splitStoredWords } from './shell-words.ts';
+import { splitShellWordsLeniently } from './shell-words.ts';
 
 /** The attribute that replaces each option of https://docs.docker.com/reference/cli/docker/container/run/ */
 const ATTRIBUTES: Readonly<Record<string, string>> = {
@@ -36,7 +36,7 @@ const entriesOf = (services: unknown): [string, unknown][] =>
     : [];
 
 /** Leaves out the services that have neither containers nor a port, as 0.1.0 did. Takes unparsed services. */
-export function withoutIdleServices(services: unknown): unknown {
+export function withoutUnrunnableServices(services: unknown): unknown {
   const all = entriesOf(services);
   const kept = all.filter(([, service]) => !isIdle(service));
   return kept.length === all.length ? services : Object.fromEntries(kept);
@@ -61,7 +61,7 @@ function dockerOptionsNotes(
   service: string,
   { name, docker_options: given }: ServiceSpec['containers'][number],
 ): string[] {
-  const options = typeof given === 'string' ? splitStoredWords(given) : (given ?? []);
+  const options = typeof given === 'string' ? splitShellWordsLeniently(given) : (given ?? []);
   if (options.length === 0) return [];
   const replacements = options.flatMap((option) => {
     const [flag, key = ''] = /^--?([a-z-]+)/.exec(option) ?? [];

@@ -1,12 +1,12 @@
 /** OAuth 2.0 clients of services. They are registered with the zone's OpenID provider and mounted as secrets. */
 import { z } from 'zod';
-import { text } from '../../zone/spec/fields.ts';
+import { patternSchema } from '../../zone/spec/fields.ts';
 import { secretText, secretVersion, type Secret } from './secrets.ts';
 
 const GRANTS = ['authorization_code', 'client_credentials', 'refresh_token'] as const;
 
 export const oauth2Client = z.strictObject({
-  name: text(
+  name: patternSchema(
     /^[a-z0-9]([a-z0-9-]{0,39}[a-z0-9])?$/,
     'lower-case letters, digits and dashes, at most 41, e.g. "shop"',
   ).meta({
@@ -21,7 +21,7 @@ export const oauth2Client = z.strictObject({
     description:
       'The OAuth 2.0 grant types. Default: authorization_code if there are redirect_uris, otherwise client_credentials.',
   }),
-  scope: text(/^[\x21-\x7e]+( [\x21-\x7e]+)*$/, 'scopes separated by single spaces')
+  scope: patternSchema(/^[\x21-\x7e]+( [\x21-\x7e]+)*$/, 'scopes separated by single spaces')
     .optional()
     .meta({ description: "The scopes to register, separated by spaces. Default: the provider's." }),
   version: secretVersion
@@ -65,9 +65,9 @@ export function oauth2ClientMetadata(zone: string, service: string, client: OAut
 }
 
 /** The prefix of client registrations in the zone store, next to the secrets that users set. */
-export const REGISTRATIONS = 'secrets/clients/';
-export const registrationKey = (zone: string, service: string, version = ''): string =>
-  `${REGISTRATIONS}${zone}/${service}/${version}.json`;
+export const OAUTH2_REGISTRATIONS_PREFIX = 'secrets/clients/';
+export const oauth2RegistrationKey = (zone: string, service: string, version = ''): string =>
+  `${OAUTH2_REGISTRATIONS_PREFIX}${zone}/${service}/${version}.json`;
 
 /** A client registration. It is stored encrypted and bound to its object key. */
 export const registrationSchema = z.object({
@@ -79,7 +79,7 @@ export const registrationSchema = z.object({
   /** The CA that verifies the provider's HTTPS certificate. */
   authority: z.string().optional(),
 });
-export type Registration = z.output<typeof registrationSchema>;
+export type OAuth2Registration = z.output<typeof registrationSchema>;
 
 /** Plan lines that list a service's secrets and clients, with their paths in the container. */
 export const secretLines = ({ secrets = [], oauth2_clients: clients = [] }: SecretSources): string[] => [

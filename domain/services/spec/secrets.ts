@@ -5,20 +5,26 @@
 import { z } from 'zod';
 import { SERVICE_NAME } from '../../discovery/keys.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { text } from '../../zone/spec/fields.ts';
-import { isPath } from '../../zone/spec/host-paths.ts';
-import { UNIT_USER } from '../kubernetes/unit.ts';
+import { patternSchema } from '../../zone/spec/fields.ts';
+import { isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
+import { SYSTEMD_UNIT_UID } from '../kubernetes/unit.ts';
 
-export const secretName = text(
+export const secretName = patternSchema(
   /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/,
   'the name of a secret: letters, digits, ".", "_" and "-", e.g. "database-password"',
 );
 
 /** The version id of a secret. It is random, so that it reveals nothing about the secret's value. */
-export const secretVersion = text(/^[0-9a-f]{12}$/, 'a version as "zonewright secret list" prints it');
+export const secretVersion = patternSchema(
+  /^[0-9a-f]{12}$/,
+  'a version as "zonewright secret list" prints it',
+);
 
 /** A secret file's permissions. They must be quoted, because YAML 1.1 and 1.2 read a leading zero differently. */
-const mode = text(/^0[4-7][0-7]{2}$/, 'octal permissions in quotes that let the owner read, e.g. "0440"');
+const mode = patternSchema(
+  /^0[4-7][0-7]{2}$/,
+  'octal permissions in quotes that let the owner read, e.g. "0440"',
+);
 
 const details = z.strictObject({
   name: secretName.meta({
@@ -26,7 +32,7 @@ const details = z.strictObject({
   }),
   path: z
     .string()
-    .refine(isPath, { error: 'an absolute path in the container, e.g. "/etc/app/key.pem"' })
+    .refine(isCleanAbsolutePath, { error: 'an absolute path in the container, e.g. "/etc/app/key.pem"' })
     .optional()
     .meta({ description: 'An additional absolute path at which to mount the file. Default: none.' }),
   mode: mode.default('0400').meta({
@@ -42,23 +48,23 @@ export const secret = z.union([secretName.transform((name) => details.parse({ na
 export type Secret = z.output<typeof details>;
 
 /** The mount point of secrets in containers. */
-export const SECRETS_TARGET = '/run/secrets';
+export const SECRETS_MOUNT_PATH = '/run/secrets';
 /** The directory of secrets on a node. It is in memory, so they are lost at power-off. */
-export const SECRETS = '/run/zonewright/secrets';
+export const NODE_SECRETS_DIR = '/run/zonewright/secrets';
 
 /** The pod annotation that tells the node's agent which secrets to request. */
 export const SECRETS_ANNOTATION = 'zonewright.dev/secrets';
 export const secretsAnnotationSchema = z.object({
   service: z.string().regex(SERVICE_NAME),
   secrets: z.array(z.object({ name: secretName, version: secretVersion, mode })).min(1),
-  /** The uids that the containers run as, or `UNIT_USER` for a systemd unit. */
-  users: z.array(z.number().int().min(UNIT_USER)),
+  /** The uids that the containers run as, or `SYSTEMD_UNIT_UID` for a systemd unit. */
+  users: z.array(z.number().int().min(SYSTEMD_UNIT_UID)),
 });
 export type SecretsAnnotation = z.output<typeof secretsAnnotationSchema>;
 
 /** A service's directory on a node. Other versions or permissions get another directory. */
 export const secretsFolder = (service: string, secrets: SecretsAnnotation['secrets']): string =>
-  `${SECRETS}/${service}/${sha256Hex(canonicalJson(secrets)).slice(0, 12)}`;
+  `${NODE_SECRETS_DIR}/${service}/${sha256Hex(canonicalJson(secrets)).slice(0, 12)}`;
 
 /** The id of the signing request with which a node asks for a service's secrets. The encrypted reply is bound to it. */
 export const secretsRequestId = (service: string): string => `${service}.secrets`;
@@ -70,7 +76,7 @@ export const secretValuesSchema = z.array(
 export type SecretValues = z.output<typeof secretValuesSchema>;
 
 /** The path of a secret in containers. */
-export const secretMountPath = ({ name, path = `${SECRETS_TARGET}/${name}` }: Secret): string => path;
+export const secretMountPath = ({ name, path = `${SECRETS_MOUNT_PATH}/${name}` }: Secret): string => path;
 
 /** Formats a secret for display: `database-password, version 3f9a1c0b77de, in /run/secrets/database-password`. */
 export const secretText = (one: Secret): string =>

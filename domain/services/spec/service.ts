@@ -3,8 +3,8 @@
  * that it ever accepted. Newer rules for files are in `validation.ts`.
  */
 import { z } from 'zod';
-import { DRAIN_SECONDS } from '../../discovery/values.ts';
-import { groupName, wholeNumber } from '../../zone/spec/fields.ts';
+import { DEFAULT_DRAIN_SECONDS } from '../../discovery/values.ts';
+import { schedulingGroupNameSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { ALL_WORKERS_GROUP } from '../plan/placement.ts';
 import { container, health, monitoringEndpoint, publicEndpoint } from './attributes.ts';
 import { credential } from './credentials.ts';
@@ -39,7 +39,7 @@ const VOLUMES = 'a roll replaces instances with new ones, which cannot take over
 const SCALING = 'a roll needs a fixed number of instances; set num_instances';
 
 export const serviceSchema = z.strictObject({
-  scheduling_group: groupName
+  scheduling_group: schedulingGroupNameSchema
     .optional()
     // "all" means no restriction, as in Ansible.
     .transform((group) => (group === ALL_WORKERS_GROUP ? undefined : group))
@@ -81,9 +81,9 @@ export const serviceSchema = z.strictObject({
       'The readiness check that an instance must pass to get traffic. Default: a TCP connection to the routed port.',
   }),
   drain_seconds: wholeNumber(0, 3_600)
-    .default(DRAIN_SECONDS)
+    .default(DEFAULT_DRAIN_SECONDS)
     .meta({
-      description: `The maximum number of seconds to wait for connections to a deregistered instance to close before stopping it. Default: ${DRAIN_SECONDS}.`,
+      description: `The maximum number of seconds to wait for connections to a deregistered instance to close before stopping it. Default: ${DEFAULT_DRAIN_SECONDS}.`,
     }),
   min_available: instanceCountOrZeroSchema.optional().meta({
     description:

@@ -22,7 +22,7 @@ function forShlex(line: string): string {
 }
 
 /** Splits a command line into arguments as `sh` does. Returns `undefined` if a quote is not closed. */
-export function splitWords(line: string): string[] | undefined {
+export function splitShellWords(line: string): string[] | undefined {
   try {
     return split(forShlex(line));
   } catch {
@@ -30,9 +30,13 @@ export function splitWords(line: string): string[] | undefined {
   }
 }
 
-/** `splitWords` for a stored service. Earlier releases accepted an open quote, and closed it at the end of the line. */
-export function splitStoredWords(line: string): string[] {
+/** `splitShellWords` for a stored service. Earlier releases accepted an open quote, and closed it at the end of the line. */
+export function splitShellWordsLeniently(line: string): string[] {
   return (
-    splitWords(line) ?? splitWords(`${line}'`) ?? splitWords(`${line}"`) ?? splitWords(`${line}\\"`) ?? []
+    splitShellWords(line) ??
+    splitShellWords(`${line}'`) ??
+    splitShellWords(`${line}"`) ??
+    splitShellWords(`${line}\\"`) ??
+    []
   );
 }

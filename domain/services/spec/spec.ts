@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { crossFieldErrors } from './validation.ts';
-import { EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
+import { REFINE_EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
 import { serviceName } from './attributes.ts';
 import { serviceSchema } from './service.ts';
 
@@ -15,7 +15,7 @@ export const servicesSchema = z.record(serviceName, serviceSchema).superRefine((
   const valid = Object.entries(services).filter(([name]) => !invalid.has(name));
   for (const { path, message } of crossFieldErrors(Object.fromEntries(valid)))
     context.addIssue({ code: 'custom', path: [...path], message });
-}, EVEN_IF_INVALID);
+}, REFINE_EVEN_IF_INVALID);
 
 export type ServicesSpec = z.output<typeof servicesSchema>;
 

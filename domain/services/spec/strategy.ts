@@ -1,7 +1,7 @@
 /** The `strategy` of a service in `services.yml`: how a roll replaces its instances. */
 import { z } from 'zod';
 import { hasUrlCredentials, redactUrls } from '../../text/url-credentials.ts';
-import { text, wholeNumber } from '../../zone/spec/fields.ts';
+import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { secretName } from './secrets.ts';
 
 /** The maximum number of instances of one service. */
@@ -11,7 +11,9 @@ export const DAY_SECONDS = 86_400;
 const EXPECTED_COUNT = 'a number of instances or a percentage of them, e.g. 5 or "25%"';
 
 const countOrPercentage = (least: 0 | 1, percentage: RegExp) =>
-  z.union([wholeNumber(least, MAX_INSTANCES), text(percentage, EXPECTED_COUNT)], { error: EXPECTED_COUNT });
+  z.union([wholeNumber(least, MAX_INSTANCES), patternSchema(percentage, EXPECTED_COUNT)], {
+    error: EXPECTED_COUNT,
+  });
 
 /** A positive number of instances, or a percentage of `num_instances`. */
 export const instanceCountSchema = countOrPercentage(1, /^([1-9]\d?|100)%$/);
@@ -62,10 +64,10 @@ const gate = z
   .refine(({ below, above }) => (below === undefined) !== (above === undefined), {
     error: 'either "below" or "above"',
   });
-export type Gate = z.output<typeof gate>;
+export type MetricGate = z.output<typeof gate>;
 
 /** Validates a metric gate's `prometheus` URL. Returns the "expected" text if it has credentials or `auth` lacks it. */
-export function gateAddressProblem({ prometheus, auth }: Partial<Gate> = {}): string | undefined {
+export function gateAddressProblem({ prometheus, auth }: Partial<MetricGate> = {}): string | undefined {
   if (prometheus === undefined) return auth && 'the address of the server that "auth" is for';
   return hasUrlCredentials(prometheus) || /^[^/]*\/\/[^/?#]*@/.test(prometheus)
     ? 'a URL without credentials: store the password with "zonewright secret set NAME", and give the gate "auth: { username: USER, secret: NAME }"'
@@ -73,14 +75,14 @@ export function gateAddressProblem({ prometheus, auth }: Partial<Gate> = {}): st
 }
 
 /** Wraps a PromQL query so that it drops NaN values. Returns one variant for a vector query and one for a scalar. */
-export function withoutNaN(query: string): { readonly ofVector: string; readonly ofScalar: string } {
+export function queriesWithoutNaN(query: string): { readonly ofVector: string; readonly ofScalar: string } {
   // A comment runs to the end of its line.
   const ofVector = `(${query}${query.includes('#') ? '\n' : ''}) >= -Inf`;
   return { ofVector, ofScalar: `vector${ofVector}` };
 }
 
 /** Formats a gate's bound: `below 0.5`. */
-export const boundText = ({ below, above }: Pick<Gate, 'below' | 'above'>): string =>
+export const gateBoundText = ({ below, above }: Pick<MetricGate, 'below' | 'above'>): string =>
   below === undefined ? `above ${above}` : `below ${below}`;
 
 export const strategySchema = z.strictObject({

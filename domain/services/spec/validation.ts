@@ -1,13 +1,13 @@
-import { findClaimConflicts, withoutConflicts, type RoutingClaims } from '../../discovery/claims.ts';
+import { findClaimConflicts, withoutConflictingClaims, type RoutingClaims } from '../../discovery/claims.ts';
 import { parseMountTarget } from './attributes.ts';
-import { CREDENTIALS_TARGET, EXTRA_SAN_PATTERN, credentialSides } from './credentials.ts';
+import { CREDENTIALS_MOUNT_PATH, EXTRA_SAN_PATTERN, credentialCertificateKinds } from './credentials.ts';
 import { allSecrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
-import { SECRETS_TARGET, type Secret } from './secrets.ts';
+import { SECRETS_MOUNT_PATH, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
 import { workerPortIn } from '../kubernetes/shape.ts';
 import { gateAddressProblem } from './strategy.ts';
 import { unitPort } from '../kubernetes/unit.ts';
-import { valueProblems } from './values.ts';
+import { containerValueProblems } from './values.ts';
 
 type Services = Readonly<Record<string, ServiceSpec>>;
 
@@ -35,7 +35,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
     'port',
     'a port that no other container has: they share an address',
   ),
-  ...valueProblems(spec),
+  ...containerValueProblems(spec),
   ...mountPointErrors(spec),
   ...endpoints(spec),
   ...portErrors(spec),
@@ -145,7 +145,7 @@ function unitPortErrors(spec: ServiceSpec): CrossFieldError[] {
 
 /** Reports https endpoints of a service that has no server certificate, which routers need in order to verify it. */
 const httpsErrors = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): CrossFieldError[] =>
-  own.some((one) => credentialSides(one).includes('server'))
+  own.some((one) => credentialCertificateKinds(one).includes('server'))
     ? []
     : all.flatMap(({ scheme }, at) =>
         scheme === 'https' ? [{ path: ['public_endpoints', at, 'scheme'], message: ENCRYPTED }] : [],
@@ -164,7 +164,7 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Cro
       ...(isTaken
         ? [{ path: [...path, 'name'], message: 'a name that no other credential of the service has' }]
         : []),
-      ...(credentialSides(credential).length > 0
+      ...(credentialCertificateKinds(credential).length > 0
         ? []
         : [{ path: [...path, 'enable_server'], message: 'true if enable_client is false' }]),
       ...extra_san.flatMap((extra, place) =>
@@ -177,15 +177,15 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Cro
       .filter(([, target]) => all.length > 0 && hidesCredentials(parseMountTarget(target).mountPath))
       .map(([source]) => ({
         path: ['containers', at, 'volumes', source],
-        message: `another path: the service's credentials are mounted at ${CREDENTIALS_TARGET}`,
+        message: `another path: the service's credentials are mounted at ${CREDENTIALS_MOUNT_PATH}`,
       })),
   ),
 ];
 
 const hidesCredentials = (target: string): boolean =>
-  `${target}/`.startsWith(`${CREDENTIALS_TARGET}/`) || CREDENTIALS_TARGET.startsWith(`${target}/`);
+  `${target}/`.startsWith(`${CREDENTIALS_MOUNT_PATH}/`) || CREDENTIALS_MOUNT_PATH.startsWith(`${target}/`);
 
-const NO_PATH_FOR_UNITS = `no value: systemd units read their secrets from ${SECRETS_TARGET}`;
+const NO_PATH_FOR_UNITS = `no value: systemd units read their secrets from ${SECRETS_MOUNT_PATH}`;
 
 interface SecretsAndVolumes {
   readonly secrets?: readonly Secret[] | undefined;
@@ -204,7 +204,7 @@ function secretErrors(spec: SecretsAndVolumes) {
       target: parseMountTarget(target).mountPath,
     })),
   );
-  const places = [...volumes.map(({ target }) => target), CREDENTIALS_TARGET, SECRETS_TARGET];
+  const places = [...volumes.map(({ target }) => target), CREDENTIALS_MOUNT_PATH, SECRETS_MOUNT_PATH];
   const before = (at: number) => secrets.slice(0, at);
   return [
     ...clients.flatMap((one, at) =>
@@ -213,10 +213,10 @@ function secretErrors(spec: SecretsAndVolumes) {
         : [],
     ),
     ...volumes
-      .filter(({ target }) => pathsOverlap(target, SECRETS_TARGET))
+      .filter(({ target }) => pathsOverlap(target, SECRETS_MOUNT_PATH))
       .map(({ path }) => ({
         path,
-        message: `another path: the service's secrets are mounted at ${SECRETS_TARGET}`,
+        message: `another path: the service's secrets are mounted at ${SECRETS_MOUNT_PATH}`,
       })),
     ...secrets.flatMap(({ name, path = '' }, at) => [
       ...(before(at).some((one) => one.name === name)
@@ -255,7 +255,7 @@ export function claimConflictErrors(services: Readonly<Record<string, ServiceSpe
       String(claim),
     ]);
     const lost = findClaimConflicts(service, wanted, pickClaims(held, rivals));
-    const kept = withoutConflicts(wanted, lost);
+    const kept = withoutConflictingClaims(wanted, lost);
     held.set(service, kept);
     for (const claim of claimsOf(kept)) if (!holders.has(claim)) holders.set(claim, service);
     return lost.map(({ of, value, holder }) => ({

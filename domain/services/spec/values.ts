@@ -5,7 +5,7 @@
 import { parseMountTarget, type Container } from './attributes.ts';
 import { expandedSequences } from './expansion.ts';
 import type { ServiceSpec } from './service.ts';
-import { splitWords, splitStoredWords } from './shell-words.ts';
+import { splitShellWords, splitShellWordsLeniently } from './shell-words.ts';
 
 interface Problem {
   readonly path: readonly (string | number)[];
@@ -16,10 +16,10 @@ interface Problem {
 const MAX_BYTES = 131_071;
 
 export const argumentsOf = ({ args = [] }: Pick<Container, 'args'>): readonly string[] =>
-  typeof args === 'string' ? splitStoredWords(args) : args;
+  typeof args === 'string' ? splitShellWordsLeniently(args) : args;
 
 /** Finds values that could not reach a container unchanged. Stored services are not checked. */
-export function valueProblems({ containers, secrets = [] }: ServiceSpec): Problem[] {
+export function containerValueProblems({ containers, secrets = [] }: ServiceSpec): Problem[] {
   return [
     ...containers.flatMap((container, index) =>
       containerProblems(container).map(({ path, message }) => ({
@@ -49,7 +49,7 @@ function containerProblems({ args = [], environment = {}, volumes }: Container):
 }
 
 function lineProblem(line: string): string | undefined {
-  const args = splitWords(line);
+  const args = splitShellWords(line);
   if (args === undefined)
     return `a closing quote for each opening one. For an apostrophe write "Bob's" in double quotes, or give args as a list`;
   return args.map(textProblem).find((problem) => problem !== undefined);
@@ -75,7 +75,7 @@ function targetProblem(target: string): string | undefined {
 }
 
 /** Lines of a plan: what each container is given. Values are in JSON quotes, so that every character shows. */
-export function valueLines({ containers }: ServiceSpec): string[] {
+export function containerValueLines({ containers }: ServiceSpec): string[] {
   const quoted = (text: string): string => JSON.stringify(text);
   return containers.flatMap((container) => {
     const { name, environment = {}, volumes } = container;
@@ -100,7 +100,7 @@ const sorted = (values: Readonly<Record<string, string>>): [string, string][] =>
   Object.entries(values).toSorted(([a], [b]) => (a < b ? -1 : 1));
 
 /** One note for each container that refers to a variable as a Kubernetes manifest would. */
-export function referenceNotes({ containers }: ServiceSpec): string[] {
+export function variableReferenceNotes({ containers }: ServiceSpec): string[] {
   return containers.flatMap((container) => {
     const sequences = expandedSequences(argumentsOf(container), container.environment);
     const [reference] = sequences.filter((sequence) => sequence.startsWith('$('));
@@ -112,7 +112,7 @@ export function referenceNotes({ containers }: ServiceSpec): string[] {
 }
 
 /** True if the service has arguments, variables or mount paths that releases up to 0.2.0 could pass on incorrectly. */
-export const hasCorrectedValues = ({ containers }: ServiceSpec): boolean =>
+export const hasValuesAlteredByOldReleases = ({ containers }: ServiceSpec): boolean =>
   containers.some(
     (container) =>
       expandedSequences(argumentsOf(container), container.environment).length > 0 ||
@@ -121,5 +121,5 @@ export const hasCorrectedValues = ({ containers }: ServiceSpec): boolean =>
   );
 
 /** The plan's note on replacing instances that an earlier release misconfigured, although the spec is unchanged. */
-export const CORRECTED_NOTE =
+export const ALTERED_VALUES_NOTE =
   'note: an earlier release changed arguments, variables or mount paths of the old instances; the new ones get them as written';

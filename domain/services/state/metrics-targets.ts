@@ -3,7 +3,7 @@ import { instanceNumbers } from './instances.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
 /** A group of Prometheus scrape targets, in the format of https://prometheus.io/docs/prometheus/latest/http_sd/ */
-export interface TargetGroup {
+export interface PrometheusTargetGroup {
   /** Names that resolve inside the zone, such as `7.web.zone.local:9100`. */
   readonly targets: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
@@ -38,7 +38,7 @@ export const hasDynamicTargets = ({ recorded }: Zone): boolean =>
 export const scrapeTargets = (
   { zone, recorded }: Zone,
   routed: Readonly<Record<string, { readonly hosts: Readonly<Record<number, string>> }>>,
-): TargetGroup[] =>
+): PrometheusTargetGroup[] =>
   Object.entries(recorded).flatMap(([service, { spec, generations }]) =>
     spec.monitoring_endpoints.map(({ job_name: job = service, type, port, scheme }) => {
       const numbers =

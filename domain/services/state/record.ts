@@ -7,7 +7,7 @@ import { isEqualJson } from '../../hash.ts';
 import { secret, type Secret } from '../spec/secrets.ts';
 import { serviceSchema } from '../spec/service.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
-import { storedFormat } from '../../store/formats.ts';
+import { declareStoredFormat } from '../../store/formats.ts';
 
 /** Instances of one version that were started together: numbers `first` to `first + count - 1`. */
 export const generationSchema = z.object({
@@ -75,13 +75,13 @@ export const servicesRecordSchema = z.object({
   updatedAt: z.iso.datetime(),
   services: z.record(z.string(), recordedSchema),
 });
-storedFormat(servicesRecordSchema, { userInput: [serviceSchema, credential, secret] });
+declareStoredFormat(servicesRecordSchema, { userInput: [serviceSchema, credential, secret] });
 export type ServicesRecord = z.output<typeof servicesRecordSchema>;
 
 export const servicesRecordKey = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/services.json`;
 
-export const emptyRecord = (zone: string, zoneCreatedAt: string, at: string): ServicesRecord => ({
+export const emptyServicesRecord = (zone: string, zoneCreatedAt: string, at: string): ServicesRecord => ({
   format: 1,
   zone,
   zoneCreatedAt,

@@ -7,7 +7,7 @@ import type { ServicesSpec } from '../spec/spec.ts';
  * Sets the version of each OAuth 2.0 client. An unchanged client keeps its version, and any other gets a new one. A
  * client that is removed and added again therefore gets a new secret.
  */
-export const withRegistrations = (zoneState: ZoneState, services: ServicesSpec): ServicesSpec =>
+export const withOAuth2ClientVersions = (zoneState: ZoneState, services: ServicesSpec): ServicesSpec =>
   Object.fromEntries(
     Object.entries(services).map(([service, { oauth2_clients: clients, ...spec }]) => [
       service,

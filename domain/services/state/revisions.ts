@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { isEqualJson } from '../../hash.ts';
 import { serviceSchema } from '../spec/service.ts';
-import { storedFormat } from '../../store/formats.ts';
+import { declareStoredFormat } from '../../store/formats.ts';
 
 const revisionSchema = z.object({
   revision: z.number().int().min(1),
@@ -24,7 +24,7 @@ export const revisionsSchema = z.object({
   /** The service's revisions, oldest first. */
   revisions: z.array(revisionSchema),
 });
-storedFormat(revisionsSchema, { userInput: [serviceSchema] });
+declareStoredFormat(revisionsSchema, { userInput: [serviceSchema] });
 export type Revisions = z.output<typeof revisionsSchema>;
 
 export const revisionsKey = (zone: string, service: string): string =>

@@ -62,7 +62,7 @@ export const withSecretVersion = (
 };
 
 /** The existing versions by secret name, oldest first. */
-export type KnownSecrets = Readonly<Record<string, readonly string[]>>;
+export type SecretVersionsByName = Readonly<Record<string, readonly string[]>>;
 
 /**
  * Sets the version of each secret of these services: the latest, unless the file pins one.
@@ -72,7 +72,7 @@ export type KnownSecrets = Readonly<Record<string, readonly string[]>>;
  */
 export function resolveSecretVersions(
   services: ServicesSpec,
-  known: KnownSecrets,
+  known: SecretVersionsByName,
   where: string,
 ): ServicesSpec {
   const issues: InputIssue[] = [];
@@ -96,13 +96,13 @@ export function resolveSecretVersions(
   return Object.fromEntries(given) as ServicesSpec;
 }
 
-const versionsOf = (name: string, known: KnownSecrets) =>
+const versionsOf = (name: string, known: SecretVersionsByName) =>
   Object.hasOwn(known, name) ? known[name] : undefined;
 
 function issueOf(
   { name, version }: Pick<Secret, 'name' | 'version'>,
   path: string,
-  known: KnownSecrets,
+  known: SecretVersionsByName,
 ): InputIssue {
   const versions = versionsOf(name, known);
   if (versions !== undefined) {

@@ -2,7 +2,7 @@
 import { parentDomain, type ServedDomain } from '../../network/dns.ts';
 import type { InputIssue } from '../../errors.ts';
 import { zoneFileLines, type DnsRecord } from '../../resources/dns-records.ts';
-import { ZONES } from '../layout/addresses.ts';
+import { MAX_ZONES } from '../layout/addresses.ts';
 
 /** TTL of a zone's NS records. A shorter one would gain nothing: resolvers cache delegations for days regardless. */
 export const DELEGATION_TTL_SECONDS = 3_600;
@@ -56,7 +56,7 @@ export function delegationAddedBy(
 }
 
 /** The delegation section of a printed plan: delegation set, parent domain, and a diff of the NS records. */
-export function delegationLines(naming: DelegationStatus, delegates: boolean): string[] {
+export function delegationPlanLines(naming: DelegationStatus, delegates: boolean): string[] {
   const { domain, delegationSet, parent, actual, unseen } = naming;
   const expected = delegationSet?.nameServers ?? [];
   const by = delegationAddedBy(naming, delegates);
@@ -91,10 +91,10 @@ function differences(actual: readonly string[], expected: readonly string[]): st
 }
 
 /** The zone numbers that an AWS account hosts. Two accounts can split an environment into odd and even numbers. */
-export type HostedZones = 'odd' | 'even' | readonly number[];
+export type AccountZoneNumbers = 'odd' | 'even' | readonly number[];
 
-export const hostedIndices = (hosted: HostedZones | undefined): number[] =>
-  Array.from({ length: ZONES }, (_, index) => index).filter((index) => {
+export const hostedZoneNumbers = (hosted: AccountZoneNumbers | undefined): number[] =>
+  Array.from({ length: MAX_ZONES }, (_, index) => index).filter((index) => {
     if (hosted === undefined) return true;
     return typeof hosted === 'string' ? index % 2 === (hosted === 'odd' ? 1 : 0) : hosted.includes(index);
   });

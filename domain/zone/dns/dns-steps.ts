@@ -1,14 +1,14 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
-import { machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
+import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import { DELEGATION_TTL_SECONDS, delegationSetReference } from './delegation.ts';
 import { borderAddressStep } from '../steps/network-steps.ts';
-import { privateZoneSteps } from './private-names.ts';
+import { privateHostedZoneSteps } from './private-names.ts';
 import { balancerAlias } from '../steps/load-balancer-steps.ts';
 
 const DELEGATION_SET_STEP: StepName<'delegation-set'> = 'dns/delegation-set';
-export const HOSTED_ZONE: StepName<'hosted-zone'> = 'dns/hosted-zone';
-export const DELEGATION: StepName<'dns-records'> = 'dns/delegation';
-export const PUBLIC_NAMES: StepName<'dns-records'> = 'dns/public-names';
+export const HOSTED_ZONE_STEP: StepName<'hosted-zone'> = 'dns/hosted-zone';
+export const DELEGATION_STEP: StepName<'dns-records'> = 'dns/delegation';
+export const PUBLIC_DNS_STEP: StepName<'dns-records'> = 'dns/public-names';
 
 /** Whether zonewright writes the zone's NS records in the parent domain. */
 export const managesDelegation = ({ spec, facts }: ZoneLayout): boolean =>
@@ -16,8 +16,8 @@ export const managesDelegation = ({ spec, facts }: ZoneLayout): boolean =>
 
 /** Returns the ids of the steps that must finish before the zone's public DNS names can resolve. */
 export const publicDnsStepIds = (layout: ZoneLayout): string[] => [
-  PUBLIC_NAMES,
-  ...(managesDelegation(layout) ? [DELEGATION] : []),
+  PUBLIC_DNS_STEP,
+  ...(managesDelegation(layout) ? [DELEGATION_STEP] : []),
 ];
 
 /** Creates the zone's hosted zone in the account's delegation set, its public records, and its delegation. */
@@ -32,7 +32,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
     plan: { callerReference: delegationSetReference(layout.facts.accountId) },
   },
   {
-    step: HOSTED_ZONE,
+    step: HOSTED_ZONE_STEP,
     kind: 'hosted-zone',
     name: layout.domain,
     summary: `creating hosted zone ${layout.domain}`,
@@ -41,25 +41,25 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
   publicNames(layout),
   ...apiName(layout),
   ...delegation(layout),
-  ...privateZoneSteps(layout),
+  ...privateHostedZoneSteps(layout),
 ];
 
 function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
   const ttlSeconds = spec.dns.ttlSeconds;
-  const borders = machinesOf({ domain, spec, ...layout }, 'border');
+  const borders = machinesWithRole({ domain, spec, ...layout }, 'border');
   const addressOf = (slot: number) => output(borderAddressStep(slot), 'publicIp');
   // The ACME CA must be able to resolve service host names, so add a wildcard record if they are in the zone's domain.
   // For any other HTTPS domain, the user creates the records.
   const isOurs = spec.https !== undefined && (spec.https.domain ?? domain) === domain;
   const known = [`border.${domain}`, ...(isOurs ? [`*.${domain}`] : [])];
   return {
-    step: PUBLIC_NAMES,
+    step: PUBLIC_DNS_STEP,
     kind: 'dns-records',
     name: domain,
     role: 'border',
     summary: `writing the names ${known.join(', ')} and ${borders.map(({ name }) => name).join(', ')}`,
     plan: {
-      hostedZoneId: output(HOSTED_ZONE),
+      hostedZoneId: output(HOSTED_ZONE_STEP),
       records: [
         ...known.map((name) => ({
           name,
@@ -86,7 +86,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
   const records = [
     { name, type: 'A' as const, ttlSeconds: spec.dns.ttlSeconds, ...balancerAlias('director') },
   ];
-  const plan = { hostedZoneId: output(HOSTED_ZONE), records };
+  const plan = { hostedZoneId: output(HOSTED_ZONE_STEP), records };
   return [
     {
       step: 'dns/api',
@@ -118,7 +118,7 @@ export function directorRecordSteps(
       name: `${domain}-${name}`,
       role,
       summary: `leading director.${domain} to ${name}`,
-      plan: { hostedZoneId: output(HOSTED_ZONE), records },
+      plan: { hostedZoneId: output(HOSTED_ZONE_STEP), records },
       after: [after],
     },
   ];
@@ -129,7 +129,7 @@ function delegation(layout: ZoneLayout): PlannedStep[] {
   if (!managesDelegation(layout) || environmentHostedZoneId === undefined) return [];
   return [
     {
-      step: DELEGATION,
+      step: DELEGATION_STEP,
       kind: 'dns-records',
       name: layout.domain,
       summary: `delegating ${layout.domain} in hosted zone ${environmentHostedZoneId}`,
@@ -140,7 +140,7 @@ function delegation(layout: ZoneLayout): PlannedStep[] {
             name: layout.domain,
             type: 'NS',
             ttlSeconds: DELEGATION_TTL_SECONDS,
-            values: output(HOSTED_ZONE, 'nameServers'),
+            values: output(HOSTED_ZONE_STEP, 'nameServers'),
           },
         ],
       },

@@ -3,17 +3,17 @@ import type { Dns } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { Route53RecordSet } from './environment-records.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
-import { namesPointingAt } from '../operations/promote.ts';
+import { dnsNamesPointingAtZone } from '../operations/promote.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 
-export interface LiveRecords {
+export interface LiveDnsRecords {
   /** The DNS names that point at the zone, limited to the first 20. */
   readonly names: readonly string[];
   /** Whether DNS lookups were answered. Set only if the hosted zone is in another account and cannot be listed. */
   readonly elsewhere?: 'answered' | 'silent';
 }
 
-export interface NameSources {
+export interface LiveRecordSources {
   /** Lists the records of a hosted zone. Returns an empty list if the hosted zone no longer exists. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
   readonly dns: Pick<Dns, 'resolve'>;
@@ -30,12 +30,12 @@ const MAX_NAMES = 20;
  */
 export async function findLiveRecords(
   manifest: ZoneManifest,
-  sources: NameSources,
+  sources: LiveRecordSources,
   known: readonly string[] = [],
-): Promise<LiveRecords> {
+): Promise<LiveDnsRecords> {
   const { environment, facts } = manifest;
   if (facts?.environmentHostedZoneId !== undefined) {
-    const names = namesPointingAt(manifest, await sources.recordSets(facts.environmentHostedZoneId));
+    const names = dnsNamesPointingAtZone(manifest, await sources.recordSets(facts.environmentHostedZoneId));
     return { names: [...new Set(names)].slice(0, MAX_NAMES) };
   }
   const asked = [...new Set([`*.${environment}`, environment, ...known])];
@@ -53,7 +53,7 @@ export async function findLiveRecords(
 async function resolvesTo(
   manifest: ZoneManifest,
   name: string,
-  { dns, signal }: NameSources,
+  { dns, signal }: LiveRecordSources,
 ): Promise<boolean | undefined> {
   const { name: border, publicIps } = zoneEndpoints(manifest);
   const some = name.replace('*', 'any-name');
@@ -67,11 +67,11 @@ async function resolvesTo(
 }
 
 /** Why the zone cannot be destroyed, or `undefined` if no known record points at it. */
-export const liveRecordsText = ({ names }: LiveRecords): string | undefined =>
+export const liveRecordsText = ({ names }: LiveDnsRecords): string | undefined =>
   names.length === 0 ? undefined : `DNS records of its environment point at it: ${names.join(', ')}`;
 
 /** Returns a warning that some DNS records could not be checked, or `undefined` if all records were read. */
-export function uncheckedRecordsText(zone: string, { elsewhere }: LiveRecords): string | undefined {
+export function uncheckedRecordsText(zone: string, { elsewhere }: LiveDnsRecords): string | undefined {
   if (elsewhere === undefined) return undefined;
   const why =
     elsewhere === 'silent'

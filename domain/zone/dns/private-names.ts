@@ -3,18 +3,18 @@
  * faster than Route 53 propagates changes.
  */
 import { machineDnsLabels } from '../../discovery/names.ts';
-import { output, type Output, type PlannedStep, type StepName } from '../../plan.ts';
+import { output, type OutputReference, type PlannedStep, type StepName } from '../../plan.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
-import { VPC } from '../steps/network-steps.ts';
+import { VPC_STEP } from '../steps/network-steps.ts';
 
 const DOMAIN = 'zone.local';
 const PRIVATE_ZONE: StepName<'hosted-zone'> = 'dns/private-zone';
 /** Limit on weighted records per name: https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html */
 const MAX_WEIGHTED_RECORDS = 100;
 
-export function privateZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
+export function privateHostedZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
   if (spec.dns.privateZone !== true) return [];
-  const plan = { domain: DOMAIN, vpc: { id: output(VPC), region: spec.region } };
+  const plan = { domain: DOMAIN, vpc: { id: output(VPC_STEP), region: spec.region } };
   const summary = `creating private hosted zone ${DOMAIN}`;
   return [{ step: PRIVATE_ZONE, kind: 'hosted-zone', name: domain, summary, plan }];
 }
@@ -23,10 +23,10 @@ export function privateZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
  * Plans a machine's records in the private hosted zone, with the same names that the border's DNS server uses. Each
  * machine has its own record sets, so concurrent writes never conflict.
  */
-export function privateNameSteps(
+export function privateDnsRecordSteps(
   { spec, domain }: ZoneLayout,
   { name, role, slot, privateIp }: MachinePlan,
-  instanceId: Output<string>,
+  instanceId: OutputReference<string>,
 ): PlannedStep[] {
   if (spec.dns.privateZone !== true) return [];
   const record = { type: 'A', ttlSeconds: spec.dns.ttlSeconds, values: [privateIp] } as const;

@@ -2,11 +2,11 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { TrafficRecord } from './environment-records.ts';
-import { refsOf, type ZoneManifest } from '../state/manifest.ts';
+import { resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 
 /** A Route 53 health check that connects to a zone's borders. */
-export interface ZoneCheck {
+export interface Route53HealthCheck {
   readonly zone: string;
   readonly domain: string;
   readonly port: number;
@@ -49,7 +49,7 @@ export function weightedRecords(
  * another zone are not reused, because they are deleted with that zone.
  */
 function knownChecks({ made }: ZoneManifest) {
-  const refs = refsOf(made);
+  const refs = resourceRefsByStep(made);
   return (zone: string): { healthCheckId?: string } => {
     const healthCheckId = refs.get(checkStep(zone))?.id;
     return healthCheckId === undefined ? {} : { healthCheckId };
@@ -61,7 +61,10 @@ function knownChecks({ made }: ZoneManifest) {
  *
  * @throws {ZonewrightError} `Conflict` if the zone has no public port
  */
-export function missingHealthChecks(manifest: ZoneManifest, records: readonly TrafficRecord[]): ZoneCheck[] {
+export function missingHealthChecks(
+  manifest: ZoneManifest,
+  records: readonly TrafficRecord[],
+): Route53HealthCheck[] {
   const lacking = records.flatMap(({ weighted }) =>
     weighted !== undefined && weighted.healthCheckId === undefined ? [weighted.identifier] : [],
   );
@@ -78,7 +81,7 @@ export function missingHealthChecks(manifest: ZoneManifest, records: readonly Tr
   }));
 }
 
-export const healthCheckSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
+export const healthCheckSteps = (checks: readonly Route53HealthCheck[]): PlannedStep[] =>
   checks.map(({ zone, domain, port }) => ({
     step: checkStep(zone),
     kind: 'health-check',

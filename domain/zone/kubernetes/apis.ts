@@ -53,7 +53,7 @@ export const isCrd = ({ apiVersion, kind }: KubernetesObject): boolean =>
   kind === 'CustomResourceDefinition' && apiVersion.startsWith('apiextensions.k8s.io/');
 
 /** The APIs that a CustomResourceDefinition adds. Empty for any other object. */
-export function definedApis(object: KubernetesObject): string[] {
+export function apisDefinedByCrd(object: KubernetesObject): string[] {
   const spec = isCrd(object) ? definitionSchema.safeParse(object['spec']).data : undefined;
   if (spec === undefined) return [];
   return spec.versions

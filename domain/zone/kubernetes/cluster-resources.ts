@@ -47,7 +47,7 @@ export function summarizeClusterResources(
  * @param resources `undefined` if the zone's Temporal worker is not responding
  * @throws {ZonewrightError} `Conflict` listing the volumes whose data would be lost
  */
-export function mustBeRecreatable(zone: string, resources: ClusterResources | undefined): void {
+export function assertVolumesRecreatable(zone: string, resources: ClusterResources | undefined): void {
   const kept =
     resources === undefined
       ? "unknown, because the zone's Temporal worker is not responding"

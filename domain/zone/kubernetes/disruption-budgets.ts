@@ -2,7 +2,7 @@
  * Evaluates PodDisruptionBudgets the way the API server does for an eviction, with the same messages
  * (`pkg/registry/core/pod/storage/eviction.go` in Kubernetes 1.36).
  */
-import { hasEnded, type PodView } from './pods.ts';
+import { isPodFinished, type PodView } from './pods.ts';
 
 export interface LabelSelector {
   readonly matchLabels?: Readonly<Record<string, string>>;
@@ -13,7 +13,7 @@ export interface LabelSelector {
   }[];
 }
 
-export interface BudgetView {
+export interface DisruptionBudgetView {
   /** `<namespace>/<name>` */
   readonly budget: string;
   /** A missing selector matches no pods. An empty one matches all pods in the namespace. */
@@ -33,7 +33,10 @@ const namespaceOf = (path: string): string => path.slice(0, path.indexOf('/'));
 const nameOf = (path: string): string => path.slice(path.indexOf('/') + 1);
 
 /** The budgets whose selectors match the pod. */
-export const budgetsOf = (pod: PodView, budgets: readonly BudgetView[]): BudgetView[] =>
+export const budgetsMatchingPod = (
+  pod: PodView,
+  budgets: readonly DisruptionBudgetView[],
+): DisruptionBudgetView[] =>
   budgets.filter(
     ({ budget, selector }) =>
       namespaceOf(budget) === namespaceOf(pod.pod) &&
@@ -42,9 +45,9 @@ export const budgetsOf = (pod: PodView, budgets: readonly BudgetView[]): BudgetV
   );
 
 /** Why an eviction of the pod would be refused now, or `undefined` if its budgets allow it. */
-export function evictionRefusal(pod: PodView, budgets: readonly BudgetView[]): string | undefined {
-  if (hasEnded(pod) || pod.phase === 'Pending' || pod.endsBy !== undefined) return undefined;
-  const [budget, ...others] = budgetsOf(pod, budgets);
+export function evictionRefusal(pod: PodView, budgets: readonly DisruptionBudgetView[]): string | undefined {
+  if (isPodFinished(pod) || pod.phase === 'Pending' || pod.endsBy !== undefined) return undefined;
+  const [budget, ...others] = budgetsMatchingPod(pod, budgets);
   if (budget === undefined) return undefined;
   if (others.length > 0) return multipleBudgetsText([budget, ...others]);
   const { desired, healthy, allowed, freesUnready, counted } = budget;
@@ -55,7 +58,7 @@ export function evictionRefusal(pod: PodView, budgets: readonly BudgetView[]): s
 }
 
 /** The message for a pod with several budgets. The API server refuses to evict it, but does not name the budgets. */
-const multipleBudgetsText = (budgets: readonly BudgetView[]): string =>
+const multipleBudgetsText = (budgets: readonly DisruptionBudgetView[]): string =>
   `It has more than one disruption budget, so it cannot be evicted: ${budgets.map(({ budget }) => nameOf(budget)).join(', ')}`;
 
 export const budgetRefusalText = ({
@@ -63,7 +66,7 @@ export const budgetRefusalText = ({
   desired,
   healthy,
   failure,
-}: Pick<BudgetView, 'budget' | 'desired' | 'healthy' | 'failure'>): string =>
+}: Pick<DisruptionBudgetView, 'budget' | 'desired' | 'healthy' | 'failure'>): string =>
   failure === undefined
     ? `The disruption budget ${nameOf(budget)} needs ${desired} healthy pods and has ${healthy} currently`
     : `The disruption budget ${nameOf(budget)} does not allow evicting pods currently because it failed sync: ${failure}`;

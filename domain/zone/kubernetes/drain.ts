@@ -1,6 +1,11 @@
 /** Pure functions that decide which pods a drain moves and which ones block it. */
-import { budgetsOf, budgetRefusalText, evictionRefusal, type BudgetView } from './disruption-budgets.ts';
-import { hasEnded, needsEviction, isServing, type PodView } from './pods.ts';
+import {
+  budgetsMatchingPod,
+  budgetRefusalText,
+  evictionRefusal,
+  type DisruptionBudgetView,
+} from './disruption-budgets.ts';
+import { isPodFinished, needsEviction, isPodServing, type PodView } from './pods.ts';
 
 /** A pod that currently blocks a drain. */
 export interface BlockedPod {
@@ -15,7 +20,7 @@ export interface BlockedPod {
   readonly because: string;
 }
 
-export interface NodeLoad {
+export interface NodeDrainSummary {
   /** Pods that block the drain. */
   readonly blocked: readonly BlockedPod[];
   /** Pods to evict. */
@@ -30,7 +35,11 @@ export interface NodeLoad {
   readonly stay: readonly string[];
 }
 
-export function nodeLoadOf(pods: readonly PodView[], budgets: readonly BudgetView[], now: number): NodeLoad {
+export function summarizeNodeDrain(
+  pods: readonly PodView[],
+  budgets: readonly DisruptionBudgetView[],
+  now: number,
+): NodeDrainSummary {
   const names = (some: readonly PodView[]) => some.map(({ pod }) => pod).toSorted();
   const moving = pods.filter(needsEviction);
   return {
@@ -44,7 +53,7 @@ export function nodeLoadOf(pods: readonly PodView[], budgets: readonly BudgetVie
     lost: names(moving.filter(({ controller }) => controller === undefined)),
     emptied: names(moving.filter(({ emptied }) => emptied)),
     services: [...new Set(moving.flatMap(({ service }) => service ?? []))].toSorted(),
-    stay: names(pods.filter((pod) => !needsEviction(pod) && !hasEnded(pod))),
+    stay: names(pods.filter((pod) => !needsEviction(pod) && !isPodFinished(pod))),
   };
 }
 
@@ -67,21 +76,21 @@ export function stuckTerminating({ pod, endsBy, finalizers }: PodView, now: numb
 }
 
 /** An order-independent key, for detecting a change in the blocked pods or their reasons. */
-export const blockedKey = (blocked: readonly BlockedPod[]): string =>
+export const blockedPodsKey = (blocked: readonly BlockedPod[]): string =>
   blocked
     .map(({ pod, because }) => `${pod} ${because}`)
     .toSorted()
     .join('\n');
 
 /** Formats at most `most` blocked pods with their reasons, e.g. "default/web-1: The disruption budget web needs …". */
-export function blockedText(blocked: readonly BlockedPod[], most = 5): string {
+export function blockedPodsText(blocked: readonly BlockedPod[], most = 5): string {
   const lines = blocked.slice(0, most).map(({ pod, because }) => `${pod}: ${because}`);
   const more = blocked.length - lines.length;
   return [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }
 
 /** The next step for a service instance: deregister it from the routers, evict it at once, or wait. */
-export type NextStep = 'withdraw' | 'evict' | BlockedPod;
+export type InstanceDrainAction = 'withdraw' | 'evict' | BlockedPod;
 
 /**
  * Decides which service instances on a draining node can be deregistered from the routers together. Disruption budgets
@@ -95,14 +104,14 @@ export type NextStep = 'withdraw' | 'evict' | BlockedPod;
 export function planDeregistrations(
   going: readonly PodView[],
   instances: readonly PodView[],
-  budgets: readonly BudgetView[],
+  budgets: readonly DisruptionBudgetView[],
   skipBudgets: boolean,
-): ReadonlyMap<string, NextStep> {
+): ReadonlyMap<string, InstanceDrainAction> {
   const withdrawn = new Set<string>();
-  const steps = new Map<string, NextStep>();
+  const steps = new Map<string, InstanceDrainAction>();
   for (const pod of going) {
     const others = instances.filter(({ service, uid }) => service === pod.service && uid !== pod.uid);
-    const serving = others.filter((other) => isServing(other) && !withdrawn.has(other.uid));
+    const serving = others.filter((other) => isPodServing(other) && !withdrawn.has(other.uid));
     const because = skipBudgets ? undefined : budgetRefusal(pod, serving, budgets);
     const step = because === undefined ? nextStep(pod, serving, others) : blocked(pod, 'eviction', because);
     if (step === 'withdraw') withdrawn.add(pod.uid);
@@ -115,13 +124,13 @@ export function planDeregistrations(
 function budgetRefusal(
   pod: PodView,
   serving: readonly PodView[],
-  budgets: readonly BudgetView[],
+  budgets: readonly DisruptionBudgetView[],
 ): string | undefined {
   const refusal = evictionRefusal(pod, budgets);
-  if (refusal !== undefined || !isServing(pod)) return refusal;
-  const [budget] = budgetsOf(pod, budgets);
+  if (refusal !== undefined || !isPodServing(pod)) return refusal;
+  const [budget] = budgetsMatchingPod(pod, budgets);
   if (budget === undefined) return undefined;
-  const counted = serving.filter((other) => budgetsOf(other, [budget]).length > 0).length;
+  const counted = serving.filter((other) => budgetsMatchingPod(other, [budget]).length > 0).length;
   return counted >= budget.desired ? undefined : budgetRefusalText({ ...budget, healthy: counted + 1 });
 }
 
@@ -129,9 +138,13 @@ function budgetRefusal(
  * Chooses the next step for one service instance. Routers never drop a service's last instance, so that one waits for
  * a replacement, or is evicted at once if no other pod could replace it.
  */
-function nextStep(pod: PodView, serving: readonly PodView[], others: readonly PodView[]): NextStep {
-  if (!isServing(pod) || serving.length > 0) return 'withdraw';
-  const coming = others.find((other) => !hasEnded(other));
+function nextStep(
+  pod: PodView,
+  serving: readonly PodView[],
+  others: readonly PodView[],
+): InstanceDrainAction {
+  if (!isPodServing(pod) || serving.length > 0) return 'withdraw';
+  const coming = others.find((other) => !isPodFinished(other));
   if (coming === undefined) return 'evict';
   return blocked(
     pod,

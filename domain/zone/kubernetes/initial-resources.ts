@@ -3,7 +3,7 @@
  * be ready before the zone becomes active.
  */
 import { z } from 'zod';
-import { text } from '../spec/fields.ts';
+import { patternSchema } from '../spec/fields.ts';
 import { CLOUD_ROLES, type CloudRole } from '../spec/cloud-roles.ts';
 
 /** A valid Helm release name. */
@@ -12,10 +12,13 @@ const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 const source = z
   .strictObject({
-    name: text(NAME, 'lower-case letters, digits, dashes and dots, at most 53, e.g. "metrics-server"').meta({
+    name: patternSchema(
+      NAME,
+      'lower-case letters, digits, dashes and dots, at most 53, e.g. "metrics-server"',
+    ).meta({
       description: 'Unique name of the entry. For a chart, this is the Helm release name.',
     }),
-    path: text(
+    path: patternSchema(
       /^(?!https?:\/\/[^/]*@).*\S/,
       'a manifest, a folder or a pattern, relative to this file, or an https:// URL without credentials',
     )
@@ -24,7 +27,7 @@ const source = z
         description:
           'A manifest, folder or glob pattern relative to this file, or an https:// URL. Set either "path" or "chart".',
       }),
-    chart: text(
+    chart: patternSchema(
       /^[^\s-].*$/,
       'a Helm chart: its folder or archive, relative to this file, or an oci:// or https:// URL',
     )
@@ -40,10 +43,12 @@ const source = z
       description:
         'Grants worker nodes the IAM permissions that this controller needs. Its pods get "hostNetwork" so that they can use the node’s credentials. Default: none.',
     }),
-    namespace: text(NAMESPACE, 'the name of a namespace, e.g. "kube-system"').default('default').meta({
-      description:
-        'Namespace for objects that do not set one. It is created unless a manifest creates it. Default: "default".',
-    }),
+    namespace: patternSchema(NAMESPACE, 'the name of a namespace, e.g. "kube-system"')
+      .default('default')
+      .meta({
+        description:
+          'Namespace for objects that do not set one. It is created unless a manifest creates it. Default: "default".',
+      }),
   })
   .refine(({ path, chart }) => (path === undefined) !== (chart === undefined), {
     error: 'exactly one of path, chart',
@@ -54,7 +59,7 @@ const source = z
   });
 export type ResourceSource = z.output<typeof source>;
 
-export const resourcesSchema = z
+export const initialResourcesSchema = z
   .array(source, { error: 'a list of manifests and charts' })
   .max(50)
   .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, { error: 'unique names' })
@@ -65,7 +70,7 @@ export const resourcesSchema = z
   });
 
 /** Summary of one rendered manifest or chart of the zone file. The zone store holds its objects, keyed by `digest`. */
-export const renderedSchema = z.strictObject({
+export const renderedResourcesSchema = z.strictObject({
   name: z.string().min(1),
   digest: z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256'),
   /** Number of objects of each kind. */
@@ -76,14 +81,14 @@ export const renderedSchema = z.strictObject({
    */
   stages: z.int().min(0).optional(),
 });
-export type RenderedResources = z.output<typeof renderedSchema>;
+export type RenderedResources = z.output<typeof renderedResourcesSchema>;
 
-export const renderedKey = (digest: string): string => `resources/${digest}.json`;
+export const renderedResourcesKey = (digest: string): string => `resources/${digest}.json`;
 
 export const MAX_RENDERED_BYTES = 64 * 2 ** 20;
 
 /** The fields that every Kubernetes object must have. */
-export const objectSchema = z.looseObject({
+export const kubernetesObjectSchema = z.looseObject({
   apiVersion: z.string({ error: 'e.g. "apps/v1"' }).min(1),
   kind: z.string({ error: 'e.g. "Deployment"' }).min(1),
   metadata: z.looseObject(
@@ -94,7 +99,7 @@ export const objectSchema = z.looseObject({
     { error: 'metadata with a name' },
   ),
 });
-export type KubernetesObject = z.output<typeof objectSchema>;
+export type KubernetesObject = z.output<typeof kubernetesObjectSchema>;
 
 /**
  * The workload kinds that call AWS, keyed by controller role. The EBS driver's DaemonSet is left out: it does not call
@@ -129,7 +134,10 @@ export interface ObjectRef {
 }
 
 /** Returns a reference to a Kubernetes object, using `namespace` if the object sets none. */
-export const refOf = ({ apiVersion, kind, metadata }: KubernetesObject, namespace: string): ObjectRef => ({
+export const objectRefOf = (
+  { apiVersion, kind, metadata }: KubernetesObject,
+  namespace: string,
+): ObjectRef => ({
   apiVersion,
   kind,
   name: metadata.name,
@@ -137,7 +145,7 @@ export const refOf = ({ apiVersion, kind, metadata }: KubernetesObject, namespac
 });
 
 /** Formats object counts by kind, e.g. `1 Deployment, 2 ConfigMap`. */
-export const kindsText = ({ kinds }: Pick<RenderedResources, 'kinds'>): string =>
+export const kindCountsText = ({ kinds }: Pick<RenderedResources, 'kinds'>): string =>
   Object.entries(kinds)
     .map(([kind, count]) => `${count} ${kind}`)
     .join(', ') || 'no objects';

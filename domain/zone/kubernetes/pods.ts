@@ -24,17 +24,17 @@ export interface PodView {
   readonly withdrawn: boolean;
 }
 
-export const hasEnded = ({ phase }: PodView): boolean => phase === 'Succeeded' || phase === 'Failed';
+export const isPodFinished = ({ phase }: PodView): boolean => phase === 'Succeeded' || phase === 'Failed';
 
 /** Whether the pod can receive requests: it is ready, not deregistered and not terminating. */
-export const isServing = ({ ready, withdrawn, endsBy }: PodView): boolean =>
+export const isPodServing = ({ ready, withdrawn, endsBy }: PodView): boolean =>
   ready && !withdrawn && endsBy === undefined;
 
 /**
  * Whether a drain must evict the pod. Finished pods need no eviction, and DaemonSet pods would come back on this node.
  */
 export const needsEviction = (pod: PodView): boolean =>
-  !pod.mirror && !hasEnded(pod) && pod.controller !== 'DaemonSet';
+  !pod.mirror && !isPodFinished(pod) && pod.controller !== 'DaemonSet';
 
 /** Allowed clock skew between the API server and the workflow. */
 const CLOCK_SKEW_MS = 10_000;

@@ -1,6 +1,6 @@
 /** Decides from an object's status whether it is ready or has failed. */
 import { z } from 'zod';
-import { refOf, type KubernetesObject, type ObjectRef } from './initial-resources.ts';
+import { objectRefOf, type KubernetesObject, type ObjectRef } from './initial-resources.ts';
 
 const count = z.int().default(0);
 const objectStateSchema = z.object({
@@ -68,7 +68,7 @@ const groupKind = ({ apiVersion, kind }: Typed): string =>
 const OBSERVED = ['apps/Deployment', 'apps/StatefulSet', 'apps/DaemonSet'];
 
 /** Whether objects of this kind must be waited for after they are applied. */
-export const becomesReady = (type: Typed): boolean => Object.hasOwn(UNREADY, groupKind(type));
+export const hasReadinessCheck = (type: Typed): boolean => Object.hasOwn(UNREADY, groupKind(type));
 
 /** Whether the object is a Job or a Pod, the only kinds of hook that Helm waits for until they complete. */
 export const runsToCompletion = (type: Typed): boolean => ['batch/Job', 'Pod'].includes(groupKind(type));
@@ -81,7 +81,7 @@ export const runsToCompletion = (type: Typed): boolean => ['batch/Job', 'Pod'].i
 export const longRunningObjects = (objects: readonly KubernetesObject[], namespace: string): ObjectRef[] =>
   objects
     .filter((object) => [...OBSERVED, 'apiregistration.k8s.io/APIService'].includes(groupKind(object)))
-    .map((object) => refOf(object, namespace));
+    .map((object) => objectRefOf(object, namespace));
 
 /**
  * Returns why an object is not ready, or `undefined` if it is. A missing Job counts as complete, because
@@ -98,7 +98,7 @@ export function notReadyReason(type: Typed, object: unknown): string | undefined
 }
 
 /** Why a Job or pod has failed permanently, or `undefined` if it can still succeed. */
-export function failureOf(type: Typed, object: unknown): string | undefined {
+export function jobFailureReason(type: Typed, object: unknown): string | undefined {
   if (object === undefined || !runsToCompletion(type)) return undefined;
   const { phase, message, conditions } = objectStateSchema.parse(object).status;
   const failed = conditions.find((one) => one.type === 'Failed' && one.status === 'True');

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { KubernetesObject, ResourceSource } from './initial-resources.ts';
 
 /** The id that a border sends to the signer to get the initial resources' Secrets. It is not a valid service name. */
-export const RESOURCE_SECRETS = 'initial_resources';
+export const RESOURCE_SECRETS_ID = 'initial_resources';
 
 /**
  * The store folder for the encrypted Secrets of a zone's initial resources. It is under `secrets/`, which the signer is
@@ -25,7 +25,7 @@ export const MAX_SEALED_BYTES = 16 * 2 ** 20;
 /**
  * Whether the object is a Secret that must be encrypted. An empty service account token is not: Kubernetes fills it.
  */
-export const isSecret = ({ apiVersion, kind, type, data, stringData }: KubernetesObject): boolean =>
+export const isKubernetesSecret = ({ apiVersion, kind, type, data, stringData }: KubernetesObject): boolean =>
   kind === 'Secret' &&
   !apiVersion.includes('/') &&
   (type !== 'kubernetes.io/service-account-token' || Boolean(data ?? stringData));
@@ -38,8 +38,8 @@ const isMap = (value: unknown): value is Record<string, unknown> =>
  * for every object of a manifest or chart that has Secrets. A Secret keeps only its name, type and keys. Its
  * annotations are dropped, because the last-applied annotation of `kubectl apply` repeats the content.
  */
-export function placeholderFor(object: KubernetesObject): KubernetesObject | undefined {
-  if (!isSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;
+export function redactSecretData(object: KubernetesObject): KubernetesObject | undefined {
+  if (!isKubernetesSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;
   const { apiVersion, kind, metadata, type, data, stringData } = object;
   const keys = [data, stringData].flatMap((map) => (isMap(map) ? Object.keys(map) : []));
   return {
@@ -74,8 +74,8 @@ function withoutDerived(value: unknown, field = '', parent = ''): unknown {
 const WITHHELD = 'zonewright.dev/withheld';
 
 /** Replaces a chart's Helm values with a marker. They can contain secrets, and the zone spec is stored unencrypted. */
-export const withValuesWithheld = (source: ResourceSource): ResourceSource =>
+export const redactChartValues = (source: ResourceSource): ResourceSource =>
   source.values === undefined ? source : { ...source, values: { [WITHHELD]: true } };
 
-export const hasValuesWithheld = (source: ResourceSource | undefined): boolean =>
+export const hasRedactedChartValues = (source: ResourceSource | undefined): boolean =>
   source?.values?.[WITHHELD] !== undefined;

@@ -2,10 +2,10 @@
  * Splits a manifest or chart into stages that apply its objects in the same order as `kubectl apply` or `helm install`.
  */
 import type { KubernetesObject } from './initial-resources.ts';
-import { definedApis, isCrd } from './apis.ts';
-import { becomesReady, runsToCompletion } from './readiness.ts';
+import { apisDefinedByCrd, isCrd } from './apis.ts';
+import { hasReadinessCheck, runsToCompletion } from './readiness.ts';
 
-export interface Hook<T> {
+export interface HelmHook<T> {
   /** The Helm hook's Kubernetes objects: one, or several if the hook is a `List`. */
   readonly objects: readonly T[];
   readonly deleteBefore: boolean;
@@ -13,16 +13,16 @@ export interface Hook<T> {
 }
 
 /** The objects of a manifest or chart, grouped by Helm install phase. A plain manifest has only `objects`. */
-export interface Installation<T> {
+export interface InstallPhases<T> {
   /** The CustomResourceDefinitions in a chart's `crds/` folder. */
   readonly definitions?: readonly T[];
-  readonly preInstall?: readonly Hook<T>[];
+  readonly preInstall?: readonly HelmHook<T>[];
   readonly objects: readonly T[];
-  readonly postInstall?: readonly Hook<T>[];
+  readonly postInstall?: readonly HelmHook<T>[];
 }
 
 /** A batch of objects that one idempotent activity handles, followed by a wait. Objects are given by index. */
-export interface Stage {
+export interface ApplyStage {
   /** `create` leaves an existing object as it is. `delete` returns when the objects are gone. */
   readonly action: 'apply' | 'create' | 'delete';
   readonly objects: readonly number[];
@@ -38,7 +38,7 @@ export interface RenderedDocument {
   readonly objects: readonly KubernetesObject[];
   /** The source file of each object, in the same order as `objects`. */
   readonly origins?: readonly string[];
-  readonly stages?: readonly Stage[];
+  readonly stages?: readonly ApplyStage[];
   /**
    * The indices of the objects that are redacted copies of encrypted ones. `entry` is the name of the manifest or
    * chart, included so that two charts that differ only in their secrets get different digests.
@@ -54,7 +54,7 @@ interface SourcedObject {
 }
 
 /** The source shown for a Namespace that zonewright adds because the zone file names it and no manifest creates it. */
-export const IMPLIED_ORIGIN = 'the zone file';
+export const IMPLICIT_NAMESPACE_ORIGIN = 'the zone file';
 
 /** Maximum number of objects per stage, so that their API requests fit into one activity attempt. */
 const STAGE_OBJECTS = 100;
@@ -63,8 +63,8 @@ const isNamespace = ({ apiVersion, kind }: KubernetesObject): boolean =>
   apiVersion === 'v1' && kind === 'Namespace';
 
 /** What an object provides to other objects: a namespace, or the APIs of a CRD. */
-export const providedBy = (object: KubernetesObject): string[] =>
-  isNamespace(object) ? [`namespace ${object.metadata.name}`] : definedApis(object);
+export const providedNamespacesAndApis = (object: KubernetesObject): string[] =>
+  isNamespace(object) ? [`namespace ${object.metadata.name}`] : apisDefinedByCrd(object);
 
 const neededBy = (object: KubernetesObject, namespace: string): string[] =>
   isNamespace(object) || isCrd(object)
@@ -74,7 +74,9 @@ const neededBy = (object: KubernetesObject, namespace: string): string[] =>
 /** Moves each Namespace and CRD ahead of the first object that needs it. All other objects keep their order. */
 function inOrder(all: readonly SourcedObject[], namespace: string): SourcedObject[] {
   const providers = new Map(
-    all.toReversed().flatMap((found) => providedBy(found.object).map((what) => [what, found] as const)),
+    all
+      .toReversed()
+      .flatMap((found) => providedNamespacesAndApis(found.object).map((what) => [what, found] as const)),
   );
   const needed = ({ object }: SourcedObject): SourcedObject[] =>
     neededBy(object, namespace).flatMap((what) => providers.get(what) ?? []);
@@ -83,7 +85,7 @@ function inOrder(all: readonly SourcedObject[], namespace: string): SourcedObjec
 
 class StageList {
   readonly found: SourcedObject[] = [];
-  readonly stages: { readonly action: Stage['action']; objects: number[]; awaited: number[] }[] = [];
+  readonly stages: { readonly action: ApplyStage['action']; objects: number[]; awaited: number[] }[] = [];
 
   /** Appends objects and returns their indices. */
   add(all: readonly SourcedObject[]): number[] {
@@ -94,7 +96,7 @@ class StageList {
     return positions.filter((at) => test((this.found[at] as SourcedObject).object));
   }
 
-  run(action: Stage['action'], positions: readonly number[]): void {
+  run(action: ApplyStage['action'], positions: readonly number[]): void {
     for (const at of positions) {
       const last = this.stages.at(-1);
       const fits =
@@ -110,7 +112,7 @@ class StageList {
   }
 
   /** Adds stages that run Helm hooks one by one, and then delete the hooks marked `deleteAfter` in reverse order. */
-  hooks(hooks: readonly Hook<SourcedObject>[]): void {
+  hooks(hooks: readonly HelmHook<SourcedObject>[]): void {
     const placed = hooks.map((hook) => ({ ...hook, positions: this.add(hook.objects) }));
     // Never delete CRDs (Helm does not) or Namespaces (they might hold objects of earlier manifests or charts).
     const deleted = (when: 'deleteBefore' | 'deleteAfter'): number[] =>
@@ -130,10 +132,10 @@ class StageList {
 /**
  * Splits the objects of a manifest or chart into the stages in which they are applied.
  *
- * @param existing the namespaces and APIs that the cluster will already have, in the format of `providedBy`
+ * @param existing the namespaces and APIs that the cluster will already have, in the format of `providedNamespacesAndApis`
  */
-export function planStages(
-  { definitions = [], preInstall = [], objects, postInstall = [] }: Installation<SourcedObject>,
+export function planApplyStages(
+  { definitions = [], preInstall = [], objects, postInstall = [] }: InstallPhases<SourcedObject>,
   namespace: string,
   existing: ReadonlySet<string>,
 ): StagedDocument {
@@ -142,21 +144,21 @@ export function planStages(
   list.run('apply', early);
   const own = `namespace ${namespace}`;
   const createsOwnNamespace =
-    preInstall.length === 0 && objects.some(({ object }) => providedBy(object)[0] === own);
+    preInstall.length === 0 && objects.some(({ object }) => providedNamespacesAndApis(object)[0] === own);
   if (
     !existing.has(own) &&
     !createsOwnNamespace &&
     !/^(default|kube-(system|public|node-lease))$/.test(namespace)
   ) {
     const object = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } };
-    list.run('create', list.add([{ object, origin: IMPLIED_ORIGIN }]));
+    list.run('create', list.add([{ object, origin: IMPLICIT_NAMESPACE_ORIGIN }]));
   }
   list.hooks(preInstall);
   const ordinary = list.add(inOrder(objects, namespace));
   list.run('apply', ordinary);
   // Run post-install hooks before waiting, like Helm without --wait: some workloads need a hook to become ready.
   list.hooks(postInstall);
-  list.wait(list.select([...early, ...ordinary], becomesReady));
+  list.wait(list.select([...early, ...ordinary], hasReadinessCheck));
   return {
     namespace,
     objects: list.found.map(({ object }) => object),

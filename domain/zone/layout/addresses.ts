@@ -8,9 +8,9 @@ import type { MachineRole } from '../../pki/facts.ts';
  * subnets (/26): a public and a private one in each of three availability zones, and two spare.
  */
 export const ADDRESS_SPACE = '172.16.0.0/12';
-export const ENVIRONMENTS = 128;
-export const ZONES = 16;
-export const AVAILABILITY_ZONES = 3;
+export const MAX_ENVIRONMENTS = 128;
+export const MAX_ZONES = 16;
+export const AVAILABILITY_ZONE_COUNT = 3;
 
 export const AZ_LETTERS = ['a', 'b', 'c'] as const;
 export const SUBNETS = [
@@ -37,7 +37,7 @@ export interface ZoneAddresses {
 }
 
 /** What the address plan is computed from. */
-export interface AddressInput {
+export interface AddressPlanInput {
   readonly environmentIndex: number;
   readonly zoneIndex: number;
   /** Overrides the VPC range that is derived from the environment index and the zone index. */
@@ -53,14 +53,14 @@ export function zoneCidr(environmentIndex: number, zoneIndex: number): string {
 }
 
 /** Computes a zone's VPC range, subnets and cluster IPs. Throws a `RangeError` if an index is out of range. */
-export function zoneAddresses(input: AddressInput): ZoneAddresses {
+export function zoneAddresses(input: AddressPlanInput): ZoneAddresses {
   const vpcCidr = input.vpcCidr ?? zoneCidr(input.environmentIndex, input.zoneIndex);
   const vpc = parseCidr(vpcCidr);
   const services = parseCidr(input.serviceCidr);
   return {
     vpcCidr,
     subnets: SUBNETS.map((name, at) => {
-      const availabilityZone = input.availabilityZones[at % AVAILABILITY_ZONES];
+      const availabilityZone = input.availabilityZones[at % AVAILABILITY_ZONE_COUNT];
       if (availabilityZone === undefined) {
         throw new RangeError(`Cannot place subnet "${name}": there are fewer than 3 availability zones`);
       }
@@ -93,21 +93,22 @@ const ROLE_OFFSETS: Readonly<
 export function slotCount(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
   const last = 2 ** (32 - subnetOf(parseCidr(vpcCidr), 3, 0).prefix) - 1;
   return (
-    ((role === 'worker' ? last : ROLE_OFFSETS.worker.from) - ROLE_OFFSETS[role].from) * AVAILABILITY_ZONES
+    ((role === 'worker' ? last : ROLE_OFFSETS.worker.from) - ROLE_OFFSETS[role].from) *
+    AVAILABILITY_ZONE_COUNT
   );
 }
 
 /**
  * Returns the ranges of a public subnet to reserve for borders, so that AWS does not assign them to a load balancer.
  */
-export const borderRanges = (subnetCidr: string): string[] => {
+export const reservedBorderCidrs = (subnetCidr: string): string[] => {
   const at = (index: number) => formatAddress(addressOf(parseCidr(subnetCidr), index));
   return [`${at(8)}/29`, `${at(16)}/30`];
 };
 
 /** The maximum number of directors. Their addresses are fixed, so machines can be configured with all of them. */
-export const directorSlots = ({ director }: { readonly director: { readonly count: number } }): number =>
-  Math.max(AVAILABILITY_ZONES, director.count);
+export const maxDirectors = ({ director }: { readonly director: { readonly count: number } }): number =>
+  Math.max(AVAILABILITY_ZONE_COUNT, director.count);
 
 export interface SlotAddress {
   readonly subnet: SubnetName;
@@ -127,9 +128,9 @@ export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: n
     throw new RangeError(`Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1}`);
   }
   const { tier, from } = ROLE_OFFSETS[role];
-  const at = (tier === 'public' ? 0 : AVAILABILITY_ZONES) + (slot % AVAILABILITY_ZONES);
+  const at = (tier === 'public' ? 0 : AVAILABILITY_ZONE_COUNT) + (slot % AVAILABILITY_ZONE_COUNT);
   const { name, cidr, availabilityZone } = addresses.subnets[at]!;
-  const address = addressOf(parseCidr(cidr), from + Math.floor(slot / AVAILABILITY_ZONES));
+  const address = addressOf(parseCidr(cidr), from + Math.floor(slot / AVAILABILITY_ZONE_COUNT));
   return { subnet: name, availabilityZone, privateIp: formatAddress(address) };
 }
 
@@ -140,7 +141,8 @@ export const directorAddresses = (addresses: ZoneAddresses, slots: number): stri
 const NODE_POD_PREFIX = 24;
 
 /** How many nodes a pod range has room for. */
-export const nodePodRanges = (podCidr: string): number => 2 ** (NODE_POD_PREFIX - parseCidr(podCidr).prefix);
+export const podCidrNodeCapacity = (podCidr: string): number =>
+  2 ** (NODE_POD_PREFIX - parseCidr(podCidr).prefix);
 
 /**
  * Returns the pod CIDR (a /24) of the worker node with number `slot`.

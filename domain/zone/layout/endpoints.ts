@@ -1,6 +1,6 @@
 import { parseMachineName } from './machine-names.ts';
 import { AZ_LETTERS } from './addresses.ts';
-import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { borderAddressStep, natAddressStep, type AzLetter } from '../steps/network-steps.ts';
 import { addressesOf } from './layout.ts';
 
@@ -20,7 +20,7 @@ export interface ZoneEndpoints {
 
 export function zoneEndpoints(manifest: ZoneManifest): ZoneEndpoints {
   const { domain, made, spec } = manifest;
-  const refs = refsOf(made);
+  const refs = resourceRefsByStep(made);
   const addressAt = (step: string): string[] => {
     const address = refs.get(step)?.['publicIp'];
     return typeof address === 'string' ? [address] : [];

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { renderedSchema } from '../kubernetes/initial-resources.ts';
+import { renderedResourcesSchema } from '../kubernetes/initial-resources.ts';
 
 /** The inputs of a zone's plan that do not come from the zone file. They are looked up once, before planning. */
 export const zoneFactsSchema = z.strictObject({
@@ -15,7 +15,7 @@ export const zoneFactsSchema = z.strictObject({
   /** The hosted zone of the environment's domain, if it is in this account. */
   environmentHostedZoneId: z.string().min(1).optional(),
   /** The rendered initial Kubernetes resources. Absent if the spec has none. */
-  resources: z.array(renderedSchema).optional(),
+  resources: z.array(renderedResourcesSchema).optional(),
   /** How the border connects to Temporal. */
   temporal: z.strictObject({
     address: z.string().regex(/^[^\s:/]+:\d{1,5}$/, 'host and port, e.g. "temporal.example.com:7233"'),

@@ -2,7 +2,7 @@ import type { MachineRole } from '../../pki/facts.ts';
 import type { Volume } from '../../volume.ts';
 import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddresses } from './addresses.ts';
 import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
-import { groupLabels, NO_PODS } from '../spec/node-labels.ts';
+import { groupLabels, NO_PODS_LABEL } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
@@ -55,8 +55,8 @@ export interface ZoneLayout {
 }
 
 /** The layout of a new zone, with the machines that its spec asks for. */
-export const layOut = (spec: ZoneSpec, facts: ZoneFacts): ZoneLayout =>
-  layOutMachines(spec, facts, initialMachines(spec));
+export const initialZoneLayout = (spec: ZoneSpec, facts: ZoneFacts): ZoneLayout =>
+  zoneLayoutWithMachines(spec, facts, initialMachines(spec));
 
 /** The machines that a new zone is created with. */
 export const initialMachines = (spec: ZoneSpec): MachinePlan[] => [
@@ -68,7 +68,7 @@ export const initialMachines = (spec: ZoneSpec): MachinePlan[] => [
 ];
 
 /** The layout of a zone with the given machines, which can differ from the spec after joins and removals. */
-export const layOutMachines = (
+export const zoneLayoutWithMachines = (
   spec: ZoneSpec,
   facts: ZoneFacts,
   machines: readonly MachinePlan[],
@@ -122,7 +122,11 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
   }
   if (role !== 'worker') return machine;
   const podCidr = nodePodCidr(spec.kubernetes.podCidr, slot);
-  const poolLabels = { ...labels, ...groupLabels(groups), ...(pods === false ? { [NO_PODS]: 'true' } : {}) };
+  const poolLabels = {
+    ...labels,
+    ...groupLabels(groups),
+    ...(pods === false ? { [NO_PODS_LABEL]: 'true' } : {}),
+  };
   return { ...machine, podCidr, labels: nodeLabels(spec, machine, poolLabels) };
 }
 
@@ -170,17 +174,17 @@ const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<R
   'zonewright.dev/slot': String(machine.slot),
 });
 
-export const machinesOf = (layout: ZoneLayout, role: MachineRole): MachinePlan[] =>
+export const machinesWithRole = (layout: ZoneLayout, role: MachineRole): MachinePlan[] =>
   layout.machines.filter((machine) => machine.role === role);
 
 /** The URL of the API server inside the VPC. */
 export function apiEndpoint(layout: ZoneLayout): string {
-  const [first] = machinesOf(layout, 'director');
+  const [first] = machinesWithRole(layout, 'director');
   return `https://${first?.privateIp ?? layout.addresses.apiServiceIp}:6443`;
 }
 
 /** Whether the public subnets will hold load balancers, created by zonewright or by the cloud controller manager. */
-export const hasBalancers = ({ spec: { border, api, resources = [] } }: ZoneLayout): boolean =>
+export const hasLoadBalancers = ({ spec: { border, api, resources = [] } }: ZoneLayout): boolean =>
   border.loadBalancer === true ||
   api?.by === 'load-balancer' ||
   resources.some(({ role }) => role === 'cloud-controller');

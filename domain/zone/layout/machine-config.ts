@@ -1,24 +1,24 @@
 import { AGENTS } from '../../agents.ts';
 import { agentSettingsFor } from '../../machines/agent.ts';
-import { DISKS, memberName, type MachineConfigInput } from '../../machine-config.ts';
-import { directorAddresses, directorSlots } from './addresses.ts';
-import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
+import { DISK_DIRECTORIES, etcdMemberName, type MachineConfigInput } from '../../machine-config.ts';
+import { directorAddresses, maxDirectors } from './addresses.ts';
+import { machinesWithRole, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
-import { hostsFact } from '../../machines/host-relay.ts';
+import { externalHostsSetting } from '../../machines/host-relay.ts';
 
 /**
  * The URL at which a machine reaches the Kubernetes API: a director's own API server, or a local proxy to all
  * directors.
  */
-export const LOCAL_API = 'https://127.0.0.1:6443';
+export const LOCAL_API_SERVER_URL = 'https://127.0.0.1:6443';
 
 /** The configuration in a machine's user data. It contains no secrets and no outputs of other steps. */
 export function machineConfig(layout: ZoneLayout, machine: MachinePlan): MachineConfigInput {
   const { spec, facts, zone, domain, addresses } = layout;
   const { role, slot, podCidr, host } = machine;
-  const directors = machinesOf(layout, 'director');
-  const slots = directorAddresses(addresses, directorSlots(spec));
-  const disks = DISKS.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
+  const directors = machinesWithRole(layout, 'director');
+  const slots = directorAddresses(addresses, maxDirectors(spec));
+  const disks = DISK_DIRECTORIES.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
   return {
     zone,
     environment: spec.environment.domain,
@@ -35,11 +35,11 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
       serviceCidr: addresses.serviceCidr,
       ...(podCidr === undefined ? {} : { nodePodCidr: podCidr }),
       directors: slots,
-      borders: machinesOf(layout, 'border').map(({ privateIp }) => privateIp),
-      apiEndpoint: LOCAL_API,
+      borders: machinesWithRole(layout, 'border').map(({ privateIp }) => privateIp),
+      apiEndpoint: LOCAL_API_SERVER_URL,
       etcd: {
         initialCluster: directors
-          .map((director) => `${memberName(director.slot)}=https://${director.privateIp}:2380`)
+          .map((director) => `${etcdMemberName(director.slot)}=https://${director.privateIp}:2380`)
           .join(','),
         token: domain,
         ...(machine.etcdVolume && { ownVolume: true }),
@@ -47,7 +47,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
       },
       discovery: {
         initialCluster: directors
-          .map((director) => `${memberName(director.slot)}=https://${director.privateIp}:2390`)
+          .map((director) => `${etcdMemberName(director.slot)}=https://${director.privateIp}:2390`)
           .join(','),
         token: `${domain}-discovery`,
         endpoints: slots.map((address) => `https://${address}:2389`),
@@ -66,7 +66,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         monitoring: spec.monitoring,
         alerts: spec.alerts,
         router: spec.router,
-        ...hostsFact(spec),
+        ...externalHostsSetting(spec),
       },
       AGENTS,
     ),
@@ -74,6 +74,6 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
 }
 
 export const etcdEndpoints = (layout: ZoneLayout): string[] =>
-  machinesOf(layout, 'director').map(({ privateIp }) => etcdEndpoint(privateIp));
+  machinesWithRole(layout, 'director').map(({ privateIp }) => etcdEndpoint(privateIp));
 
 const etcdEndpoint = (address: string): string => `https://${address}:2379`;

@@ -1,5 +1,5 @@
 /** Machine names, and the step ids under which the manifest lists a machine's resources. */
-import { ROLES, type MachineRole } from '../../pki/facts.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { borderAddressStep } from '../steps/network-steps.ts';
 
 /** The prefix of a machine's step ids. */
@@ -10,7 +10,7 @@ export function parseMachineName(
   name: string,
 ): { readonly role: MachineRole; readonly slot: number } | undefined {
   const [, role, slot] = /^([a-z]+)-(0|[1-9]\d{0,3})$/.exec(name) ?? [];
-  const known = ROLES.find((one) => one === role);
+  const known = MACHINE_ROLES.find((one) => one === role);
   return known === undefined ? undefined : { role: known, slot: Number(slot) };
 }
 

@@ -4,17 +4,17 @@ import type { PlanOf } from '../../resources/index.ts';
 import { parseMachineName } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/manifest.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { runsPods, groupLabels } from '../spec/node-labels.ts';
-import { dataVolumeMatchesPool, labelsOf } from '../operations/replace.ts';
-import { isHost } from '../../hosts.ts';
+import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../operations/replace.ts';
+import { isExternalHostId } from '../../hosts.ts';
 
 /**
  * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
  * `lacking` has the index of a pool once for each node that the pool is missing.
  */
-export function compareWorkers(next: ZoneManifest): {
+export function compareWorkersWithPools(next: ZoneManifest): {
   readonly leaving: string[];
   readonly lacking: number[];
   /** For each worker node that stays, the index of its node pool in `spec.workers`, keyed by machine name. */
@@ -37,9 +37,10 @@ export function compareWorkers(next: ZoneManifest): {
   // Labels distinguish pools of the same instance type, so prefer the pool with the most labels.
   const mostLabelsFirst = (pools: readonly number[]) =>
     pools.toSorted((a, b) => labelsIn(next, b).length - labelsIn(next, a).length);
-  const others = workersOf(next).filter(
+  const others = workerNames(next).filter(
     (machine) =>
-      !isHost(instanceOf(next, machine)) && !take(machine, mostLabelsFirst(matchingPools(machine))),
+      !isExternalHostId(instanceIdOfMachine(next, machine)) &&
+      !take(machine, mostLabelsFirst(matchingPools(machine))),
   );
   // A node whose labels a user has changed matches no pool by label. Match it by its hardware alone.
   const poolsByHardware = (machine: string) =>
@@ -62,22 +63,22 @@ function labelsIn({ spec }: ZoneManifest, pool: number): [string, string][] {
 
 /** Whether a worker node has all the labels and groups of a pool. */
 export function hasPoolLabels(next: ZoneManifest, machine: string, pool: number): boolean {
-  const has = labelsOf(machine, next.made) ?? {};
+  const has = nodeLabelsInManifest(machine, next.made) ?? {};
   return labelsIn(next, pool).every(([key, value]) => has[key] === value);
 }
 
-export const workersOf = (manifest: ZoneManifest): string[] =>
+export const workerNames = (manifest: ZoneManifest): string[] =>
   machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'worker');
 
 /** Whether a machine's image, type, volumes and options match the spec. Ignores labels, which change in place. */
 export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0): boolean {
   const { spec, imageId } = next;
   const actual = planOfInstance(next, machine);
-  if (actual === undefined || instanceOf(next, machine) === undefined) return false;
+  if (actual === undefined || instanceIdOfMachine(next, machine) === undefined) return false;
   const { role = 'worker', slot = 0 } = parseMachineName(machine) ?? {};
   const wanted = placeMachine(spec, role, slot, pool);
   const { instanceType, rootVolume, labels } = wanted;
-  if (runsPods(labels) !== runsPods(labelsOf(machine, next.made))) return false;
+  if (runsPods(labels) !== runsPods(nodeLabelsInManifest(machine, next.made))) return false;
   return (
     (role !== 'worker' || dataVolumeMatchesPool(next, machine, pool)) &&
     isEqualJson(
@@ -95,8 +96,8 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
 const planOfInstance = ({ made }: ZoneManifest, machine: string) =>
   made.find(({ step }) => step === instanceStep(machine))?.plan as PlanOf<'instance'> | undefined;
 
-export const instanceOf = ({ made }: ZoneManifest, machine: string): string | undefined =>
-  refsOf(made).get(instanceStep(machine))?.id;
+export const instanceIdOfMachine = ({ made }: ZoneManifest, machine: string): string | undefined =>
+  resourceRefsByStep(made).get(instanceStep(machine))?.id;
 
 /** The instance id of each worker node that has one, by machine name. */
 export const workerInstances = ({ made }: ZoneManifest): Record<string, string> =>

@@ -1,15 +1,17 @@
 /** Plans the adoption of a zone after Temporal has lost its data, from what the zone store and AWS still have. */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { isHost } from '../../hosts.ts';
-import type { Holder, LockState } from '../../lock/leases.ts';
+import { isExternalHostId } from '../../hosts.ts';
+import type { LockHolder, LockState } from '../../lock/leases.ts';
 import { kinds, resources, type Kind } from '../../resources/index.ts';
 import type { StoredSchedule } from '../../schedules.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, refsOf, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
 import type { StoredWatch } from './watch.ts';
 
 /** The resource kinds that AWS can list by tag and that have the same ids there as in the zone manifest. */
-export const LISTED_KINDS: readonly Kind[] = kinds.filter((kind) => resources[kind].identity !== 'name');
+export const TAG_LISTABLE_KINDS: readonly Kind[] = kinds.filter(
+  (kind) => resources[kind].identity !== 'name',
+);
 
 /** An AWS resource that has the zone's tags. */
 export interface ListedResource {
@@ -67,7 +69,7 @@ export function planAdoption(
   removes: boolean,
 ): AdoptionPlan {
   const { zone, state, createdAt } = manifest;
-  const known = new Set([...refsOf(manifest.made).values()].map(({ id }) => id));
+  const known = new Set([...resourceRefsByStep(manifest.made).values()].map(({ id }) => id));
   // Do not report half-created resources as untracked: removing their machine or the zone finds and deletes them.
   const begun = new Set(manifest.made.filter(({ ref }) => !ref).map(({ owner }) => keyOf(owner)));
   const strays = listed.filter((one) => !known.has(one.id) && !begun.has(keyOf(one))).slice(0, SHOWN);
@@ -96,7 +98,7 @@ const keyOf = ({ operation, step }: Pick<ListedResource, 'operation' | 'step'>):
 
 const SERVICE_OPERATIONS: readonly string[] = ['ApplyServices', 'RollingServiceUpdate'];
 
-function lostOf(holder: Holder, { zone, state }: ZoneManifest): AdoptionProblem {
+function lostOf(holder: LockHolder, { zone, state }: ZoneManifest): AdoptionProblem {
   const { workflowId, type, services = [] } = holder;
   const what = `${type} "${workflowId}"`;
   if (state !== 'active') return { what, remedy: `zonewright zone destroy ${zone}` };
@@ -129,12 +131,12 @@ function unfinishedOf(manifest: ZoneManifest): AdoptionProblem[] {
 
 function missingOf(manifest: ZoneManifest, listed: readonly ListedResource[]): AdoptionProblem[] {
   const { zone } = manifest;
-  const refs = refsOf(manifest.made);
+  const refs = resourceRefsByStep(manifest.made);
   const existing = new Set(listed.map(({ id }) => id));
   return machineNames(manifest).flatMap((name) => {
     const id = refs.get(instanceStep(name))?.id;
     // Skip worker nodes outside EC2, which never appear in the EC2 listing.
-    if (id === undefined || isHost(id) || existing.has(id)) return [];
+    if (id === undefined || isExternalHostId(id) || existing.has(id)) return [];
     return [{ what: `${name} (${id})`, remedy: `zonewright node replace ${zone} ${name}` }];
   });
 }

@@ -2,18 +2,21 @@
 import { canonicalJson } from '../../hash.ts';
 import { resolveOutputs, type PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { refsOf, type ManifestEntry, type ResourceRef } from '../state/manifest.ts';
+import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from '../state/manifest.ts';
 
 /**
  * An in-place update of a resource: its manifest entry with the new settings in `plan` and the old ones in `former`. It
  * is written to the manifest before AWS is called, so that a later operation can finish an interrupted update.
  */
-export type Amendment = ManifestEntry & { readonly ref: ResourceRef; readonly former: unknown[] };
+export type ResourceUpdate = ManifestEntry & { readonly ref: ResourceRef; readonly former: unknown[] };
 
 /**
  * Returns the in-place update that gives a resource the settings `plan`, or `undefined` if it has them or is missing.
  */
-export function amendmentFor(entry: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
+export function planResourceUpdate(
+  entry: ManifestEntry | undefined,
+  plan: unknown,
+): ResourceUpdate | undefined {
   if (entry?.ref === undefined) return undefined;
   const { ref, former = [] } = entry;
   const others = [...former, entry.plan].filter((one) => canonicalJson(one) !== canonicalJson(plan));
@@ -21,15 +24,18 @@ export function amendmentFor(entry: ManifestEntry | undefined, plan: unknown): A
 }
 
 /** Returns the in-place updates that make existing resources match the planned steps. */
-export const amendmentsOf = (made: readonly ManifestEntry[], steps: readonly PlannedStep[]): Amendment[] =>
+export const planResourceUpdates = (
+  made: readonly ManifestEntry[],
+  steps: readonly PlannedStep[],
+): ResourceUpdate[] =>
   steps.flatMap(({ step, plan }) => {
     const entry = made.find((one) => one.step === step);
-    return amendmentFor(entry, resolveOutputs(plan, refsOf(made))) ?? [];
+    return planResourceUpdate(entry, resolveOutputs(plan, resourceRefsByStep(made))) ?? [];
   });
 
 /** One line for each added or removed rule or port, e.g. `+ in tcp 6379 from 0.0.0.0/0 (public)`. */
-export function ruleChanges({ kind, plan, former }: Amendment): string[] {
-  const linesOf = kind === 'load-balancer' ? portLines : ruleLines;
+export function ruleDiffLines({ kind, plan, former }: ResourceUpdate): string[] {
+  const linesOf = kind === 'load-balancer' ? portLines : securityGroupRuleLines;
   const [now, before] = [linesOf(plan), former.map(linesOf)];
   return [
     ...now.filter((line) => before.some((lines) => !lines.includes(line))).map((line) => `+ ${line}`),
@@ -43,7 +49,7 @@ const portLines = (plan: unknown): string[] =>
 type Rules = PlanOf<'security-group-rules'>;
 
 /** Formats each rule of a security group as one line, e.g. `in tcp 443 from 0.0.0.0/0 (public)`. */
-export function ruleLines(plan: unknown): string[] {
+export function securityGroupRuleLines(plan: unknown): string[] {
   const { ingress, egress } = plan as Rules;
   const line = (way: string, side: string) => (rule: Rules['ingress'][number]) => {
     const { protocol, fromPort, peer, description } = rule;

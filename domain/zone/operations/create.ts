@@ -1,19 +1,36 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { validateSteps, type PlannedStep, type StepName } from '../../plan.ts';
-import { accessSteps, authoritySteps } from '../steps/access-steps.ts';
+import { iamSteps, authoritySteps } from '../steps/access-steps.ts';
 import type { ZoneAddresses } from '../layout/addresses.ts';
 import { balancerSteps } from '../steps/load-balancer-steps.ts';
 import { etcdEndpoints } from '../layout/machine-config.ts';
-import { managesDelegation, DELEGATION, dnsSteps, HOSTED_ZONE, publicDnsStepIds } from '../dns/dns-steps.ts';
+import {
+  managesDelegation,
+  DELEGATION_STEP,
+  dnsSteps,
+  HOSTED_ZONE_STEP,
+  publicDnsStepIds,
+} from '../dns/dns-steps.ts';
 import type { ZoneFacts } from '../layout/facts.ts';
 import type { RenderedResources } from '../kubernetes/initial-resources.ts';
-import { apiEndpoint, layOut, machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
-import { admissionStep, instanceStep, machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
+import {
+  apiEndpoint,
+  initialZoneLayout,
+  machinesWithRole,
+  type MachinePlan,
+  type ZoneLayout,
+} from '../layout/layout.ts';
+import {
+  nodeAdmissionStep,
+  instanceStep,
+  machineSteps,
+  type RenderUserData,
+} from '../steps/machine-steps.ts';
 import { borderAddressStep, networkSteps } from '../steps/network-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
-import { joinsLater, withJoins } from './waves.ts';
+import { joinsAfterActivation, withLateJoinSteps } from './waves.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
@@ -45,7 +62,7 @@ export interface ZonePlan {
  * @param userDataOf renders a machine's user data: `nodeUserData` of `machine/`
  */
 export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUserData): ZonePlan {
-  const layout = layOut(spec, facts);
+  const layout = initialZoneLayout(spec, facts);
   const plan = {
     zone: layout.zone,
     environment: spec.environment.domain,
@@ -60,10 +77,10 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
       ...networkSteps(layout),
       ...securityGroupSteps(layout),
       ...balancerSteps(layout),
-      ...accessSteps(layout),
+      ...iamSteps(layout),
       ...authoritySteps(layout),
       ...dnsSteps(layout),
-      ...withJoins(layout, machineSteps(layout, userDataOf)),
+      ...withLateJoinSteps(layout, machineSteps(layout, userDataOf)),
     ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
@@ -74,7 +91,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
 }
 
 /** The text whose SHA-256 is the plan's hash. */
-export function planText(plan: ZonePlan): string {
+export function canonicalPlanJson(plan: ZonePlan): string {
   const { hash: _, ...rest } = plan;
   return canonicalJson(rest);
 }
@@ -108,15 +125,15 @@ export type ZoneGate = DelegationGate | HealthGate;
 
 function zoneGates(layout: ZoneLayout): ZoneGate[] {
   const { domain, spec } = layout;
-  const workers = machinesOf(layout, 'worker').filter((worker) => !joinsLater(worker));
+  const workers = machinesWithRole(layout, 'worker').filter((worker) => !joinsAfterActivation(worker));
   return [
     {
       gate: 'delegation',
       domain,
       parent: spec.environment.domain,
-      nameServersOf: HOSTED_ZONE,
+      nameServersOf: HOSTED_ZONE_STEP,
       byHand: !managesDelegation(layout),
-      after: managesDelegation(layout) ? [DELEGATION] : [HOSTED_ZONE],
+      after: managesDelegation(layout) ? [DELEGATION_STEP] : [HOSTED_ZONE_STEP],
     },
     {
       gate: 'health',
@@ -124,9 +141,12 @@ function zoneGates(layout: ZoneLayout): ZoneGate[] {
       apiEndpoint: apiEndpoint(layout),
       nodes: workers.map(({ name }) => instanceStep(name)),
       publicNames: Object.fromEntries(
-        machinesOf(layout, 'border').map(({ name, slot }) => [`${name}.${domain}`, borderAddressStep(slot)]),
+        machinesWithRole(layout, 'border').map(({ name, slot }) => [
+          `${name}.${domain}`,
+          borderAddressStep(slot),
+        ]),
       ),
-      after: [...workers.map(({ name }) => admissionStep(name)), ...publicDnsStepIds(layout)],
+      after: [...workers.map(({ name }) => nodeAdmissionStep(name)), ...publicDnsStepIds(layout)],
     },
   ];
 }

@@ -1,6 +1,6 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { resources, type Kind } from '../../resources/index.ts';
-import { roleStep } from '../steps/access-steps.ts';
+import { iamRoleStep } from '../steps/access-steps.ts';
 import { httpsFolder } from '../spec/https.ts';
 import { isDeletedImplicitly, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 
@@ -13,7 +13,7 @@ export interface DestroyStep extends ManifestEntry {
  * Resource kinds that are deleted first and in parallel. They take about a minute to delete, and AWS allows deleting
  * them while other resources still refer to them.
  */
-export const SLOW_TO_DELETE: readonly Kind[] = ['instance', 'nat-gateway'];
+export const SLOW_TO_DELETE_KINDS: readonly Kind[] = ['instance', 'nat-gateway'];
 
 /**
  * Plans the destruction of a zone from its manifest, as layers that are deleted in order. Instances and NAT gateways
@@ -27,7 +27,7 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   while (rest.length > 0) {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
     const unneeded = rest.filter(({ step }) => !needed.has(step));
-    const slow = rest.filter(({ kind }) => SLOW_TO_DELETE.includes(kind));
+    const slow = rest.filter(({ kind }) => SLOW_TO_DELETE_KINDS.includes(kind));
     // Next come resources that are deleted implicitly with their parent, so that they do not delay the parent.
     const free = [slow, unneeded.filter(isDeletedImplicitly)].find((some) => some.length > 0) ?? unneeded;
     // A plan cannot produce a dependency cycle. If there is one anyway, delete in reverse order of creation.
@@ -63,11 +63,11 @@ export const destroyHash = ({ zone, made }: Pick<ZoneManifest, 'zone' | 'made'>)
   sha256Hex(canonicalJson({ destroy: zone, made: made.map(({ step, ref }) => [step, ref?.id ?? null]) }));
 
 /** The zone store prefixes that machines write to: one per IAM role, and the borders' shared HTTPS folder. */
-export const machineFolders = (
+export const machineStorePrefixes = (
   zone: string,
   made: readonly Pick<ManifestEntry, 'kind' | 'step' | 'ref'>[],
 ): string[] =>
   made.flatMap(({ kind, step, ref }) => [
     ...(kind === 'role' && ref !== undefined ? [`machines/${ref.id}:`] : []),
-    ...(step === roleStep('border') ? [httpsFolder(zone)] : []),
+    ...(step === iamRoleStep('border') ? [httpsFolder(zone)] : []),
   ]);

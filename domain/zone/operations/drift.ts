@@ -1,7 +1,7 @@
 /** Drift: differences between a zone's manifest and its resources in AWS. */
 import { resources, type Kind } from '../../resources/index.ts';
 
-export interface Difference {
+export interface ResourceDrift {
   /** `missing`: in the manifest but not in AWS. `stray`: has the zone's tags but is not in the manifest. */
   readonly change: 'missing' | 'changed' | 'stray';
   readonly kind: Kind;
@@ -18,7 +18,7 @@ export interface Drift {
   readonly compared: number;
   /** Number of resources that differ. `differences` may list only the first ones. */
   readonly differing: number;
-  readonly differences: readonly Difference[];
+  readonly differences: readonly ResourceDrift[];
 }
 
 const MARKS = { missing: '−', changed: '~', stray: '+' };

@@ -1,18 +1,27 @@
 /** Chooses the slot (the number in its name, which fixes its IP address) and the node pool of a joining machine. */
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
-import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotCount } from '../layout/addresses.ts';
+import {
+  AVAILABILITY_ZONE_COUNT,
+  maxDirectors,
+  podCidrNodeCapacity,
+  slotCount,
+} from '../layout/addresses.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneOverview } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
 /** The number of worker nodes that the zone has both addresses and pod CIDRs for. */
-export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
-  Math.min(slotCount('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
+export const maxWorkerNodes = ({ kubernetes, network }: ZoneSpec): number =>
+  Math.min(slotCount('worker', network.cidr), podCidrNodeCapacity(kubernetes.podCidr));
 
 /** Returns the number (slot) for a joining machine: the one in the requested name, or else the lowest unused one. */
-export function slotFor({ zone, spec, machines }: ZoneOverview, role: MachineRole, machine?: string): number {
-  const slots = { director: directorSlots(spec), border: slotCount('border'), worker: workerSlots(spec) }[
+export function chooseMachineSlot(
+  { zone, spec, machines }: ZoneOverview,
+  role: MachineRole,
+  machine?: string,
+): number {
+  const slots = { director: maxDirectors(spec), border: slotCount('border'), worker: maxWorkerNodes(spec) }[
     role
   ];
   if (machine === undefined) {
@@ -40,17 +49,17 @@ function freeSlots(role: MachineRole, slots: number, machines: readonly string[]
 
 /** Free worker node names in ascending order. */
 export const freeWorkerNames = (spec: ZoneSpec, machines: readonly string[]): string[] =>
-  freeSlots('worker', workerSlots(spec), machines).map((slot) => `worker-${slot}`);
+  freeSlots('worker', maxWorkerNodes(spec), machines).map((slot) => `worker-${slot}`);
 
 /** The index of a machine's availability zone, from 0. */
 export const availabilityZoneIndex = (machine: string): number =>
-  (parseMachineName(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
+  (parseMachineName(machine)?.slot ?? 0) % AVAILABILITY_ZONE_COUNT;
 
 /**
  * Chooses the name of a worker node's replacement from the free names. If the zone runs the EBS CSI driver, prefers one
  * in the same availability zone, because pods cannot take their EBS volumes to another availability zone.
  */
-export function replacementSlot(
+export function chooseReplacementName(
   { resources }: ZoneSpec,
   old: string,
   free: readonly string[],
@@ -61,7 +70,7 @@ export function replacementSlot(
   );
 }
 
-export function poolFor({ spec: { workers } }: ZoneOverview, pool?: number): number {
+export function chooseWorkerPool({ spec: { workers } }: ZoneOverview, pool?: number): number {
   if (pool === undefined && workers.length === 1) return 0;
   if (pool !== undefined && workers[pool] !== undefined) return pool;
   const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');

@@ -5,12 +5,12 @@ import { machineKeys } from '../../machine-config.ts';
 import { cidrContains, parseCidr } from '../../network/cidr.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, output, type PlannedStep } from '../../plan.ts';
-import { roleStep } from '../steps/access-steps.ts';
-import { joiningConfig, withEtcdMemberSteps } from '../steps/director-steps.ts';
-import { poolFor, slotFor } from './join-slot.ts';
+import { iamRoleStep } from '../steps/access-steps.ts';
+import { joiningDirectorConfig, withEtcdMemberSteps } from '../steps/director-steps.ts';
+import { chooseWorkerPool, chooseMachineSlot } from './join-slot.ts';
 import { inheritLabels } from './label.ts';
 import {
-  layOutMachines,
+  zoneLayoutWithMachines,
   placeHost,
   placeMachine,
   type MachinePlan,
@@ -20,7 +20,7 @@ import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts'
 import { machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
 import {
   zoneOverview,
-  mustBeActive,
+  assertZoneActive,
   type ManifestEntry,
   type ResourceRef,
   type ZoneOverview,
@@ -29,7 +29,7 @@ import {
 import { borderAddressSteps, ROUTE_TABLES, routeTableStep } from '../steps/network-steps.ts';
 import { withNodeStep } from '../steps/node-step.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
-import { requiredRefs } from '../state/used-by.ts';
+import { requireExistingResources } from '../state/used-by.ts';
 
 /** The roles of machines that can be added to an existing zone. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
@@ -77,7 +77,7 @@ export interface JoinSteps {
  * @throws {ZonewrightError} `Conflict` if the zone is not active or has no free slot; `InvalidInput` for a bad request
  */
 export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf: RenderUserData): JoinSteps {
-  mustBeActive(about);
+  assertZoneActive(about);
   const { spec, facts, zone } = about;
   if (facts === undefined) {
     throw new ZonewrightError(
@@ -86,22 +86,22 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
     );
   }
   const { role, host } = request;
-  const slot = slotFor(about, role, request.machine);
+  const slot = chooseMachineSlot(about, role, request.machine);
   const placed = host
     ? placeHost(spec, slot, host)
-    : placeMachine(spec, role, slot, role === 'worker' ? poolFor(about, request.pool) : 0);
+    : placeMachine(spec, role, slot, role === 'worker' ? chooseWorkerPool(about, request.pool) : 0);
   const machine =
     request.labels === undefined
       ? placed
       : { ...placed, labels: inheritLabels(request.labels, placed.labels) };
   const others = about.machines.flatMap((name) => parseMachineName(name) ?? []);
-  const layout = layOutMachines(spec, { ...facts, imageId: about.imageId }, [
+  const layout = zoneLayoutWithMachines(spec, { ...facts, imageId: about.imageId }, [
     ...others.filter((one) => one.role !== 'worker').map((one) => placeMachine(spec, one.role, one.slot)),
     machine,
   ]);
   const prefix = machineStepPrefix(machine.name);
   const own = machineSteps(layout, (config) =>
-    userDataOf(role === 'director' ? joiningConfig(config) : config),
+    userDataOf(role === 'director' ? joiningDirectorConfig(config) : config),
   ).filter(({ step }) => step.startsWith(prefix));
   const steps = { worker: withNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
     layout,
@@ -119,12 +119,12 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
  * @param parts manifest entries, including at least those in `needs`
  * @throws {ZonewrightError} `Conflict` if the zone lacks a needed resource
  */
-export function joinPlan(
+export function completeJoinPlan(
   { layout, machine, steps, needs }: JoinSteps,
   parts: readonly ManifestEntry[],
 ): JoinPlan {
   const { zone, domain, spec, facts } = layout;
-  const uses = requiredRefs(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
+  const uses = requireExistingResources(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
   const plan = {
     zone,
     environment: spec.environment.domain,
@@ -151,7 +151,7 @@ export function planJoin(
   if (request.host) mustAcceptHost(manifest, request.role, request.host);
   const about = zoneOverview(manifest);
   const machines = [...about.machines, ...first];
-  return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
+  return completeJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
 }
 
 const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [
@@ -184,7 +184,7 @@ function asHost(
     plan: { routeTableId: output(routeTableStep(table)), destination: `${host.address}/32`, target },
   }));
   const prefix = {
-    ...output(roleStep('worker')),
+    ...output(iamRoleStep('worker')),
     format: machineKeys(`{}:${host.id}`, layout.facts.storePrefix).prefix,
   };
   const changed = (step: PlannedStep): PlannedStep => {

@@ -5,9 +5,9 @@ import type { PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import { labelKey, labelValue } from '../spec/fields.ts';
-import { admissionStep } from '../steps/machine-steps.ts';
-import { mustBeActive, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { GROUP_LABEL_PREFIX, groupsIn } from '../spec/node-labels.ts';
+import { nodeAdmissionStep } from '../steps/machine-steps.ts';
+import { assertZoneActive, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { GROUP_LABEL_PREFIX, schedulingGroupsInLabels } from '../spec/node-labels.ts';
 import { ownProperty } from '../../input/parse.ts';
 
 /** The label keys that a user can set: any unreserved key, and the keys of scheduling groups. */
@@ -60,9 +60,9 @@ export function planLabels(
   { recorded }: { readonly recorded: Placements },
   { machine, labels }: LabelRequest,
 ): LabelPlan {
-  mustBeActive(manifest);
+  assertZoneActive(manifest);
   const { zone, environment, domain } = manifest;
-  const found = manifest.made.find(({ step }) => step === admissionStep(machine));
+  const found = manifest.made.find(({ step }) => step === nodeAdmissionStep(machine));
   if (found?.ref === undefined) {
     const why = 'it is not a worker node that has finished joining';
     throw new ZonewrightError('Conflict', `Cannot label ${machine} of zone "${zone}": ${why}`);
@@ -81,7 +81,12 @@ export function planLabels(
     instanceId,
     labels,
     before,
-    services: affectedServices(recorded, machine, groupsIn(all), groupsIn(next)),
+    services: affectedServices(
+      recorded,
+      machine,
+      schedulingGroupsInLabels(all),
+      schedulingGroupsInLabels(next),
+    ),
     admission: { ...found, ref: found.ref, plan: { node, instanceId, labels: next } },
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ label: plan })) };

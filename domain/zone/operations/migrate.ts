@@ -3,15 +3,20 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { PlannedStep } from '../../plan.ts';
 import { authoritySteps } from '../steps/access-steps.ts';
-import { amendmentsOf, type Amendment } from './amend.ts';
+import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
 import type { ZoneFacts } from '../layout/facts.ts';
-import { layOut } from '../layout/layout.ts';
+import { initialZoneLayout } from '../layout/layout.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
-import { mustBeActive, refsOf, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import {
+  assertZoneActive,
+  resourceRefsByStep,
+  type ManifestEntry,
+  type ZoneManifest,
+} from '../state/manifest.ts';
 import { releaseInManifest } from '../state/releases.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
-import { borderReplacements, type SlotMove } from './update-core.ts';
+import { borderReplacements, type InSlotReplacement } from './update-core.ts';
 
 export interface MigrateRequest {
   /** The image of the borders, and of every machine that joins later. */
@@ -31,8 +36,8 @@ export interface MigratePlan {
   /** Certificate authorities that the zone lacks. */
   readonly authorities: readonly PlannedStep[];
   /** Security groups whose rules differ from those of this release. */
-  readonly rules: readonly Amendment[];
-  readonly borders: readonly SlotMove[];
+  readonly rules: readonly ResourceUpdate[];
+  readonly borders: readonly InSlotReplacement[];
   /** Borders that were replaced while the directors were down, and must still be registered in discovery. */
   readonly register: readonly ManifestEntry[];
   /** Set if the migration must still install cluster DNS and the RBAC roles for users. */
@@ -50,15 +55,15 @@ export function planMigration(
   { imageId, temporal, schedules, directorsDown }: MigrateRequest,
   userDataOf: RenderUserData,
 ): MigratePlan {
-  mustBeActive(manifest);
+  assertZoneActive(manifest);
   const { zone, domain, spec, made } = manifest;
   if (manifest.facts === undefined)
     throw new ZonewrightError('Conflict', `Cannot migrate zone "${zone}": its manifest has no "facts"`);
   const facts = { ...manifest.facts, temporal };
-  const layout = layOut(spec, facts);
-  const existing = refsOf(made);
+  const layout = initialZoneLayout(spec, facts);
+  const existing = resourceRefsByStep(made);
   const authorities = withZoneTags(layout, authoritySteps(layout)).filter(({ step }) => !existing.has(step));
-  const rules = amendmentsOf(
+  const rules = planResourceUpdates(
     made,
     securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
   );

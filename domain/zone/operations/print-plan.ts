@@ -2,12 +2,12 @@ import { costsText, type Costs } from '../../costs.ts';
 import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
 import { outputsUsed, resolveOutputs, type PlannedStep } from '../../plan.ts';
 import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
-import { ruleLines } from './amend.ts';
-import { kindsText } from '../kubernetes/initial-resources.ts';
+import { securityGroupRuleLines } from './amend.ts';
+import { kindCountsText } from '../kubernetes/initial-resources.ts';
 import { labelsText, inheritLabels } from './label.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
 import { manifestKey } from '../state/manifest.ts';
-import { delegationLines, type DelegationStatus } from '../dns/delegation.ts';
+import { delegationPlanLines, type DelegationStatus } from '../dns/delegation.ts';
 import type { MachinePlan } from '../layout/layout.ts';
 import type { ZoneGate, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
@@ -21,7 +21,7 @@ const GROUPS = {
 };
 
 /** Optional context to print with a plan. */
-export interface PlanContext {
+export interface PlanPrintContext {
   readonly naming?: DelegationStatus;
   /** The Kubernetes version. */
   readonly version?: string;
@@ -30,10 +30,10 @@ export interface PlanContext {
 }
 
 /** Renders a zone's plan for approval: addresses, machines, and resource counts by group. */
-export function printPlan(
+export function formatZonePlan(
   plan: ZonePlan,
   costs: Costs,
-  { naming, version, quotas = '' }: PlanContext = {},
+  { naming, version, quotas = '' }: PlanPrintContext = {},
 ): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
@@ -58,16 +58,16 @@ export function printPlan(
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
     ['Instances', ...columns(machines.map(machineColumns))],
-    ...additionsBlock('Ports', portLines(plan)),
+    ...additionsBlock('Ports', ingressRuleLines(plan)),
     ...additionsBlock('Roles', roleLines(plan)),
-    ...additionsBlock('Labels and tags', labelLines(plan)),
+    ...additionsBlock('Labels and tags', labelAndTagLines(plan)),
     ...Object.entries(GROUPS).flatMap(([group, title]) => groupBlock(group, title, steps)),
     ...(initial.length === 0
       ? []
-      : [['Initial resources', ...columns(initial.map((one) => [one.name, kindsText(one)]))]]),
+      : [['Initial resources', ...columns(initial.map((one) => [one.name, kindCountsText(one)]))]]),
     ...(naming === undefined
       ? []
-      : [[`Delegation of ${domain}`, ...delegationLines(naming, !isByHand(gates))]]),
+      : [[`Delegation of ${domain}`, ...delegationPlanLines(naming, !isByHand(gates))]]),
     ['Waits for', ...gates.map((gate) => `  ${gateText(gate)}`)],
     [`${steps.length} steps, plan ${hash.slice(0, 12)}`],
   ];
@@ -135,7 +135,7 @@ function columns(rows: readonly (readonly string[])[]): string[] {
 }
 
 /** The ingress rules of each security group, one per line. */
-export function portLines({ steps }: ZonePlan): string[] {
+export function ingressRuleLines({ steps }: ZonePlan): string[] {
   const named = ({ plan }: PlannedStep) =>
     resolveOutputs(
       plan,
@@ -149,7 +149,7 @@ export function portLines({ steps }: ZonePlan): string[] {
   return steps
     .filter(({ kind }) => kind === 'security-group-rules')
     .flatMap((step) =>
-      ruleLines(named(step)).flatMap((line) =>
+      securityGroupRuleLines(named(step)).flatMap((line) =>
         line.startsWith('in ') ? [`${step.role}: ${line.slice(3)}`] : [],
       ),
     );
@@ -167,7 +167,7 @@ const roleLines = ({ steps }: ZonePlan): string[] =>
   });
 
 /** The node labels and AWS tags that the user set. */
-export function labelLines({ machines, steps }: ZonePlan): string[] {
+export function labelAndTagLines({ machines, steps }: ZonePlan): string[] {
   const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(inheritLabels(labels)));
   labelled.delete('');
   const tags = steps.find(({ kind }) => kind === 'vpc')?.tags;

@@ -2,7 +2,7 @@ import { normalizeDnsName } from '../../network/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlannedStep } from '../../plan.ts';
-import { mustBeActive, type ZoneManifest } from '../state/manifest.ts';
+import { assertZoneActive, type ZoneManifest } from '../state/manifest.ts';
 import { zoneEndpoints } from '../layout/endpoints.ts';
 import {
   toTrafficRecord,
@@ -11,7 +11,12 @@ import {
   type TrafficRecord,
   type Route53RecordSet,
 } from '../dns/environment-records.ts';
-import { missingHealthChecks, weightedRecords, withHealthChecks, type ZoneCheck } from '../dns/weights.ts';
+import {
+  missingHealthChecks,
+  weightedRecords,
+  withHealthChecks,
+  type Route53HealthCheck,
+} from '../dns/weights.ts';
 
 export interface PromoteRequest {
   /** Names to point at the zone in addition to the wildcard: the environment's domain or its subdomains. */
@@ -34,7 +39,7 @@ export interface PromotePlan {
   /** Percentage of DNS traffic to send to the promoted zone. Default: 100. */
   readonly share?: number;
   /** Route 53 health checks to create. */
-  readonly checks?: readonly ZoneCheck[];
+  readonly checks?: readonly Route53HealthCheck[];
   readonly hostedZoneId: string;
   readonly records: readonly TrafficRecord[];
   readonly before: readonly TrafficRecord[];
@@ -47,7 +52,7 @@ export interface PromotePlan {
  *
  * @throws {ZonewrightError} `Conflict` if the hosted zone is not in the zone's account
  */
-export function hostedZoneOf({ zone, environment, facts }: ZoneManifest): string {
+export function requireEnvironmentHostedZoneId({ zone, environment, facts }: ZoneManifest): string {
   if (facts?.environmentHostedZoneId !== undefined) return facts.environmentHostedZoneId;
   throw cannot(zone, `the hosted zone of "${environment}" was not in its account when it was created`);
 }
@@ -66,7 +71,7 @@ export function planPromotion(
   { names, withdraw, share, onlyFrom }: PromoteRequest,
   sets: readonly Route53RecordSet[],
 ): PromotePlan {
-  mustBeActive(manifest);
+  assertZoneActive(manifest);
   const { zone, environment } = manifest;
   const moving = [
     ...new Set([`*.${environment}`, ...mustBeInDomain(environment, names.map(normalizeDnsName))]),
@@ -108,7 +113,7 @@ export function planPromotion(
     ...(withdraw ? {} : { to: zone }),
     ...(share === undefined ? {} : { share }),
     ...(checks.length === 0 ? {} : { checks }),
-    hostedZoneId: hostedZoneOf(manifest),
+    hostedZoneId: requireEnvironmentHostedZoneId(manifest),
     records,
     before,
   };
@@ -138,7 +143,7 @@ function mustBeInDomain(environment: string, names: readonly string[]): readonly
 }
 
 /** Returns the DNS names whose records point at a zone's border host name or at one of its Elastic IPs. */
-export function namesPointingAt(manifest: ZoneManifest, sets: readonly Route53RecordSet[]): string[] {
+export function dnsNamesPointingAtZone(manifest: ZoneManifest, sets: readonly Route53RecordSet[]): string[] {
   const { name, publicIps } = zoneEndpoints(manifest);
   const own = [name, ...publicIps];
   return sets.flatMap(({ Name, ResourceRecords = [] }) =>

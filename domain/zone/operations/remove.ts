@@ -7,7 +7,12 @@ import { etcdMembersOf } from '../steps/director-steps.ts';
 import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
 import { placeMachine } from '../layout/layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { mustBeActive, refsOf, type ManifestEntry, type ZoneOverview } from '../state/manifest.ts';
+import {
+  assertZoneActive,
+  resourceRefsByStep,
+  type ManifestEntry,
+  type ZoneOverview,
+} from '../state/manifest.ts';
 
 export interface RemoveRequest {
   /** The machine's name, e.g. `worker-2`. */
@@ -54,19 +59,19 @@ export const REMOVAL_COMMIT_REASON = 'its machine is being terminated, which can
  * @throws {ZonewrightError} `Conflict` if the zone is not active, has no such instance, or would lose a role's last
  *   machine
  */
-export function planRemove(
+export function planMachineRemoval(
   about: ZoneOverview,
   parts: readonly ManifestEntry[],
   { machine, instanceId, force, last }: RemoveRequest,
   going = parts,
 ): RemovePlan {
-  mustBeActive(about);
+  assertZoneActive(about);
   const { zone, environment, domain } = about;
   const refuse = (why: string) =>
     new ZonewrightError('Conflict', `Cannot remove ${machine} from zone "${zone}": ${why}`);
   const { role, slot } = parseMachineName(machine) ?? {};
   if (role === undefined || slot === undefined || parts.length === 0) throw refuse('it has no such machine');
-  const actualId = refsOf(parts).get(instanceStep(machine))?.id;
+  const actualId = resourceRefsByStep(parts).get(instanceStep(machine))?.id;
   if (actualId !== instanceId)
     throw refuse(`it is instance "${actualId ?? 'none'}", expected "${instanceId ?? 'none'}"`);
   const others = about.machines.filter(

@@ -2,11 +2,11 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import type { Kind } from '../../resources/index.ts';
-import { joinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
+import { completeJoinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
+import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
 
 /**
  * Resource kinds that are recreated when a machine is replaced. Its Elastic IP, data volume and etcd member are reused.
@@ -22,7 +22,7 @@ const REPLACED_KINDS: readonly Kind[] = [
   'node-admission',
 ];
 
-export interface InSlotPlan {
+export interface InSlotReplacementPlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
   /** The zone's machine counts. If a role has only one machine, it is unavailable during the replacement. */
@@ -31,7 +31,7 @@ export interface InSlotPlan {
 }
 
 /** Whether a machine has a data volume or an Elastic IP that its replacement takes over. */
-export const hasSlotResources = (parts: readonly ManifestEntry[]): boolean =>
+export const hasResourcesToTakeOver = (parts: readonly ManifestEntry[]): boolean =>
   parts.some(({ kind, ref }) => ['data-volume', 'elastic-ip'].includes(kind) && ref !== undefined);
 
 /**
@@ -47,15 +47,15 @@ export function planReplaceInSlot(
   request: Omit<RemoveRequest, 'last'>,
   userDataOf: RenderUserData,
   like: Pick<JoinRequest, 'pool' | 'labels'> = {},
-): InSlotPlan {
+): InSlotReplacementPlan {
   const about = zoneOverview(manifest);
   const { machine } = request;
   const others = about.machines.filter((name) => name !== machine);
   const role = parseMachineName(machine)?.role ?? 'director';
   const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
-  const join = joinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
+  const join = completeJoinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => REPLACED_KINDS.includes(kind));
-  const remove = planRemove(about, parts, { ...request, last: true }, going);
+  const remove = planMachineRemoval(about, parts, { ...request, last: true }, going);
   const count = (of: MachineRole) =>
     about.machines.filter((name) => parseMachineName(name)?.role === of).length;
   const hash = sha256Hex(canonicalJson({ replaceInSlot: [join.hash, remove.hash, count(role)] }));

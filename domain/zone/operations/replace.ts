@@ -1,18 +1,18 @@
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
-import { isHost } from '../../hosts.ts';
+import { isExternalHostId } from '../../hosts.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { directorSlots } from '../layout/addresses.ts';
+import { maxDirectors } from '../layout/addresses.ts';
 import { placeMachine } from '../layout/layout.ts';
 import { machineSelector, parseMachineName } from '../layout/machine-names.ts';
 import { runsPods } from '../spec/node-labels.ts';
 import { selectEntries, zoneOverview, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
-import { admissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
+import { nodeAdmissionStep, instanceStep, type RenderUserData } from '../steps/machine-steps.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
-import { freeWorkerNames, replacementSlot } from './join-slot.ts';
+import { freeWorkerNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
-import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
-import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
+import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
+import { hasResourcesToTakeOver, planReplaceInSlot, type InSlotReplacementPlan } from './replace-in-slot.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /**
@@ -28,7 +28,7 @@ export interface ReplacePlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
   /** Set if the new machine takes over the old one's name and IP address. */
-  readonly inSlot?: InSlotPlan['inSlot'];
+  readonly inSlot?: InSlotReplacementPlan['inSlot'];
   /**
    * Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over.
    */
@@ -43,38 +43,42 @@ export interface ReplacePlan {
  *
  * @throws {ZonewrightError} `Conflict` if the join or the removal is refused; `InvalidInput` if the pool is ambiguous
  */
-export function planReplace(
+export function planMachineReplacement(
   manifest: ZoneManifest,
   { joining, pool, machine, ...request }: ReplaceRequest,
   userDataOf: RenderUserData,
 ): ReplacePlan {
   const role = parseMachineName(machine)?.role;
-  if (role === undefined || isHost(request.instanceId)) {
+  if (role === undefined || isExternalHostId(request.instanceId)) {
     const why = role
       ? 'it is a host; join another by "zonewright node join-script", then remove it'
       : 'it has no such machine';
     throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
   }
   const parts = selectEntries(manifest, machineSelector(machine));
-  const like = { pool: pool ?? poolOf(manifest, machine, parts), labels: labelsOf(machine, parts) };
-  if (role === 'worker' && hasSlotResources(parts))
+  const like = {
+    pool: pool ?? poolOf(manifest, machine, parts),
+    labels: nodeLabelsInManifest(machine, parts),
+  };
+  if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
-  if (hasSlotResources(parts) && (joining ?? machine) === machine)
+  if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine)
     return planReplaceInSlot(manifest, parts, { machine, ...request }, userDataOf, like);
   const about = zoneOverview(manifest);
   const isFull =
     role === 'director' &&
-    about.machines.filter((name) => parseMachineName(name)?.role === role).length >=
-      directorSlots(about.spec);
+    about.machines.filter((name) => parseMachineName(name)?.role === role).length >= maxDirectors(about.spec);
   const then = isFull
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
   const { spec } = about;
   const next =
-    role === 'worker' ? replacementSlot(spec, machine, freeWorkerNames(spec, about.machines)) : undefined;
+    role === 'worker'
+      ? chooseReplacementName(spec, machine, freeWorkerNames(spec, about.machines))
+      : undefined;
   const join = planJoin(then, { role, machine: joining ?? next, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
-  const remove = planRemove({ ...about, machines }, parts, { ...request, machine, last: false });
+  const remove = planMachineRemoval({ ...about, machines }, parts, { ...request, machine, last: false });
   const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));
   return { join, remove, ...(isFull ? { goesFirst: true } : {}), hash };
 }
@@ -83,8 +87,8 @@ const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
   parts.find(({ step }) => step === wanted)?.plan;
 
 /** The labels of a machine's node, according to the manifest. */
-export const labelsOf = (machine: string, parts: readonly ManifestEntry[]) =>
-  (planAt(parts, admissionStep(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
+export const nodeLabelsInManifest = (machine: string, parts: readonly ManifestEntry[]) =>
+  (planAt(parts, nodeAdmissionStep(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
 
 /** Whether a worker node's data volume matches the pool's, or neither has one. */
 export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
@@ -115,7 +119,7 @@ function poolOf(
   parts: readonly ManifestEntry[],
 ): number | undefined {
   const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
-  const hasPods = runsPods(labelsOf(machine, parts));
+  const hasPods = runsPods(nodeLabelsInManifest(machine, parts));
   const pools = [...manifest.spec.workers.entries()].filter(([at]) =>
     dataVolumeMatchesPool(manifest, machine, at),
   );

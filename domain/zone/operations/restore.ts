@@ -3,22 +3,22 @@ import type { SnapshotRecord } from '../../etcd/backup.ts';
 import { isProven, type Backup } from '../../etcd/catalogue.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../../plan.ts';
-import { roleStep } from '../steps/access-steps.ts';
-import { directorSlots } from '../layout/addresses.ts';
-import { layOutMachines, placeMachine, type MachinePlan } from '../layout/layout.ts';
+import { iamRoleStep } from '../steps/access-steps.ts';
+import { maxDirectors } from '../layout/addresses.ts';
+import { zoneLayoutWithMachines, placeMachine, type MachinePlan } from '../layout/layout.ts';
 import { machineStepPrefix, parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep, machineSteps, type RenderUserData } from '../steps/machine-steps.ts';
 import {
   zoneOverview,
-  mustBeActive,
-  refsOf,
+  assertZoneActive,
+  resourceRefsByStep,
   type ManifestEntry,
   type ResourceRef,
   type ZoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
 import { withZoneTags } from '../steps/tagged-steps.ts';
-import { requiredRefs } from '../state/used-by.ts';
+import { requireExistingResources } from '../state/used-by.ts';
 
 /** The backup to restore a zone's etcd from, and the director to restore it on. Plain JSON. */
 export interface RestorePlan {
@@ -63,8 +63,9 @@ export function revisionBump(
   return Math.max(highest + REVISION_MARGIN, nowMs * 1_000) - Number(lastRevision);
 }
 
-export const haltStep = (machine: string): StepName<'instance-halt'> => `${machineStepPrefix(machine)}halt`;
-export const snapshotStep = (machine: string): StepName<'snapshot-copy'> =>
+export const stopInstanceStepId = (machine: string): StepName<'instance-halt'> =>
+  `${machineStepPrefix(machine)}halt`;
+export const snapshotCopyStepId = (machine: string): StepName<'snapshot-copy'> =>
   `${machineStepPrefix(machine)}snapshot`;
 
 /**
@@ -76,15 +77,15 @@ export const snapshotStep = (machine: string): StepName<'snapshot-copy'> =>
  */
 export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: RenderUserData): RestorePlan {
   const about = zoneOverview(manifest);
-  mustBeActive(about);
-  const snapshot = provenSnapshot(about, backup);
+  assertZoneActive(about);
+  const snapshot = requireProvenSnapshot(about, backup);
   const { zone, environment, domain } = about;
   const old = oldDirector(about, manifest.made);
   const machine = freshDirector(about);
   const steps = directorSteps(about, machine, old, snapshot, userDataOf);
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
-  const uses = requiredRefs(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
+  const uses = requireExistingResources(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
   const { key, versionId, sha256, bytes, nonce, lastRevision } = snapshot;
   const plan = {
     zone,
@@ -104,7 +105,7 @@ export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: 
 function oldDirector({ zone, machines }: ZoneOverview, parts: readonly ManifestEntry[]): RestorePlan['old'] {
   const directors = machines.filter((name) => parseMachineName(name)?.role === 'director');
   const [machine, ...others] = directors;
-  const instanceId = refsOf(parts).get(instanceStep(machine ?? ''))?.id;
+  const instanceId = resourceRefsByStep(parts).get(instanceStep(machine ?? ''))?.id;
   if (machine !== undefined && instanceId !== undefined && others.length === 0)
     return { machine, instanceId };
   throw new ZonewrightError(
@@ -114,7 +115,7 @@ function oldDirector({ zone, machines }: ZoneOverview, parts: readonly ManifestE
 }
 
 function freshDirector({ zone, spec, machines }: ZoneOverview): MachinePlan {
-  const free = Array.from({ length: directorSlots(spec) }, (_, slot) => slot).find(
+  const free = Array.from({ length: maxDirectors(spec) }, (_, slot) => slot).find(
     (slot) => !machines.includes(`director-${slot}`),
   );
   if (free !== undefined) return placeMachine(spec, 'director', free);
@@ -142,7 +143,7 @@ function directorSteps(
     const named = parseMachineName(name);
     return named?.role === 'border' ? [placeMachine(spec, 'border', named.slot)] : [];
   });
-  const layout = layOutMachines(spec, { ...facts, imageId }, [...borders, machine]);
+  const layout = zoneLayoutWithMachines(spec, { ...facts, imageId }, [...borders, machine]);
   const restore = { sha256 };
   const own = machineSteps(layout, (config) =>
     userDataOf({ ...config, cluster: { ...config.cluster, etcd: { ...config.cluster.etcd, restore } } }),
@@ -152,7 +153,7 @@ function directorSteps(
     ...withZoneTags(layout, own),
     {
       ...common,
-      step: haltStep(old.machine),
+      step: stopInstanceStepId(old.machine),
       kind: 'instance-halt',
       summary: `halting ${old.machine}, which is kept until the zone works again`,
       plan: { instanceId: old.instanceId },
@@ -161,7 +162,7 @@ function directorSteps(
     },
     {
       ...common,
-      step: snapshotStep(machine.name),
+      step: snapshotCopyStepId(machine.name),
       kind: 'snapshot-copy',
       summary: `giving ${machine.name} the snapshot to start from`,
       plan: {
@@ -171,11 +172,11 @@ function directorSteps(
         bytes,
         // A minimum. The workflow increases the bump if it knows of higher etcd revisions when the step runs.
         bumpRevision: revisionBump({ lastRevision }, []),
-        roleId: output(roleStep('director')),
+        roleId: output(iamRoleStep('director')),
         instanceId: output(instanceStep(machine.name)),
         ...(facts.storePrefix === '' ? {} : { storePrefix: facts.storePrefix }),
       },
-      after: [haltStep(old.machine)],
+      after: [stopInstanceStepId(old.machine)],
     },
   ];
 }
@@ -186,7 +187,7 @@ function directorSteps(
  *
  * @throws {ZonewrightError} `InvalidInput` unless the backup belongs to this zone and has passed a test restore
  */
-export function provenSnapshot(
+export function requireProvenSnapshot(
   { zone, domain, createdAt }: Pick<ZoneOverview, 'zone' | 'domain' | 'createdAt'>,
   { backup, state, claim, snapshot, unreadable }: Backup,
 ): SnapshotRecord {

@@ -1,28 +1,34 @@
 /** Plans updates of directors and borders. They change one at a time, so that the others keep serving. */
-import { directorSlots } from '../layout/addresses.ts';
+import { maxDirectors } from '../layout/addresses.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { parseMachineName, machineSelector } from '../layout/machine-names.ts';
 import {
-  discoveryStep,
+  discoveryMemberStep,
   instanceStep,
   certificatesStep,
   type RenderUserData,
 } from '../steps/machine-steps.ts';
-import { zoneOverview, machineNames, selectEntries, refsOf, type ZoneManifest } from '../state/manifest.ts';
-import { instanceOf, machineMatchesSpec } from '../layout/pools.ts';
-import { planRemove, type RemovePlan } from './remove.ts';
-import { hasSlotResources, planReplaceInSlot, type InSlotPlan } from './replace-in-slot.ts';
+import {
+  zoneOverview,
+  machineNames,
+  selectEntries,
+  resourceRefsByStep,
+  type ZoneManifest,
+} from '../state/manifest.ts';
+import { instanceIdOfMachine, machineMatchesSpec } from '../layout/pools.ts';
+import { planMachineRemoval, type RemovePlan } from './remove.ts';
+import { hasResourcesToTakeOver, planReplaceInSlot, type InSlotReplacementPlan } from './replace-in-slot.ts';
 
 /** One step of an update: a join, a removal, or both for a replacement. */
-export interface UpdateMove {
+export interface PlannedMachineChange {
   readonly join?: JoinPlan;
   readonly remove?: RemovePlan;
   /** Set if the joining machine takes over the name and IP address of the removed one. */
-  readonly inSlot?: InSlotPlan['inSlot'];
+  readonly inSlot?: InSlotReplacementPlan['inSlot'];
 }
 
 /** The replacement of a machine by one with the same name and IP address. */
-export type SlotMove = Omit<InSlotPlan, 'hash'>;
+export type InSlotReplacement = Omit<InSlotReplacementPlan, 'hash'>;
 
 type Role = 'director' | 'border';
 
@@ -33,7 +39,7 @@ type Role = 'director' | 'border';
  * @param next the manifest with the new spec
  * @returns the moves, and an approximation of the resulting manifest for planning further moves
  */
-export function directorOrBorderMoves(next: ZoneManifest, role: Role, userDataOf: RenderUserData) {
+export function planDirectorOrBorderChanges(next: ZoneManifest, role: Role, userDataOf: RenderUserData) {
   const planner = new MovePlanner(next, role, userDataOf);
   const { count } = next.spec[role];
   const existing = planner.machines;
@@ -48,7 +54,7 @@ export function directorOrBorderMoves(next: ZoneManifest, role: Role, userDataOf
 }
 
 /** Plans replacements for half-created borders, then for outdated ones. The number of borders does not change. */
-export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): SlotMove[] {
+export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): InSlotReplacement[] {
   const planner = new MovePlanner(next, 'border', userDataOf);
   const broken = planner.machines.filter((machine) => !isComplete(next, machine));
   const outdated = planner.machines.filter(
@@ -59,8 +65,8 @@ export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserDat
 
 /** Whether a machine was fully set up. False if its last join or replacement was interrupted. */
 function isComplete({ made }: ZoneManifest, machine: string): boolean {
-  const refs = refsOf(made);
-  const member = made.find(({ step }) => step === discoveryStep(machine))?.plan as
+  const refs = resourceRefsByStep(made);
+  const member = made.find(({ step }) => step === discoveryMemberStep(machine))?.plan as
     { instanceId: string } | undefined;
   const isKnown =
     parseMachineName(machine)?.role !== 'border' ||
@@ -70,7 +76,7 @@ function isComplete({ made }: ZoneManifest, machine: string): boolean {
 
 /** Plans a sequence of machine joins and removals, each against the manifest that the previous ones would produce. */
 class MovePlanner {
-  readonly moves: UpdateMove[] = [];
+  readonly moves: PlannedMachineChange[] = [];
   manifest: ZoneManifest;
   readonly #role: Role;
   readonly #userDataOf: RenderUserData;
@@ -93,22 +99,25 @@ class MovePlanner {
 
   remove(machine: string): void {
     const parts = selectEntries(this.manifest, machineSelector(machine));
-    const remove = planRemove(zoneOverview(this.manifest), parts, { ...this.#request(machine), last: false });
+    const remove = planMachineRemoval(zoneOverview(this.manifest), parts, {
+      ...this.#request(machine),
+      last: false,
+    });
     this.moves.push({ remove });
     this.manifest = { ...this.manifest, made: this.manifest.made.filter((part) => !parts.includes(part)) };
   }
 
   replace(machine: string): void {
     const parts = selectEntries(this.manifest, machineSelector(machine));
-    if (hasSlotResources(parts)) return void this.replaceInSlot(machine);
+    if (hasResourcesToTakeOver(parts)) return void this.replaceInSlot(machine);
     const hasRoom =
-      this.machines.length < directorSlots(this.manifest.spec) && isComplete(this.manifest, machine);
+      this.machines.length < maxDirectors(this.manifest.spec) && isComplete(this.manifest, machine);
     if (hasRoom) this.join();
     this.remove(machine);
     if (!hasRoom) this.join();
   }
 
-  replaceInSlot(machine: string): SlotMove {
+  replaceInSlot(machine: string): InSlotReplacement {
     const parts = selectEntries(this.manifest, machineSelector(machine));
     const { hash: _, ...move } = planReplaceInSlot(
       this.manifest,
@@ -122,7 +131,7 @@ class MovePlanner {
   }
 
   #request(machine: string) {
-    return { machine, instanceId: instanceOf(this.manifest, machine), force: false };
+    return { machine, instanceId: instanceIdOfMachine(this.manifest, machine), force: false };
   }
 
   /**

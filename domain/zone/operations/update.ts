@@ -1,45 +1,45 @@
 /** Plans the update of a zone to a changed zone file: worker nodes, labels, and the plan as a whole. */
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../errors.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
-import { isHost } from '../../hosts.ts';
+import { isExternalHostId } from '../../hosts.ts';
 import { ownProperty } from '../../input/parse.ts';
 import { INSTANCE_OPTION_NAMES } from '../../resources/instance-options.ts';
-import { directorSlots } from '../layout/addresses.ts';
-import { layOut } from '../layout/layout.ts';
+import { maxDirectors } from '../layout/addresses.ts';
+import { initialZoneLayout } from '../layout/layout.ts';
 import { machineSelector, machineStepPrefix } from '../layout/machine-names.ts';
-import { compareWorkers, hasPoolLabels, instanceOf, workersOf } from '../layout/pools.ts';
+import { compareWorkersWithPools, hasPoolLabels, instanceIdOfMachine, workerNames } from '../layout/pools.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
 import { groupLabels } from '../spec/node-labels.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { diffTags, type TagChanges, type Tags } from '../spec/tags.ts';
 import {
-  mustBeActive,
+  assertZoneActive,
   selectEntries,
   withEntry,
   zoneOverview,
   type ZoneManifest,
 } from '../state/manifest.ts';
-import { balancerPortAmendments } from '../steps/border-steps.ts';
+import { balancerPortUpdates } from '../steps/border-steps.ts';
 import type { RenderUserData } from '../steps/machine-steps.ts';
 import { securityGroupSteps } from '../steps/security-groups.ts';
-import { amendmentsOf, type Amendment } from './amend.ts';
-import { freeWorkerNames, replacementSlot } from './join-slot.ts';
+import { planResourceUpdates, type ResourceUpdate } from './amend.ts';
+import { freeWorkerNames, chooseReplacementName } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
-import { planRemove, type RemovePlan } from './remove.ts';
-import { hasSlotResources, planReplaceInSlot } from './replace-in-slot.ts';
-import { dataVolumeMatchesPool, labelsOf } from './replace.ts';
-import { directorOrBorderMoves, type UpdateMove } from './update-core.ts';
+import { planMachineRemoval, type RemovePlan } from './remove.ts';
+import { hasResourcesToTakeOver, planReplaceInSlot } from './replace-in-slot.ts';
+import { dataVolumeMatchesPool, nodeLabelsInManifest } from './replace.ts';
+import { planDirectorOrBorderChanges, type PlannedMachineChange } from './update-core.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
  *
  * @param next the manifest with the new spec
  */
-export function workerMoves(next: ZoneManifest, userDataOf: RenderUserData): UpdateMove[] {
-  const { leaving, lacking } = compareWorkers(next);
+export function planWorkerChanges(next: ZoneManifest, userDataOf: RenderUserData): PlannedMachineChange[] {
+  const { leaving, lacking } = compareWorkersWithPools(next);
   const withData = leaving.filter((machine) =>
-    hasSlotResources(selectEntries(next, machineSelector(machine))),
+    hasResourcesToTakeOver(selectEntries(next, machineSelector(machine))),
   );
   const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
   const others = leaving.filter((machine) => !withData.includes(machine));
@@ -57,7 +57,7 @@ function inSlot(
   machine: string,
   lacking: number[],
   userDataOf: RenderUserData,
-): UpdateMove {
+): PlannedMachineChange {
   const { zone, made } = next;
   const pools = lacking.filter((one) => dataVolumeMatchesPool(next, machine, one));
   const pool = pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
@@ -66,8 +66,11 @@ function inSlot(
     throw new ZonewrightError('Conflict', `Cannot change zone "${zone}": ${why}`);
   }
   lacking.splice(lacking.indexOf(pool), 1);
-  const request = { machine, instanceId: instanceOf(next, machine), force: false };
-  const like = { pool, labels: hasPoolLabels(next, machine, pool) ? labelsOf(machine, made) : undefined };
+  const request = { machine, instanceId: instanceIdOfMachine(next, machine), force: false };
+  const like = {
+    pool,
+    labels: hasPoolLabels(next, machine, pool) ? nodeLabelsInManifest(machine, made) : undefined,
+  };
   const { hash: _, ...move } = planReplaceInSlot(
     next,
     selectEntries(next, machineSelector(machine)),
@@ -83,17 +86,17 @@ function surge(
   leaving: readonly string[],
   lacking: readonly number[],
   userDataOf: RenderUserData,
-): UpdateMove[] {
+): PlannedMachineChange[] {
   const both = Math.min(leaving.length, lacking.length);
   const pairs: readonly Pair[] = [
     ...lacking.slice(both).map((pool) => ({ pool })),
     ...pairUp(next, leaving.slice(0, both), lacking.slice(0, both)),
     ...leaving.slice(both).map((old) => ({ old })),
   ];
-  let free = freeWorkerNames(next.spec, workersOf(next));
+  let free = freeWorkerNames(next.spec, workerNames(next));
   const joined: string[] = [];
-  return pairs.map(({ old, pool }): UpdateMove => {
-    const wanted = old === undefined ? free[0] : replacementSlot(next.spec, old, free);
+  return pairs.map(({ old, pool }): PlannedMachineChange => {
+    const wanted = old === undefined ? free[0] : chooseReplacementName(next.spec, old, free);
     const machine = pool === undefined ? undefined : wanted;
     free = free.filter((name) => name !== machine);
     if (machine !== undefined) joined.push(machine);
@@ -101,7 +104,8 @@ function surge(
     // Names freed by earlier removals are reused only when no other name is free.
     if (old !== undefined) free.push(old);
     if (pool === undefined) return remove;
-    const labels = old !== undefined && hasPoolLabels(next, old, pool) ? labelsOf(old, next.made) : undefined;
+    const labels =
+      old !== undefined && hasPoolLabels(next, old, pool) ? nodeLabelsInManifest(old, next.made) : undefined;
     const then = machine === undefined ? next : withoutMachine(next, machine);
     return { ...remove, join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf) };
   });
@@ -134,8 +138,8 @@ const withoutMachine = (manifest: ZoneManifest, machine: string): ZoneManifest =
 function removal(manifest: ZoneManifest, machine: string, joining: readonly string[]): RemovePlan {
   const about = zoneOverview(manifest);
   const parts = selectEntries(manifest, machineSelector(machine));
-  const request = { machine, instanceId: instanceOf(manifest, machine), force: false, last: false };
-  return planRemove({ ...about, machines: [...about.machines, ...joining] }, parts, request);
+  const request = { machine, instanceId: instanceIdOfMachine(manifest, machine), force: false, last: false };
+  return planMachineRemoval({ ...about, machines: [...about.machines, ...joining] }, parts, request);
 }
 
 /**
@@ -148,16 +152,17 @@ function planRelabelling(
   manifest: ZoneManifest,
   spec: ZoneSpec,
 ): { readonly labels: LabelPlan[]; readonly then: ZoneManifest } {
-  const { pools } = compareWorkers(manifest);
-  const labels = workersOf(manifest).flatMap((machine) => {
-    const has = labelsOf(
+  const { pools } = compareWorkersWithPools(manifest);
+  const labels = workerNames(manifest).flatMap((machine) => {
+    const has = nodeLabelsInManifest(
       machine,
       manifest.made.filter(({ ref }) => ref),
     );
     const pool =
       pools.get(machine) ??
       manifest.spec.workers.findIndex(
-        (_, at) => !isHost(instanceOf(manifest, machine)) && hasPoolLabels(manifest, machine, at),
+        (_, at) =>
+          !isExternalHostId(instanceIdOfMachine(manifest, machine)) && hasPoolLabels(manifest, machine, at),
       );
     const changes = diffTags(
       { ...manifest.spec.labels, ...poolLabels(manifest.spec, pool) },
@@ -204,11 +209,11 @@ export interface UpdatePlan {
   readonly zone: string;
   readonly domain: string;
   /** Changes to security group rules and load balancer ports. They are applied before machines are added or removed. */
-  readonly rules: readonly Amendment[];
+  readonly rules: readonly ResourceUpdate[];
   readonly labels: readonly LabelPlan[];
   /** Changes to AWS tags. Absent if there are none. */
   readonly tags?: TagChanges | undefined;
-  readonly moves: readonly UpdateMove[];
+  readonly moves: readonly PlannedMachineChange[];
   /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
   /** SHA-256 of the plan, which the user approves. */
@@ -267,27 +272,27 @@ export function planUpdate(
   { spec, imageId }: UpdateRequest,
   userDataOf: RenderUserData,
 ): UpdatePlan {
-  mustBeActive(manifest);
+  assertZoneActive(manifest);
   const { zone, domain, facts, made } = manifest;
   const issues = [
     ...unchangeableIssues(zone, manifest.spec, spec),
     ...directorSlotIssues(manifest.spec, spec),
   ];
   if (issues.length > 0) throw new InvalidInput(`the file of zone "${zone}"`, issues);
-  const groups = facts === undefined ? [] : securityGroupSteps(layOut(spec, facts));
+  const groups = facts === undefined ? [] : securityGroupSteps(initialZoneLayout(spec, facts));
   const rules = [
-    ...amendmentsOf(
+    ...planResourceUpdates(
       made,
       groups.filter(({ kind }) => kind === 'security-group-rules'),
     ),
-    ...balancerPortAmendments(made, spec),
+    ...balancerPortUpdates(made, spec),
   ];
   const { labels, then } = planRelabelling(manifest, spec);
   const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
-  const directors = directorOrBorderMoves({ ...then, spec, imageId }, 'director', userDataOf);
-  const borders = directorOrBorderMoves(directors.then, 'border', userDataOf);
-  const moves = [...directors.moves, ...borders.moves, ...workerMoves(borders.then, userDataOf)];
+  const directors = planDirectorOrBorderChanges({ ...then, spec, imageId }, 'director', userDataOf);
+  const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
+  const moves = [...directors.moves, ...borders.moves, ...planWorkerChanges(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
   const watch = isWatchUnchanged ? undefined : selfReplaceText(spec.selfReplace);
@@ -297,16 +302,16 @@ export function planUpdate(
 
 /** Rejects a director count that changes the number of director addresses, which machines read only at boot. */
 function directorSlotIssues(before: ZoneSpec, wanted: ZoneSpec): InputIssue[] {
-  if (directorSlots(before) === directorSlots(wanted)) return [];
-  const counts = directorSlots(before) > 3 ? '5' : '1 or 3';
-  const expected = `${counts}, because the zone's machines are configured for ${directorSlots(before)} director slots; use "zonewright zone upgrade" to change that`;
+  if (maxDirectors(before) === maxDirectors(wanted)) return [];
+  const counts = maxDirectors(before) > 3 ? '5' : '1 or 3';
+  const expected = `${counts}, because the zone's machines are configured for ${maxDirectors(before)} director slots; use "zonewright zone upgrade" to change that`;
   return [{ path: 'director.count', value: wanted.director.count, expected }];
 }
 
-const onlyAdds = ({ join, remove }: UpdateMove): boolean =>
+const onlyAdds = ({ join, remove }: PlannedMachineChange): boolean =>
   join?.machine.role === 'worker' && remove === undefined;
 
-export const updateOutline = ({
+export const summarizeUpdatePlan = ({
   domain,
   hash,
   rules,

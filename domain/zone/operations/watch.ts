@@ -1,18 +1,18 @@
 /** Logic of the ZoneWatch workflow: decides when a stopped or unresponsive machine is replaced automatically. */
 import { z } from 'zod';
 import { DAY, MINUTE, formatDuration } from '../../durations.ts';
-import { QUEUES } from '../../queues.ts';
+import { TASK_QUEUES } from '../../queues.ts';
 import {
   isConfirmedDown,
-  NO_MACHINE,
+  NO_INSTANCE_STATE,
   outageReason,
-  SILENT,
-  type MachineOff,
+  UNRESPONSIVE_STATE,
+  type DownMachine,
   type MachineStates,
 } from '../state/witnesses.ts';
 
 /** The limits that a user approves once for all automatic replacements. */
-export const watchRulesSchema = z.strictObject({
+export const autoReplaceRulesSchema = z.strictObject({
   /** How long a machine must be down before it is replaced, in milliseconds. */
   afterMs: z
     .number()
@@ -22,11 +22,15 @@ export const watchRulesSchema = z.strictObject({
   /** Maximum number of automatic replacements in 24 hours. */
   most: z.number().int().min(1).default(3),
 });
-export type WatchRules = z.output<typeof watchRulesSchema>;
+export type AutoReplaceRules = z.output<typeof autoReplaceRulesSchema>;
 
 /** The limits on automatic machine replacement, and the user who approved them. */
-export type StandingApproval = WatchRules & { readonly approvedBy: string };
-export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): StandingApproval => ({
+export type AutoReplaceApproval = AutoReplaceRules & { readonly approvedBy: string };
+export const pickAutoReplaceApproval = ({
+  approvedBy,
+  afterMs,
+  most,
+}: AutoReplaceApproval): AutoReplaceApproval => ({
   approvedBy,
   afterMs,
   most,
@@ -38,19 +42,19 @@ export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): Sta
  * @param at the current time, ISO 8601
  */
 export const trackDownMachines = (
-  before: readonly MachineOff[],
+  before: readonly DownMachine[],
   { off: now }: Pick<MachineStates, 'off'>,
   at: string,
-): MachineOff[] =>
+): DownMachine[] =>
   now.map((one) => ({
     ...one,
     since: before.find(({ instanceId }) => instanceId === one.instanceId)?.since ?? at,
   }));
 
 export interface ReplacementDecision {
-  readonly replace?: MachineOff;
+  readonly replace?: DownMachine;
   /** A down machine whose replacement needs a user's approval. */
-  readonly ask?: MachineOff;
+  readonly ask?: DownMachine;
   /** Why a machine that is down is not replaced automatically now. */
   readonly because?: string;
   /** When to evaluate the decision again even if nothing changes, in milliseconds from now. */
@@ -58,7 +62,7 @@ export interface ReplacementDecision {
 }
 
 interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
-  readonly off: readonly MachineOff[];
+  readonly off: readonly DownMachine[];
   /**
    * True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition.
    */
@@ -75,7 +79,7 @@ interface Observation extends Pick<MachineStates, 'machines' | 'names'> {
  * @param failed errors of failed replacements, by instance id; these machines are left to an operator
  */
 export function decideReplacement(
-  { afterMs, most }: WatchRules,
+  { afterMs, most }: AutoReplaceRules,
   seen: Observation,
   { done, failed }: { readonly done: readonly string[]; readonly failed: Readonly<Record<string, string>> },
   now: number,
@@ -83,9 +87,9 @@ export function decideReplacement(
   const found = seen.off;
   const [first] = found
     .filter(isConfirmedDown)
-    .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_MACHINE)
+    .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_INSTANCE_STATE)
     .toSorted((a, b) => a.since.localeCompare(b.since));
-  const waiting = found.find(({ state }) => state === NO_MACHINE);
+  const waiting = found.find(({ state }) => state === NO_INSTANCE_STATE);
   if (first === undefined && waiting !== undefined)
     return { because: `"zonewright node replace" gives ${waiting.machine} another machine` };
   if (first === undefined)
@@ -93,7 +97,7 @@ export function decideReplacement(
       ? {}
       : { because: 'a machine that runs is replaced by the word of two witnesses' };
   const leftMs = Date.parse(first.since) + afterMs - now;
-  const isCutOff = seen.isBlind === true && first.state === SILENT;
+  const isCutOff = seen.isBlind === true && first.state === UNRESPONSIVE_STATE;
   const partition =
     outageReason(seen) ?? (isCutOff ? 'no API server is reached, so it may only be cut off' : undefined);
   if (partition !== undefined)
@@ -116,7 +120,7 @@ export function decideReplacement(
  * data.
  */
 export const storedWatchSchema = z.object({
-  ...watchRulesSchema.shape,
+  ...autoReplaceRulesSchema.shape,
   zone: z.string().min(1),
   environment: z.string().min(1),
   bucket: z.string().min(3),
@@ -128,25 +132,25 @@ export const storedWatchSchema = z.object({
 export type StoredWatch = z.output<typeof storedWatchSchema>;
 
 /** Serializes the input of a ZoneWatch workflow for the zone store. */
-export const watchText = (watch: StoredWatch): string => JSON.stringify({ format: 1, ...watch });
+export const serializeZoneWatch = (watch: StoredWatch): string => JSON.stringify({ format: 1, ...watch });
 
-export const watchKey = (zone: string): string => `watches/${zone}.json`;
+export const zoneWatchStoreKey = (zone: string): string => `watches/${zone}.json`;
 
 /** Returns the Temporal options for starting a ZoneWatch workflow. Starting one terminates the zone's previous one. */
-export const watchOptions = (watch: StoredWatch) => ({
-  taskQueue: QUEUES.workflows,
-  workflowId: watchId(watch.zone),
+export const zoneWatchStartOptions = (watch: StoredWatch) => ({
+  taskQueue: TASK_QUEUES.workflows,
+  workflowId: zoneWatchWorkflowId(watch.zone),
   workflowIdConflictPolicy: 'TERMINATE_EXISTING' as const,
   staticSummary: `Replace machines of ${watch.zone} that are off`,
   args: [watch],
 });
 
-export const watchId = (zone: string): string => `watch-${zone}`;
-export const WATCH_TYPE = 'ZoneWatch';
+export const zoneWatchWorkflowId = (zone: string): string => `watch-${zone}`;
+export const ZONE_WATCH_WORKFLOW_TYPE = 'ZoneWatch';
 
 /** The status that the ZoneWatch workflow publishes in its memo. */
-export interface WatchStatus extends StandingApproval {
-  readonly off: readonly MachineOff[];
+export interface WatchStatus extends AutoReplaceApproval {
+  readonly off: readonly DownMachine[];
   readonly because?: string;
   /** The zone's first health problem, in the order in which `zone health` lists them. */
   readonly unhealthy?: string;

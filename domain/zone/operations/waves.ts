@@ -10,22 +10,22 @@ import { machineStepPrefix } from '../layout/machine-names.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
 /** Maximum number of worker nodes that join before the zone becomes active. */
-export const FIRST_WORKERS = 30;
+export const MAX_INITIAL_WORKERS = 30;
 /** Number of worker nodes that join in one batch. Each node adds up to 100 events to the workflow history. */
-export const WAVE_SIZE = 10;
+export const WORKER_BATCH_SIZE = 10;
 
 /** A batch of worker nodes that join together. */
-export interface Wave {
+export interface WorkerBatch {
   readonly machines: readonly MachinePlan[];
   readonly steps: readonly PlannedStep[];
 }
 
-export const hasWaves = ({ workers }: ZoneSpec): boolean =>
-  workers.reduce((all, { count }) => all + count, 0) > FIRST_WORKERS;
+export const needsWorkerBatches = ({ workers }: ZoneSpec): boolean =>
+  workers.reduce((all, { count }) => all + count, 0) > MAX_INITIAL_WORKERS;
 
 /** Whether one of a new zone's machines joins only after the zone is active. */
-export const joinsLater = ({ role, slot }: MachinePlan): boolean =>
-  role === 'worker' && slot >= FIRST_WORKERS;
+export const joinsAfterActivation = ({ role, slot }: MachinePlan): boolean =>
+  role === 'worker' && slot >= MAX_INITIAL_WORKERS;
 
 const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.filter(({ step }) => step.startsWith(machineStepPrefix(name)));
@@ -33,23 +33,25 @@ const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedS
 /**
  * Returns the steps of a new zone's machines. A worker node that joins after the zone is active also gets a Node step.
  */
-export const withJoins = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
+export const withLateJoinSteps = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   layout.machines.flatMap((machine) =>
-    joinsLater(machine) ? withNodeStep(layout, machine, stepsOf(machine, steps)) : stepsOf(machine, steps),
+    joinsAfterActivation(machine)
+      ? withNodeStep(layout, machine, stepsOf(machine, steps))
+      : stepsOf(machine, steps),
   );
 
 /** The batches of worker nodes that still have to join after the zone becomes active. */
-export interface RemainingWaves {
+export interface RemainingWorkerBatches {
   readonly waves: number;
   /** Ids of the already completed steps that the remaining batches depend on. */
   readonly needs: readonly string[];
 }
 
 /** Splits a zone plan into the part that makes the zone active and the batches of worker nodes that join afterwards. */
-export function splitIntoWaves<P extends Wave>(
+export function splitIntoWorkerBatches<P extends WorkerBatch>(
   plan: P,
-): { outline: P & { later: RemainingWaves }; waves: Wave[] } {
-  const waves = chunksOf(plan.machines.filter(joinsLater), WAVE_SIZE).map((machines) => ({
+): { outline: P & { later: RemainingWorkerBatches }; waves: WorkerBatch[] } {
+  const waves = chunksOf(plan.machines.filter(joinsAfterActivation), WORKER_BATCH_SIZE).map((machines) => ({
     machines,
     steps: machines.flatMap((machine) => stepsOf(machine, plan.steps)),
   }));
@@ -60,6 +62,6 @@ export function splitIntoWaves<P extends Wave>(
     waves: waves.length,
     needs: steps.map(({ step }) => step).filter((step) => used.has(step)),
   };
-  const machines = plan.machines.filter((machine) => !joinsLater(machine));
+  const machines = plan.machines.filter((machine) => !joinsAfterActivation(machine));
   return { outline: { ...plan, machines, steps, later }, waves };
 }

@@ -1,4 +1,4 @@
-import { whyZoneGetsTraffic, type EnvironmentRecord } from '../../environment.ts';
+import { trafficBlockingDestroyReason, type EnvironmentRecord } from '../../environment.ts';
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Kind } from '../../resources/index.ts';
@@ -43,7 +43,7 @@ export function mustBeWipeable(
   record: EnvironmentRecord | undefined,
 ): void {
   const refuse = (why: string) => new ZonewrightError('Conflict', `Cannot wipe zone "${zone}": ${why}`);
-  const promoted = whyZoneGetsTraffic(zone, record);
+  const promoted = trafficBlockingDestroyReason(zone, record);
   if (promoted !== undefined) throw refuse(promoted);
   if (manifest !== undefined && manifest.state !== 'destroyed')
     throw refuse(`it still has a manifest; use "zonewright zone destroy ${zone}" instead`);

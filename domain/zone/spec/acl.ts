@@ -3,7 +3,7 @@
  * crosses.
  */
 import { z } from 'zod';
-import { anyRange, wholeNumber } from './fields.ts';
+import { cidrSchema, wholeNumber } from './fields.ts';
 
 const PORTS = 'the first and the last port, e.g. [22, 22]';
 
@@ -12,7 +12,7 @@ const entry = z
     action: z
       .enum(['allow', 'deny'], { error: '"allow" or "deny"' })
       .meta({ description: 'Whether to allow or deny matching traffic.' }),
-    cidr: anyRange.meta({ description: 'Source CIDR block for ingress, destination for egress.' }),
+    cidr: cidrSchema.meta({ description: 'Source CIDR block for ingress, destination for egress.' }),
     protocol: z
       .enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' })
       .default('all')

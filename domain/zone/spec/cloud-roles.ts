@@ -68,7 +68,7 @@ const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'u
  * @param domain the zone's domain. Omit it for the permissions boundary that all zones share, which only prevents
  *   controllers from deleting resources that zonewright created.
  */
-export function cloudStatements(
+export function controllerPolicyStatements(
   roles: readonly CloudRole[],
   { region, accountId }: { readonly region: string; readonly accountId: string },
   domain?: string,

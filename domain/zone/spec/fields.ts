@@ -1,9 +1,9 @@
 /** Reusable field schemas of the zone file. Each has an error message that states what is expected. */
 import { z } from 'zod';
 import { cidrContains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
-import { isSupportedKubernetes, SUPPORTED_KUBERNETES } from './versions.ts';
+import { isSupportedKubernetes, SUPPORTED_KUBERNETES_TEXT } from './versions.ts';
 
-export const text = (pattern: RegExp, expected: string) =>
+export const patternSchema = (pattern: RegExp, expected: string) =>
   z.string({ error: expected }).regex(pattern, expected);
 
 export const wholeNumber = (from: number, to: number) => {
@@ -12,7 +12,7 @@ export const wholeNumber = (from: number, to: number) => {
 };
 
 /** The schema of a key for a feature that is not supported yet. It accepts only `false` or no value. */
-export const notYet = (what: string) =>
+export const unsupportedFeatureSchema = (what: string) =>
   z
     .unknown()
     .refine((value) => value === undefined || value === false, {
@@ -23,7 +23,7 @@ export const notYet = (what: string) =>
 
 /** The allowed numbers of directors. They are odd, because an even etcd member count adds no fault tolerance. */
 const DIRECTORS = [1, 3, 5];
-export const directorCount = z
+export const directorCountSchema = z
   .number({ error: '1, 3 or 5' })
   .refine((count) => DIRECTORS.includes(count), { error: '1, 3 or 5' })
   .default(1)
@@ -33,12 +33,12 @@ export const directorCount = z
       'Number of directors, spread over the availability zones. Three tolerate one failure, and five tolerate two. Default: 1.',
   });
 
-export const monitoring = z.boolean().optional().meta({
+export const monitoringSchema = z.boolean().optional().meta({
   description:
     'Run Prometheus and Alertmanager on the border, and a metrics exporter on every machine. Default: false.',
 });
 
-export const router = z
+export const routerPlacementSchema = z
   .enum(['border', 'every-node'], { error: '"border" or "every-node"' })
   .optional()
   .meta({
@@ -54,7 +54,10 @@ export const domainName = z
     'a domain in lower case of at most 48 characters, e.g. "prod.example.com"',
   );
 
-export const instanceType = text(/^[a-z][a-z0-9-]*\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"');
+export const instanceType = patternSchema(
+  /^[a-z][a-z0-9-]*\.[a-z0-9-]+$/,
+  'an instance type, e.g. "m6i.large"',
+);
 
 // https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/
 const LABEL_KEY = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/;
@@ -65,18 +68,18 @@ const reserved = 'outside kubernetes.io, k8s.io and zonewright.dev, which are se
 
 /** The schema of a node label key. It rejects keys with a reserved prefix, unless `except` returns true for them. */
 export const labelKey = (except: (key: string) => boolean = () => false, but = '') =>
-  text(LABEL_KEY, 'a Kubernetes label key, e.g. "example.com/team"').refine(
+  patternSchema(LABEL_KEY, 'a Kubernetes label key, e.g. "example.com/team"').refine(
     (key) => !RESERVED.test(key) || except(key),
     { error: reserved + but },
   );
-export const labelValue = text(
+export const labelValue = patternSchema(
   LABEL_VALUE,
   'the value of a Kubernetes label: at most 63 letters, digits, "-", "_", "."',
 );
-export const labels = z.record(labelKey(), labelValue).default({});
+export const nodeLabelsSchema = z.record(labelKey(), labelValue).default({});
 
 /** The schema of a scheduling group's name. The name becomes the last part of a node label key. */
-export const groupName = text(
+export const schedulingGroupNameSchema = patternSchema(
   /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/,
   'the name of a group of workers, e.g. "frontends"',
 );
@@ -84,7 +87,7 @@ export const groupName = text(
 const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(parseCidr);
 
 /** A private CIDR block with a prefix length from `shortest` to `longest`. */
-export const privateRange = (shortest: number, longest: number, example: string) =>
+export const privateCidrSchema = (shortest: number, longest: number, example: string) =>
   range(`an IPv4 range from /${shortest} to /${longest}, e.g. "${example}"`, (cidr, expected) => {
     if (cidr.prefix < shortest || cidr.prefix > longest) return expected;
     if (PRIVATE.some((space) => cidrContains(space, cidr))) return undefined;
@@ -92,7 +95,7 @@ export const privateRange = (shortest: number, longest: number, example: string)
   });
 
 /** Any IPv4 CIDR block. */
-export const anyRange = range('an IPv4 range, e.g. "192.0.2.0/24"', () => undefined);
+export const cidrSchema = range('an IPv4 range, e.g. "192.0.2.0/24"', () => undefined);
 
 /** Builds a schema for a CIDR block. `problem` returns the "expected" text if a well-formed block is not acceptable. */
 function range(expected: string, problem: (cidr: Cidr, expected: string) => string | undefined) {
@@ -114,13 +117,13 @@ function parseProblem(value: string, expected: string): string | undefined {
 }
 
 /** The schema of an HTTP proxy setting. It rejects credentials, because the setting is saved in the zone store. */
-export const proxy = z.strictObject({
-  url: text(
+export const httpProxySchema = z.strictObject({
+  url: patternSchema(
     /^https?:\/\/[\w.-]+(:\d+)?\/?$/,
     'a URL without user and password, e.g. "http://proxy.example.com:3128"',
   ).meta({ description: 'Proxy URL without user or password, e.g. "http://proxy.example.com:3128".' }),
   except: z
-    .array(text(/^[\w./-]+$/, 'a domain or a range'))
+    .array(patternSchema(/^[\w./-]+$/, 'a domain or a range'))
     .max(50)
     .default([])
     .meta({ description: 'Domains and CIDR blocks that bypass the proxy. Default: none.' }),
@@ -134,5 +137,5 @@ export const kubernetesVersion = z
   .regex(/^\d+\.\d+\.(0|[1-9]\d*)$/, { error: 'a version in three parts without "v", e.g. "1.36.3"' });
 
 export const supportedKubernetesVersion = kubernetesVersion.refine(isSupportedKubernetes, {
-  error: SUPPORTED_KUBERNETES,
+  error: SUPPORTED_KUBERNETES_TEXT,
 });

@@ -17,17 +17,19 @@ const PROTECTED_PATHS = [
   '/var/lib/containerd',
   '/var/lib/zonewright',
 ];
-export const isWithin = (path: string, folders: readonly string[]): boolean =>
+export const isWithinFolders = (path: string, folders: readonly string[]): boolean =>
   folders.some((folder) => path === folder || path.startsWith(`${folder}/`));
-export const isPath = (path: string): boolean =>
+export const isCleanAbsolutePath = (path: string): boolean =>
   /^(\/[^/\0]+)+$/.test(path) && path.split('/').every((part) => part !== '..' && part !== '.');
 
 /** The schema of a directory in the zone file's `hostVolumes`, the list of host paths that services can mount. */
-export const hostPath = z
+export const hostPathSchema = z
   .string()
-  .refine(isPath, { error: 'an absolute path without "..", e.g. "/srv/data"' })
+  .refine(isCleanAbsolutePath, { error: 'an absolute path without "..", e.g. "/srv/data"' })
   .refine(
-    (path) => !isWithin(path, PROTECTED_PATHS) && !PROTECTED_PATHS.some((folder) => isWithin(folder, [path])),
+    (path) =>
+      !isWithinFolders(path, PROTECTED_PATHS) &&
+      !PROTECTED_PATHS.some((folder) => isWithinFolders(folder, [path])),
     {
       error: `a host path that is neither in nor above ${PROTECTED_PATHS.join(', ')}`,
     },

@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import { domainName, text, wholeNumber } from './fields.ts';
+import { domainName, patternSchema, wholeNumber } from './fields.ts';
 
-export const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory';
+export const LETS_ENCRYPT_DIRECTORY_URL = 'https://acme-v02.api.letsencrypt.org/directory';
 
 /** The `https` section of the zone file. */
 export const httpsSchema = z
   .strictObject({
-    contact: text(/^[^\s@/]+@[^\s@/]+$/, 'an e-mail address, e.g. "ops@example.com"').meta({
+    contact: patternSchema(/^[^\s@/]+@[^\s@/]+$/, 'an e-mail address, e.g. "ops@example.com"').meta({
       description: 'Contact e-mail address for the ACME account.',
     }),
     domain: domainName.optional().meta({
@@ -15,9 +15,12 @@ export const httpsSchema = z
     }),
     directory: z
       .url({ protocol: /^https$/, error: 'an https URL of an ACME directory' })
-      .default(LETS_ENCRYPT)
+      .default(LETS_ENCRYPT_DIRECTORY_URL)
       .meta({ description: 'ACME directory URL of the certificate authority. Default: Let’s Encrypt.' }),
-    authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a PEM certificate, written as a YAML block ("|")')
+    authority: patternSchema(
+      /^-----BEGIN CERTIFICATE-----\n/,
+      'a PEM certificate, written as a YAML block ("|")',
+    )
       .optional()
       .meta({
         description:

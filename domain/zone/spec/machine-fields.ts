@@ -2,14 +2,22 @@
 import { z } from 'zod';
 import { dataVolume, etcdVolume, rootVolume } from '../../volume.ts';
 import { slotCount } from '../layout/addresses.ts';
-import { anyRange, directorCount, groupName, instanceType, labels, notYet, wholeNumber } from './fields.ts';
+import {
+  cidrSchema,
+  directorCountSchema,
+  schedulingGroupNameSchema,
+  instanceType,
+  nodeLabelsSchema,
+  unsupportedFeatureSchema,
+  wholeNumber,
+} from './fields.ts';
 import { instanceOptionFields } from '../../resources/instance-options.ts';
 
 const hardware = {
   instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),
   rootVolume: rootVolume.optional(),
   ...instanceOptionFields,
-  spot: notYet('spot instances are'),
+  spot: unsupportedFeatureSchema('spot instances are'),
 };
 
 /**
@@ -18,7 +26,7 @@ const hardware = {
  */
 const MAX_WORKERS = 990;
 
-export const border = z
+export const borderSectionSchema = z
   .strictObject({
     ...hardware,
     count: wholeNumber(1, slotCount('border')).default(1).meta({
@@ -37,7 +45,7 @@ export const border = z
     }),
     /** CIDR blocks that are allowed to connect by SSH. */
     sshFrom: z
-      .array(anyRange)
+      .array(cidrSchema)
       .max(20)
       .default([])
       .meta({ description: 'CIDR blocks that may connect by SSH. Default: none, so SSH is closed.' }),
@@ -46,22 +54,24 @@ export const border = z
     description: 'Edge nodes. They route public traffic to services and run the Temporal worker of the zone.',
   });
 
-export const director = z
+export const directorSectionSchema = z
   .strictObject({
     ...hardware,
     etcdVolume: etcdVolume.optional(),
-    count: directorCount,
+    count: directorCountSchema,
   })
   .meta({ description: 'Control-plane nodes. They run etcd and the Kubernetes API server.' });
 
-export const api = z
+export const apiAccessSchema = z
   .strictObject({
     by: z.enum(['load-balancer', 'dns'], { error: '"load-balancer" or "dns"' }).meta({
       description:
         '"load-balancer" uses an internet-facing Network Load Balancer. "dns" publishes the private addresses of the directors, for networks that are connected to the VPC.',
     }),
     from: z
-      .array(anyRange, { error: 'a list of CIDR blocks that may reach the API server, e.g. [192.0.2.0/24]' })
+      .array(cidrSchema, {
+        error: 'a list of CIDR blocks that may reach the API server, e.g. [192.0.2.0/24]',
+      })
       .min(1)
       .max(20)
       .meta({ description: 'CIDR blocks that may reach the API server.' }),
@@ -80,10 +90,12 @@ const pool = z.strictObject({
     description:
       'Set to false for machines that run no services or pods, such as database servers. They still get DNS names, health checks and replacement. Default: true.',
   }),
-  labels: labels.meta({ description: 'Kubernetes labels for the nodes of the pool. Default: none.' }),
+  labels: nodeLabelsSchema.meta({
+    description: 'Kubernetes labels for the nodes of the pool. Default: none.',
+  }),
   groups: z
     .array(
-      groupName.refine((name) => name !== 'all', {
+      schedulingGroupNameSchema.refine((name) => name !== 'all', {
         error: 'another name: "all" is reserved and means every worker',
       }),
     )
@@ -95,7 +107,7 @@ const pool = z.strictObject({
     }),
 });
 
-export const workers = z
+export const workerPoolsSchema = z
   .array(pool, { error: 'a list of pools of workers' })
   .min(1, { error: 'at least one pool' })
   .refine((pools) => pools.length === 0 || pools.some(({ pods }) => pods !== false), {
@@ -103,7 +115,7 @@ export const workers = z
   })
   .meta({ description: 'Pools of worker nodes. At least one pool must run pods.' });
 
-export const selfReplace = z
+export const selfReplaceSchema = z
   .strictObject({
     afterSeconds: wholeNumber(1, 86_400).default(300).meta({
       description: 'How long a machine must be down before it is replaced, in seconds. Default: 300.',
@@ -118,7 +130,7 @@ export const selfReplace = z
       'Replaces stopped or unresponsive machines automatically. Approving the zone also approves these replacements. Default: off.',
   });
 
-export const selfReplaceText = (rules: z.output<typeof selfReplace>): string =>
+export const selfReplaceText = (rules: z.output<typeof selfReplaceSchema>): string =>
   rules === undefined
     ? 'machines are not replaced automatically'
     : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day`;

@@ -15,14 +15,14 @@ const namesBelow = (prefix: string, labels: Labels): string[] =>
 /** Returns the node labels that mark membership in the given scheduling groups. */
 export const groupLabels = (groups: readonly string[]): Labels =>
   Object.fromEntries(groups.map((group) => [`${GROUP_LABEL_PREFIX}${group}`, 'true']));
-export const groupsIn = (labels: Labels): string[] => namesBelow(GROUP_LABEL_PREFIX, labels);
+export const schedulingGroupsInLabels = (labels: Labels): string[] => namesBelow(GROUP_LABEL_PREFIX, labels);
 
 /** Returns the label key that marks the nodes chosen for a service. The label's value is their scheduling group. */
 export const placementLabel = (service: string): string => `${SERVICE}${service}`;
-export const servicesIn = (labels: Labels): string[] => namesBelow(SERVICE, labels);
+export const placedServicesInLabels = (labels: Labels): string[] => namesBelow(SERVICE, labels);
 
 /**
  * Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there.
  */
-export const NO_PODS = 'zonewright.dev/no-pods';
-export const runsPods = (labels: Labels = {}): boolean => !(NO_PODS in labels);
+export const NO_PODS_LABEL = 'zonewright.dev/no-pods';
+export const runsPods = (labels: Labels = {}): boolean => !(NO_PODS_LABEL in labels);

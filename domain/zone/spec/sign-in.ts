@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { domainName, text } from './fields.ts';
+import { domainName, patternSchema } from './fields.ts';
 
 const ISSUER = /^https:\/\/[A-Za-z0-9.-]+(:\d{1,5})?(\/[\w./~-]*)?$/;
 const ANY_DOMAIN = '*';
@@ -7,10 +7,16 @@ const ANY_DOMAIN = '*';
 /** The `signIn` section of the zone file. */
 export const signInSchema = z
   .strictObject({
-    issuer: text(ISSUER, 'the URL of an OpenID provider, e.g. "https://id.example.com/realms/staff"').meta({
+    issuer: patternSchema(
+      ISSUER,
+      'the URL of an OpenID provider, e.g. "https://id.example.com/realms/staff"',
+    ).meta({
       description: 'Issuer URL of the OpenID Connect provider.',
     }),
-    clientId: text(/^[\x21-\x7e]{1,256}$/, 'the id that the provider gave to the client of the zone').meta({
+    clientId: patternSchema(
+      /^[\x21-\x7e]{1,256}$/,
+      'the id that the provider gave to the client of the zone',
+    ).meta({
       description:
         'OAuth client id of the zone. Set the client secret with "zonewright secret set <zone>-sign-in".',
     }),
@@ -20,7 +26,10 @@ export const signInSchema = z
       .meta({
         description: 'E-mail domains of the users who may sign in. "*" allows every user of the provider.',
       }),
-    authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a PEM certificate, written as a YAML block ("|")')
+    authority: patternSchema(
+      /^-----BEGIN CERTIFICATE-----\n/,
+      'a PEM certificate, written as a YAML block ("|")',
+    )
       .optional()
       .meta({
         description:
@@ -33,8 +42,8 @@ export const signInSchema = z
   });
 
 /** Name of the secret that holds the zone's OAuth client secret. */
-export const signInSecret = (zone: string): string => `${zone}-sign-in`;
+export const signInSecretName = (zone: string): string => `${zone}-sign-in`;
 /**
  * Name of the secret with the token for registering OAuth clients for services, if the OpenID provider requires one.
  */
-export const registrationSecret = (zone: string): string => `${zone}-registration`;
+export const oauthRegistrationSecretName = (zone: string): string => `${zone}-registration`;

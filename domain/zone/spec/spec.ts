@@ -1,27 +1,39 @@
 import { z } from 'zod';
 import { hostsSchema } from '../../hosts.ts';
 import { cidrsOverlap, parseCidr } from '../../network/cidr.ts';
-import { EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
-import { REGION } from '../../aws/partitions.ts';
+import { REFINE_EVEN_IF_INVALID, invalidKeys } from '../../input/parse.ts';
+import { REGION_PATTERN } from '../../aws/partitions.ts';
 import { aclSchema } from './acl.ts';
-import { AVAILABILITY_ZONES, ENVIRONMENTS, nodePodRanges, slotCount, zoneCidr } from '../layout/addresses.ts';
+import {
+  AVAILABILITY_ZONE_COUNT,
+  MAX_ENVIRONMENTS,
+  podCidrNodeCapacity,
+  slotCount,
+  zoneCidr,
+} from '../layout/addresses.ts';
 import {
   domainName,
   kubernetesVersion,
-  labels,
-  monitoring,
-  notYet,
-  privateRange,
-  router,
+  nodeLabelsSchema,
+  monitoringSchema,
+  unsupportedFeatureSchema,
+  privateCidrSchema,
+  routerPlacementSchema,
   supportedKubernetesVersion,
-  text,
+  patternSchema,
   wholeNumber,
 } from './fields.ts';
-import { hostPath } from './host-paths.ts';
+import { hostPathSchema } from './host-paths.ts';
 import { httpsSchema } from './https.ts';
 import { imageRules } from './image-rules.ts';
-import { resourcesSchema } from '../kubernetes/initial-resources.ts';
-import { api, border, director, selfReplace, workers } from './machine-fields.ts';
+import { initialResourcesSchema } from '../kubernetes/initial-resources.ts';
+import {
+  apiAccessSchema,
+  borderSectionSchema,
+  directorSectionSchema,
+  selfReplaceSchema,
+  workerPoolsSchema,
+} from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
 import { zoneName, zoneNumber } from './zone-names.ts';
@@ -50,7 +62,7 @@ const alertsSchema = z
 const environment = z
   .strictObject({
     /** A display name. Environments are identified by their domain. */
-    name: text(
+    name: patternSchema(
       /^[a-z][a-z0-9-]{0,30}$/,
       'lower-case letters, digits and dashes, at most 31, e.g. "prod"',
     ).meta({ description: 'Display name, e.g. "prod".' }),
@@ -58,7 +70,7 @@ const environment = z
       description:
         'DNS domain that identifies the environment. Each zone is a subdomain, e.g. zone03.prod.example.com.',
     }),
-    index: wholeNumber(0, ENVIRONMENTS - 1).meta({
+    index: wholeNumber(0, MAX_ENVIRONMENTS - 1).meta({
       description: 'Selects the /19 of the environment within 172.16.0.0/12.',
     }),
   })
@@ -66,16 +78,16 @@ const environment = z
 
 const image = z
   .strictObject({
-    id: text(/^ami-[0-9a-f]{8,17}$/, 'the id of an AMI, e.g. "ami-0123456789abcdef0"')
+    id: patternSchema(/^ami-[0-9a-f]{8,17}$/, 'the id of an AMI, e.g. "ami-0123456789abcdef0"')
       .optional()
       .meta({ description: 'Id of an existing AMI.' }),
-    recipe: text(/\S/, '"builtin:zone", or the path of a recipe folder relative to this file')
+    recipe: patternSchema(/\S/, '"builtin:zone", or the path of a recipe folder relative to this file')
       .optional()
       .meta({
         description:
           '"builtin:zone", or the path of a recipe folder relative to this file. The image is baked if no verified one exists.',
       }),
-    digest: text(/^[0-9a-f]{64}$/, 'the digest of a recipe: 64 lower-case hexadecimal digits')
+    digest: patternSchema(/^[0-9a-f]{64}$/, 'the digest of a recipe: 64 lower-case hexadecimal digits')
       .optional()
       .meta({ description: 'Digest of a recipe whose image has already been baked.' }),
   })
@@ -91,10 +103,10 @@ const kubernetes = z
     version: supportedKubernetesVersion.meta({
       description: 'Kubernetes version, e.g. "1.36.3". The image must have the same minor version.',
     }),
-    podCidr: privateRange(8, 24, '10.64.0.0/16').meta({
+    podCidr: privateCidrSchema(8, 24, '10.64.0.0/16').meta({
       description: 'Private CIDR block for pods, /8 to /24. Each worker node gets a /24 of it.',
     }),
-    serviceCidr: privateRange(12, 24, '10.96.0.0/16').meta({
+    serviceCidr: privateCidrSchema(12, 24, '10.96.0.0/16').meta({
       description: 'Private CIDR block for Kubernetes Services, /12 to /24.',
     }),
   })
@@ -117,12 +129,12 @@ const network = z
         description:
           'One NAT gateway for the whole zone, or one in each availability zone. Default: "single".',
       }),
-    cidr: privateRange(20, 23, '10.20.0.0/20').optional().meta({
+    cidr: privateCidrSchema(20, 23, '10.20.0.0/20').optional().meta({
       description:
         'CIDR block of the VPC, /20 to /23. Default: a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes.',
     }),
     acl: aclSchema,
-    ipv6: notYet('IPv6 is'),
+    ipv6: unsupportedFeatureSchema('IPv6 is'),
   })
   .prefault({})
   .meta({ description: 'VPC settings.' });
@@ -174,40 +186,42 @@ const fields = z.strictObject({
   zone: zoneNumber.meta({
     description: 'Zone number: 3 means zone03. Default when creating a zone: the lowest free number.',
   }),
-  region: text(REGION, 'an AWS region, e.g. "us-east-1"').meta({
+  region: patternSchema(REGION_PATTERN, 'an AWS region, e.g. "us-east-1"').meta({
     description: 'AWS region, e.g. "us-east-1".',
   }),
   availabilityZones: z
     .array(z.string({ error: 'the name of an availability zone' }), {
       error: 'a list of 3 availability zones',
     })
-    .length(AVAILABILITY_ZONES, { error: '3 availability zones' })
+    .length(AVAILABILITY_ZONE_COUNT, { error: '3 availability zones' })
     .meta({
       description: 'Three different availability zones of the region. Machines are spread over them.',
     }),
   image,
   kubernetes,
   network,
-  border,
-  director,
-  api,
-  workers,
+  border: borderSectionSchema,
+  director: directorSectionSchema,
+  api: apiAccessSchema,
+  workers: workerPoolsSchema,
   hosts: hostsSchema,
-  selfReplace,
+  selfReplace: selfReplaceSchema,
   dns,
   https: httpsSchema,
   signIn: signInSchema,
   containerImages: imageRules,
-  hostVolumes: z.array(hostPath).optional().meta({
+  hostVolumes: z.array(hostPathSchema).optional().meta({
     description:
       'Additional directories on worker nodes that services may mount, including with ":rw". A service that can write to files that root reads can take over the node. Default: none.',
   }),
-  monitoring,
-  router,
+  monitoring: monitoringSchema,
+  router: routerPlacementSchema,
   alerts: alertsSchema,
-  resources: resourcesSchema,
+  resources: initialResourcesSchema,
   tags: tagsSchema,
-  labels: labels.meta({ description: 'Kubernetes labels for every worker node of the zone. Default: none.' }),
+  labels: nodeLabelsSchema.meta({
+    description: 'Kubernetes labels for every worker node of the zone. Default: none.',
+  }),
 });
 
 function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementCtx): void {
@@ -217,7 +231,7 @@ function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementC
 }
 
 /** The spec of a new zone; see `examples/zone.yaml`. Parsing is idempotent. */
-export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_INVALID);
+export const zoneSpecSchema = fields.superRefine(checkAcrossFields, REFINE_EVEN_IF_INVALID);
 
 /**
  * The spec of an existing zone. It accepts any Kubernetes version, so zones on unsupported versions can still be
@@ -225,7 +239,7 @@ export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_INVA
  */
 export const existingZoneSpecSchema = fields
   .extend({ kubernetes: kubernetes.extend({ version: kubernetesVersion }) })
-  .superRefine(checkAcrossFields, EVEN_IF_INVALID);
+  .superRefine(checkAcrossFields, REFINE_EVEN_IF_INVALID);
 
 /** The zone file's schema for editors. The `zone` number is optional, because `zone create` can choose it. */
 export const zoneFileSchema = fields.partial({ zone: true });
@@ -338,7 +352,7 @@ function alertsProblems({ monitoring, alerts = [] }: Fields): CrossFieldError[] 
 function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): CrossFieldError[] {
   const total = workers.reduce((sum, { count }) => sum + count, 0);
   const most = slotCount('worker', network.cidr);
-  const room = nodePodRanges(podCidr);
+  const room = podCidrNodeCapacity(podCidr);
   if (total > most)
     return [
       {

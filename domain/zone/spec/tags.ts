@@ -1,7 +1,7 @@
 /** User-defined tags for a zone's AWS resources, in addition to zonewright's ownership tags. */
 import { z } from 'zod';
 import type { Kind } from '../../resources/index.ts';
-import { text } from './fields.ts';
+import { patternSchema } from './fields.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 
@@ -10,7 +10,7 @@ const MAX_TAGS = 20;
 
 // Characters that all AWS services accept:
 // https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
-const key = text(
+const key = patternSchema(
   /^[\w .:/=+@-]{1,128}$/,
   'the key of a tag: at most 128 ASCII letters, digits, spaces and "_.:/=+@-"',
 ).refine((name) => !/^(aws:|zonewright:|kubernetes\.io\/|name$)/i.test(name), {
@@ -20,7 +20,10 @@ const key = text(
 export const tagsSchema = z
   .record(
     key,
-    text(/^[\w .:/=+@-]{0,256}$/, 'a text of at most 256 ASCII letters, digits, spaces and "_.:/=+@-"'),
+    patternSchema(
+      /^[\w .:/=+@-]{0,256}$/,
+      'a text of at most 256 ASCII letters, digits, spaces and "_.:/=+@-"',
+    ),
   )
   .refine((tags) => Object.keys(tags).length <= MAX_TAGS, { error: `at most ${MAX_TAGS} tags` })
   .refine(

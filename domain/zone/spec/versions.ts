@@ -4,9 +4,9 @@
 const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
 
 /** The Kubernetes version of an image when neither a zone file nor the recipe specifies one. */
-export const DEFAULT_KUBERNETES = '1.36.3';
+export const DEFAULT_KUBERNETES_VERSION = '1.36.3';
 
-export const SUPPORTED_KUBERNETES = `a supported version: any patch of ${SUPPORTED_MINORS[0]} to ${SUPPORTED_MINORS.at(-1)}`;
+export const SUPPORTED_KUBERNETES_TEXT = `a supported version: any patch of ${SUPPORTED_MINORS[0]} to ${SUPPORTED_MINORS.at(-1)}`;
 
 export const isSupportedKubernetes = (version: string): boolean =>
   SUPPORTED_MINORS.some((minor) => version.startsWith(`${minor}.`));
@@ -15,7 +15,7 @@ export const isSupportedKubernetes = (version: string): boolean =>
 export const COMPONENT_VERSIONS = { etcd: '3.7.3', containerd: '1.6.20' } as const;
 
 /** Returns the minor number of a version: 36 for `1.36` and `1.36.3`. */
-export const minorOf = (version: string): number => Number(version.split('.')[1]);
+export const minorVersionOf = (version: string): number => Number(version.split('.')[1]);
 
 /**
  * Returns the "expected" text of a validation error if an image's Kubernetes minor version differs from the zone
@@ -25,6 +25,6 @@ export const kubernetesMismatch = (
   imageVersion: string | undefined,
   specVersion: string,
 ): string | undefined =>
-  imageVersion === undefined || minorOf(imageVersion) === minorOf(specVersion)
+  imageVersion === undefined || minorVersionOf(imageVersion) === minorVersionOf(specVersion)
     ? undefined
-    : `an image with Kubernetes 1.${minorOf(specVersion)}, to match "kubernetes.version": this one has ${imageVersion}`;
+    : `an image with Kubernetes 1.${minorVersionOf(specVersion)}, to match "kubernetes.version": this one has ${imageVersion}`;

@@ -1,22 +1,22 @@
 /** Formats and validates zone names (`zone03`) and zone numbers (3). */
 import { z } from 'zod';
-import { zoneNumbers } from '../../input/written-forms.ts';
-import { ZONES } from '../layout/addresses.ts';
+import { zoneNumberSchemas } from '../../input/written-forms.ts';
+import { MAX_ZONES } from '../layout/addresses.ts';
 import { wholeNumber } from './fields.ts';
 
 /** Returns the name of a zone number, e.g. `zone03` for 3. */
 export const zoneName = (index: number): string => `zone${String(index).padStart(2, '0')}`;
-const NAMES = Array.from({ length: ZONES }, (_, index) => zoneName(index));
+const NAMES = Array.from({ length: MAX_ZONES }, (_, index) => zoneName(index));
 
 function expectedName(given: unknown): string {
   const [, digits] = /^\s*(?:zone)?[\s_-]*(\d+)(?:\..*)?\s*$/i.exec(String(given)) ?? [];
   const meant = NAMES[Number(digits)];
-  const range = `the name of a zone, from "${zoneName(0)}" to "${zoneName(ZONES - 1)}"`;
+  const range = `the name of a zone, from "${zoneName(0)}" to "${zoneName(MAX_ZONES - 1)}"`;
   return meant === undefined ? range : `${range}; did you mean "${meant}"?`;
 }
 
 /** The schema of a zone number. A user's file can give the zone's name (`zone03`) in place of the number. */
-export const zoneNumber = wholeNumber(0, ZONES - 1).register(zoneNumbers, { isZoneNumber: true });
+export const zoneNumber = wholeNumber(0, MAX_ZONES - 1).register(zoneNumberSchemas, { isZoneNumber: true });
 
 /** Validates zone names in filters and rules, where a misspelled name would silently never match. */
 export const zoneNameSchema = z.enum(NAMES, { error: ({ input }) => expectedName(input) });

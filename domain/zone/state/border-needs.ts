@@ -4,10 +4,10 @@
  */
 import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';
-import { handlers, isOlder } from './border-activities.ts';
+import { handlerActivityNames, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { ZoneManifest } from './manifest.ts';
-import { oldestPossibleBorders, type MachineRelease } from './releases.ts';
+import { oldestPossibleBorderReleases, type MachineRelease } from './releases.ts';
 
 export interface BorderNeeds {
   /** The activities that the border must serve, not counting those that every release has. */
@@ -27,7 +27,11 @@ export interface BorderNeeds {
 const CHECKS_FENCE_SINCE = '0.2.0';
 
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
-const ROLLING = [...handlers('service-placement service-growth'), 'service.gate', 'service.reached'];
+const ROLLING = [
+  ...handlerActivityNames('service-placement service-growth'),
+  'service.gate',
+  'service.reached',
+];
 
 /**
  * What replacing a border needs: no required activities, because replacement is how old borders get upgraded.
@@ -46,7 +50,10 @@ export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>>
   // Nothing is required, so even a zone with a dead border can be destroyed. `cluster.released` is only called for
   // resources that `cluster.made` has listed.
   DestroyZone: { optional: ['cluster.made', 'cluster.released'] },
-  UpdateZone: { fenced: true, activities: [...REMOVING, ...handlers('node-labels'), 'node.labels'] },
+  UpdateZone: {
+    fenced: true,
+    activities: [...REMOVING, ...handlerActivityNames('node-labels'), 'node.labels'],
+  },
   // An upgrade only lists the old zone's volumes and load balancers. All its other border calls go to the new zone.
   UpgradeZone: { optional: ['cluster.made'] },
   // A migration calls `cluster.bootstrap`, which installs cluster DNS, only after it has replaced the borders.
@@ -54,7 +61,7 @@ export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>>
   NodeJoin: { fenced: true },
   NodeRemove: { fenced: true, activities: REMOVING },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
-  LabelNode: { fenced: true, activities: [...handlers('node-labels'), 'node.labels'] },
+  LabelNode: { fenced: true, activities: [...handlerActivityNames('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING },
   ApplyServices: { fenced: true, activities: [...ROLLING, 'services.look'] },
   EtcdRestore: {
@@ -64,12 +71,12 @@ export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>>
 };
 
 /** An operation type, and the machine that the operation targets, if any. */
-export interface OperationOn {
+export interface OperationOnMachine {
   readonly type: OperationType;
   readonly machine?: string | undefined;
 }
 
-export function borderNeeds({ type, machine = '' }: OperationOn): BorderNeeds {
+export function borderNeeds({ type, machine = '' }: OperationOnMachine): BorderNeeds {
   if (type === 'NodeReplace' && parseMachineName(machine)?.role === 'border') return REPLACING_BORDER;
   return BORDER_NEEDS[type] ?? {};
 }
@@ -84,13 +91,13 @@ function shortcoming(border: MachineRelease, { activities = [], fenced }: Border
     const more = missing.length > 3 ? ` and ${missing.length - 3} more` : '';
     return `lacks the activities ${missing.slice(0, 3).join(', ')}${more}`;
   }
-  return fenced && isOlder(border.release, CHECKS_FENCE_SINCE)
+  return fenced && isOlderRelease(border.release, CHECKS_FENCE_SINCE)
     ? 'does not check which operation holds the zone lock'
     : undefined;
 }
 
 /** The operations on an existing zone that this border is too old for. */
-export function refusedOperations(border: MachineRelease): string[] {
+export function operationsUnsupportedByBorder(border: MachineRelease): string[] {
   return Object.entries(BORDER_NEEDS).flatMap(([type, needs]) =>
     type === 'CreateZone' || shortcoming(border, needs) === undefined ? [] : [type],
   );
@@ -105,12 +112,13 @@ export function refusedOperations(border: MachineRelease): string[] {
  */
 export async function mustHaveCapableBorders(
   manifest: Pick<ZoneManifest, 'zone' | 'made'>,
-  operation: OperationOn,
+  operation: OperationOnMachine,
   readBorders: () => Promise<readonly MachineRelease[]>,
 ): Promise<void> {
   const { zone } = manifest;
   const needs = borderNeeds(operation);
-  if (oldestPossibleBorders(manifest).every((border) => shortcoming(border, needs) === undefined)) return;
+  if (oldestPossibleBorderReleases(manifest).every((border) => shortcoming(border, needs) === undefined))
+    return;
   for (const border of await readBorders()) {
     const problem = shortcoming(border, needs);
     if (problem === undefined) continue;

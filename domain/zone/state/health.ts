@@ -1,11 +1,11 @@
 /** A zone's health, by layer in dependency order. The first unhealthy layer is the likely cause. */
 import { truncateLines } from '../../text/truncate.ts';
 
-export type Layer =
+export type HealthLayer =
   'etcd' | 'API server' | 'controllers' | 'kubelets' | 'proxies' | 'network' | 'DNS' | 'routers';
 
 export interface LayerHealth {
-  readonly layer: Layer;
+  readonly layer: HealthLayer;
   /** The layer's health. `unknown` if it cannot be checked because a layer that it depends on is not responding. */
   readonly state: 'healthy' | 'unhealthy' | 'unknown';
   /** One sentence per problem. */
@@ -13,8 +13,8 @@ export interface LayerHealth {
 }
 
 /** The independent sources that can report a machine as unresponsive. */
-export const WITNESSES = ['EC2', 'Kubernetes', 'border', 'discovery'] as const;
-export type Witness = (typeof WITNESSES)[number];
+export const FAILURE_DETECTORS = ['EC2', 'Kubernetes', 'border', 'discovery'] as const;
+export type FailureDetector = (typeof FAILURE_DETECTORS)[number];
 
 export interface Director {
   readonly machine: string;
@@ -26,11 +26,11 @@ export interface Director {
 export interface ClusterHealth {
   readonly layers: readonly LayerHealth[];
   /** Ids of unresponsive instances, by the source that reports them. */
-  readonly silent: Readonly<Partial<Record<Witness, readonly string[]>>>;
+  readonly silent: Readonly<Partial<Record<FailureDetector, readonly string[]>>>;
 }
 
 /** Extra time that a health check may take per machine, in milliseconds. */
-export const HEALTH_MS_PER_MACHINE = 40;
+export const HEALTH_CHECK_MS_PER_MACHINE = 40;
 
 /** Maximum number of down machines to list. More than this indicates a wider outage, so no machine is replaced. */
 export const MAX_DOWN_MACHINES = 50;
@@ -42,20 +42,23 @@ export const capDownMachines = <T>(machines: readonly T[]): T[] => machines.slic
 const PROBLEM_LIMITS = { lines: 5, characters: 200 };
 
 /** Builds the health of one layer from its problems. Pass `undefined` if the layer could not be checked. */
-export function layerHealth(layer: Layer, problems: readonly string[] | undefined): LayerHealth {
+export function layerHealth(layer: HealthLayer, problems: readonly string[] | undefined): LayerHealth {
   if (problems === undefined) return { layer, state: 'unknown', problems: [] };
   const state = problems.length === 0 ? 'healthy' : 'unhealthy';
   return { layer, state, problems: truncateLines(problems, PROBLEM_LIMITS) };
 }
 
 /** Returns a key for detecting changes in a zone's health. It ignores the wording of the problem messages. */
-export const healthKey = ({ layers, silent }: ClusterHealth): string =>
-  JSON.stringify([layers.map(({ state }) => state), WITNESSES.map((one) => silent[one]?.toSorted() ?? [])]);
+export const healthChangeKey = ({ layers, silent }: ClusterHealth): string =>
+  JSON.stringify([
+    layers.map(({ state }) => state),
+    FAILURE_DETECTORS.map((one) => silent[one]?.toSorted() ?? []),
+  ]);
 
 /**
  * Returns the first problem of the first unhealthy layer as `<layer>: <problem>`, or `undefined` for a healthy zone.
  */
-export function firstProblem({ layers }: ClusterHealth): string | undefined {
+export function firstHealthProblem({ layers }: ClusterHealth): string | undefined {
   const first = layers.find(({ state }) => state === 'unhealthy');
   return first && `${first.layer}: ${first.problems[0]}`;
 }

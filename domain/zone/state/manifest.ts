@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
 import { dependenciesOf } from '../../plan.ts';
-import { kinds, ZONE_KINDS, type Kind } from '../../resources/index.ts';
+import { kinds, IN_ZONE_KINDS, type Kind } from '../../resources/index.ts';
 import { ownerSchema } from '../../resources/resource.ts';
-import { storedFormat } from '../../store/formats.ts';
+import { declareStoredFormat } from '../../store/formats.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
 import type { ZonePlan } from '../operations/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
@@ -26,7 +26,7 @@ const entrySchema = z.object({
 export type ManifestEntry = z.output<typeof entrySchema>;
 
 /** Returns the id and outputs of each created resource, keyed by step id. Unfinished resources are left out. */
-export const refsOf = (parts: readonly ManifestEntry[]): Map<string, ResourceRef> =>
+export const resourceRefsByStep = (parts: readonly ManifestEntry[]): Map<string, ResourceRef> =>
   new Map(parts.flatMap(({ step, ref }) => (ref === undefined ? [] : [[step, ref] as const])));
 
 export type ResourceRef = NonNullable<ManifestEntry['ref']>;
@@ -66,7 +66,7 @@ export const zoneManifestSchema = z.object({
   /** Ids of the steps whose resources are shared with other zones, and so are not deleted with this zone. */
   shared: z.array(z.string()),
 });
-storedFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] });
+declareStoredFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] });
 export type ZoneManifest = z.output<typeof zoneManifestSchema>;
 
 export const manifestKey = (zone: string, storePrefix = ''): string =>
@@ -106,7 +106,7 @@ export function withEntry(manifest: ZoneManifest, entry: ManifestEntry, at: stri
 }
 
 /** Adds the dependencies of steps that were not in the zone's original plan, such as those of a later join. */
-export const withNeeds = (manifest: ZoneManifest, needs: ZoneManifest['needs']): ZoneManifest => ({
+export const withStepDependencies = (manifest: ZoneManifest, needs: ZoneManifest['needs']): ZoneManifest => ({
   ...manifest,
   needs: { ...manifest.needs, ...needs },
 });
@@ -121,7 +121,7 @@ export function withoutEntries(manifest: ZoneManifest, steps: readonly string[],
 /** The values that `zonewright migrate` writes to the zone manifest. */
 export type MigrationResult = Pick<ZoneFacts, 'imageId' | 'temporal'> & Pick<ZoneManifest, 'bootstrapped'>;
 
-export const withMigrated = (
+export const withMigrationResult = (
   manifest: ZoneManifest,
   { imageId, temporal, bootstrapped }: MigrationResult,
 ): ZoneManifest => ({
@@ -172,7 +172,7 @@ export const selectEntries = (
   made.filter(({ step }) => steps.includes(step) || prefixes.some((prefix) => step.startsWith(prefix)));
 
 /** @throws {ZonewrightError} `Conflict` if the zone is not active */
-export function mustBeActive({
+export function assertZoneActive({
   zone,
   state,
   operation,
@@ -225,4 +225,6 @@ export const isDeletedImplicitly = ({
   readonly kind: Kind;
   readonly step: string;
 }): boolean =>
-  kind === 'route' || (ZONE_KINDS as readonly Kind[]).includes(kind) || /^machines\/[^/]+\/names$/.test(step);
+  kind === 'route' ||
+  (IN_ZONE_KINDS as readonly Kind[]).includes(kind) ||
+  /^machines\/[^/]+\/names$/.test(step);

@@ -4,7 +4,7 @@ import { AGENTS } from '../../agents.ts';
 import { chunksOf, BOUNDED_CONCURRENCY } from '../../pagination.ts';
 import { InvalidInput } from '../../errors.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/plan.ts';
-import { machineKeys, softwareSchema, type Software } from '../../machine-config.ts';
+import { machineKeys, machineSoftwareSchema, type MachineSoftware } from '../../machine-config.ts';
 import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { readStored } from '../../store/formats.ts';
@@ -53,15 +53,15 @@ export function imageRelease(tags: Tags): string | undefined {
 }
 
 /** Returns the "expected" text of a validation error if an image is too old to read the current `machine.json`. */
-export function outdatedImage(imageId: string, tags: Tags): string | undefined {
+export function outdatedImageProblem(imageId: string, tags: Tags): string | undefined {
   if (imageRelease(tags) !== '0.1.0') return undefined;
   return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
 }
 
 /** Throws `InvalidInput` if any of the images is too old for its machines to join the zone. */
-export function mustNotBeOutdated(zone: string, images: ReadonlyMap<string, Tags>): void {
+export function assertImagesNotOutdated(zone: string, images: ReadonlyMap<string, Tags>): void {
   const issues = [...images].flatMap(([id, tags]) => {
-    const expected = outdatedImage(id, tags);
+    const expected = outdatedImageProblem(id, tags);
     return expected === undefined ? [] : [{ path: 'image', value: id, expected }];
   });
   if (issues.length > 0) throw new InvalidInput(`zone "${zone}"`, issues);
@@ -81,7 +81,7 @@ export function imagesToLaunch(plan: unknown): string[] {
 }
 
 /** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
-export async function findReleases(
+export async function findMachineReleases(
   manifest: Pick<ZoneManifest, 'made'>,
   sources: ReleaseSources,
   role?: string,
@@ -100,7 +100,7 @@ export async function findReleases(
 }
 
 /** Returns each border with the oldest release that it could be running, judging from the zone manifest alone. */
-export function oldestPossibleBorders(manifest: Pick<ZoneManifest, 'made'>): MachineRelease[] {
+export function oldestPossibleBorderReleases(manifest: Pick<ZoneManifest, 'made'>): MachineRelease[] {
   return listedMachines(manifest)
     .filter(({ role }) => role === 'border')
     .map(({ machine, role, imageId, instance }) => {
@@ -172,13 +172,13 @@ export function releaseInManifest({ owner, plan }: ManifestEntry): string {
   return isFirstRelease ? '0.1.0' : '0.2.0';
 }
 
-const reportSchema = z.object({ software: softwareSchema });
+const reportSchema = z.object({ software: machineSoftwareSchema });
 
 /** Reads a machine's report of its installed software from the zone store. A malformed report is treated as missing. */
 async function readReport(
   { certificates }: ListedMachine,
   sources: ReleaseSources,
-): Promise<Software | undefined> {
+): Promise<MachineSoftware | undefined> {
   const plan = certificates?.plan as Partial<PlanOf<'machine-certificates'>> | undefined;
   if (plan?.bucket === undefined) return undefined;
   const key = machineKeys(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;

@@ -1,6 +1,6 @@
 import { ZonewrightError } from '../../errors.ts';
 import { validateSteps, type PlannedStep } from '../../plan.ts';
-import { refsOf, type ManifestEntry, type ResourceRef } from './manifest.ts';
+import { resourceRefsByStep, type ManifestEntry, type ResourceRef } from './manifest.ts';
 
 /**
  * Returns the ids and outputs of the existing resources that the steps depend on, keyed by step id.
@@ -8,13 +8,13 @@ import { refsOf, type ManifestEntry, type ResourceRef } from './manifest.ts';
  * @param refusal the start of the error message, e.g. `Cannot join worker-2 to zone "zone03"`
  * @throws {ZonewrightError} `Conflict` if the manifest lacks a required resource
  */
-export function requiredRefs(
+export function requireExistingResources(
   steps: readonly PlannedStep[],
   needs: readonly string[],
   parts: readonly ManifestEntry[],
   refusal: string,
 ): Record<string, ResourceRef> {
-  const refs = refsOf(parts);
+  const refs = resourceRefsByStep(parts);
   const missing = needs.filter((step) => !refs.has(step));
   if (missing.length > 0) {
     throw new ZonewrightError(

@@ -1,6 +1,6 @@
 import type { MachineRole } from '../../pki/facts.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
-import { minorOf } from '../spec/versions.ts';
+import { minorVersionOf } from '../spec/versions.ts';
 
 const KUBELETS = 'a kubelet must not be newer than an API server, or more than three minor versions older';
 
@@ -36,8 +36,8 @@ export function versionSkewProblem(
       ({ joins, beside }) => joins === role && beside === parseMachineName(machine)?.role,
     );
     if (skew === undefined) continue;
-    const [from, to] = [minorOf(has) + skew.least, minorOf(has) + skew.most];
-    if (minorOf(version) < from || minorOf(version) > to)
+    const [from, to] = [minorVersionOf(has) + skew.least, minorVersionOf(has) + skew.most];
+    if (minorVersionOf(version) < from || minorVersionOf(version) > to)
       return `Kubernetes 1.${from} to 1.${to}, not ${version}, since ${machine} has ${has}: ${skew.why}`;
   }
   return undefined;

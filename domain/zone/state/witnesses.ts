@@ -4,20 +4,20 @@ import { availabilityZoneIndex } from '../operations/join-slot.ts';
 import {
   MAX_DOWN_MACHINES,
   capDownMachines,
-  WITNESSES,
+  FAILURE_DETECTORS,
   type ClusterHealth,
   type Director,
 } from './health.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
+import { machineNames, resourceRefsByStep, type ZoneManifest } from './manifest.ts';
 
 /** State of a machine that EC2 reports as running but that does not respond. */
-export const SILENT = 'silent';
+export const UNRESPONSIVE_STATE = 'silent';
 /**
  * State of a director that is in the manifest but has no instance. Its name is then used in place of an instance id.
  */
-export const NO_MACHINE = 'without a machine';
+export const NO_INSTANCE_STATE = 'without a machine';
 
 const off = {
   /** The machine's name, e.g. `worker-2`. */
@@ -26,11 +26,11 @@ const off = {
   /** The EC2 state, such as `stopped` or `terminated`, or `silent` if it is running but unresponsive. */
   state: z.string(),
   /** For a `silent` machine, the sources that report it as unresponsive. */
-  witnesses: z.array(z.enum(WITNESSES)).optional(),
+  witnesses: z.array(z.enum(FAILURE_DETECTORS)).optional(),
 };
-export const machineOffSchema = z.strictObject({ ...off, since: z.iso.datetime() });
+export const downMachineSchema = z.strictObject({ ...off, since: z.iso.datetime() });
 /** A machine in the manifest that is stopped or unresponsive, and the time when that was first seen. */
-export type MachineOff = z.output<typeof machineOffSchema>;
+export type DownMachine = z.output<typeof downMachineSchema>;
 
 /** The state of a zone's machines according to EC2 and the manifest. */
 export interface MachineStates {
@@ -39,7 +39,7 @@ export interface MachineStates {
   /** When the zone was created, to tell it from another zone with the same name. Absent if the zone does not exist. */
   readonly createdAt?: string;
   readonly machines: number;
-  readonly off: readonly Omit<MachineOff, 'since'>[];
+  readonly off: readonly Omit<DownMachine, 'since'>[];
   /**
    * Machine names, keyed by instance id. Temporal workers of earlier releases omit this, `directors` and `impaired`.
    */
@@ -50,7 +50,7 @@ export interface MachineStates {
 }
 
 export function directorsOf(manifest: ZoneManifest): Director[] {
-  const refs = refsOf(manifest.made);
+  const refs = resourceRefsByStep(manifest.made);
   return machineNames(manifest).flatMap((machine) => {
     const ref = refs.get(instanceStep(machine));
     if (ref === undefined || parseMachineName(machine)?.role !== 'director') return [];
@@ -75,9 +75,11 @@ export function findDownMachines(
 ): MachineStates['off'] {
   const reports = { ...health?.silent, EC2: impaired };
   const silent = Object.entries(names).flatMap(([instanceId, machine]) => {
-    const witnesses = WITNESSES.filter((witness) => reports[witness]?.includes(instanceId));
+    const witnesses = FAILURE_DETECTORS.filter((witness) => reports[witness]?.includes(instanceId));
     const isOff = off.some((one) => one.instanceId === instanceId);
-    return isOff || witnesses.length === 0 ? [] : [{ machine, instanceId, state: SILENT, witnesses }];
+    return isOff || witnesses.length === 0
+      ? []
+      : [{ machine, instanceId, state: UNRESPONSIVE_STATE, witnesses }];
   });
   return capDownMachines([
     ...off,
@@ -90,7 +92,7 @@ export function findDownMachines(
  * Whether a machine counts as down. If it is running, two sources must report it, since one might itself be cut off.
  */
 export const isConfirmedDown = ({ state, witnesses = [] }: MachineStates['off'][number]): boolean =>
-  state !== SILENT || witnesses.length >= 2;
+  state !== UNRESPONSIVE_STATE || witnesses.length >= 2;
 
 /** If more than this fraction of the machines is down, the cause is assumed to be a wider outage. */
 const OUTAGE_FRACTION = 0.3;

@@ -1,21 +1,21 @@
-import { ecrRegistry, ECR_PULL_ACTIONS } from '../../aws/ecr.ts';
+import { parseEcrImageName, ECR_PULL_ACTIONS } from '../../aws/ecr.ts';
 import { backupsPrefix } from '../../etcd/backup.ts';
 import { HOST_ID, hostKeys } from '../../hosts.ts';
 import { fenceKey } from '../../lock/fence.ts';
 import { machineKeys } from '../../machine-config.ts';
 import { partitionOf } from '../../aws/partitions.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../pki/authorities.ts';
-import { ROLES, type MachineRole } from '../../pki/facts.ts';
-import { output, type Output, type Planned, type PlannedStep, type StepName } from '../../plan.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
+import { output, type OutputReference, type Planned, type PlannedStep, type StepName } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { storeKeyStatement } from '../../store/keys.ts';
-import { cloudStatements } from '../spec/cloud-roles.ts';
+import { controllerPolicyStatements } from '../spec/cloud-roles.ts';
 import { httpsFolder } from '../spec/https.ts';
-import { renderedKey } from '../kubernetes/initial-resources.ts';
+import { renderedResourcesKey } from '../kubernetes/initial-resources.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 
-export const roleStep = (role: MachineRole): StepName<'role'> => `access/role-${role}`;
-export const profileStep = (role: MachineRole): StepName<'instance-profile'> =>
+export const iamRoleStep = (role: MachineRole): StepName<'role'> => `access/role-${role}`;
+export const instanceProfileStep = (role: MachineRole): StepName<'instance-profile'> =>
   `access/instance-profile-${role}`;
 export const authorityStep = (id: string): StepName<'authority'> => `pki/${id}`;
 
@@ -33,12 +33,12 @@ export const servicesAuthorityKey = (of: Parameters<typeof authoritiesFolder>[0]
   `${authoritiesFolder(of)}/${SERVICES_AUTHORITY}/certificate.pem`;
 
 /** An IAM role and an instance profile for each machine role. */
-export const accessSteps = (layout: ZoneLayout): PlannedStep[] =>
-  ROLES.flatMap((role): PlannedStep[] => {
+export const iamSteps = (layout: ZoneLayout): PlannedStep[] =>
+  MACHINE_ROLES.flatMap((role): PlannedStep[] => {
     const name = `${layout.domain}-${role}`;
     return [
       {
-        step: roleStep(role),
+        step: iamRoleStep(role),
         kind: 'role',
         name,
         role,
@@ -53,12 +53,12 @@ export const accessSteps = (layout: ZoneLayout): PlannedStep[] =>
         },
       },
       {
-        step: profileStep(role),
+        step: instanceProfileStep(role),
         kind: 'instance-profile',
         name,
         role,
         summary: `creating instance profile ${name}`,
-        plan: { profileName: name, roleName: output(roleStep(role), 'roleName') },
+        plan: { profileName: name, roleName: output(iamRoleStep(role), 'roleName') },
       },
     ];
   });
@@ -107,7 +107,7 @@ function initialResources({ facts, spec }: ZoneLayout): PlanOf<'role'>['statemen
     // Match on a prefix of each hash, so that 50 entries fit into IAM's limit of 10,240 characters.
     .map(
       ({ digest }) =>
-        `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${renderedKey(`${digest.slice(0, 16)}*`)}`,
+        `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${renderedResourcesKey(`${digest.slice(0, 16)}*`)}`,
     );
   return Resource.length === 0 ? [] : [{ Effect: 'Allow', Action: ['s3:GetObject'], Resource }];
 }
@@ -146,7 +146,7 @@ function ecrAccess({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   const arn = (region: string, account: string, repository: string) =>
     `arn:${partitionOf(spec.region)}:ecr:${region}:${account}:repository/${repository}*`;
   const { from } = spec.containerImages;
-  const known = from?.flatMap((prefix) => ecrRegistry(prefix) ?? []);
+  const known = from?.flatMap((prefix) => parseEcrImageName(prefix) ?? []);
   const Resource = known?.map(({ region, accountId, repository }) => arn(region, accountId, repository)) ?? [
     arn('*', facts.accountId, ''),
   ];
@@ -159,19 +159,21 @@ function ecrAccess({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
 }
 
 const controllerAccess = ({ spec: { region, resources = [] }, facts: { accountId }, domain }: ZoneLayout) =>
-  cloudStatements(
+  controllerPolicyStatements(
     resources.flatMap(({ role }) => role ?? []),
     { region, accountId },
     domain,
   );
 
-const STATEMENTS_BY_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => Statements>>> = {
+const STATEMENTS_BY_ROLE: Readonly<
+  Partial<Record<MachineRole, (layout: ZoneLayout) => PlannedPolicyStatements>>
+> = {
   border: (layout) => [
     fence(layout),
     ...backups(layout),
     ...initialResources(layout),
     ...publicCertificates(layout),
-    ...relayAccess(layout, output(roleStep('worker'))),
+    ...relayAccess(layout, output(iamRoleStep('worker'))),
   ],
   worker: (layout) => [
     ...ecrAccess(layout),
@@ -219,13 +221,16 @@ function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements
   ];
 }
 
-export type Statements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;
+export type PlannedPolicyStatements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;
 
 /**
  * Lets a border relay zone store requests for hosts outside EC2. It can read but not write their join invitations, and
  * can access their prefixes but not those of EC2 instances.
  */
-function relayAccess({ spec, facts, zone }: ZoneLayout, workerRoleId: Output<string>): Statements {
+function relayAccess(
+  { spec, facts, zone }: ZoneLayout,
+  workerRoleId: OutputReference<string>,
+): PlannedPolicyStatements {
   if (spec.hosts === undefined) return [];
   const arn = (key: string) => `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${key}`;
   const anyHost = HOST_ID.prefix + '?'.repeat(HOST_ID.digits);

@@ -1,6 +1,6 @@
 /** Adds borders to a zone's public DNS records and load balancer, and removes them. */
 import type { PlanOf } from '../../resources/index.ts';
-import { amendmentFor, type Amendment } from '../operations/amend.ts';
+import { planResourceUpdate, type ResourceUpdate } from '../operations/amend.ts';
 import { balancerStep, balancerPorts } from './load-balancer-steps.ts';
 import type { ManifestEntry } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
@@ -16,7 +16,7 @@ export interface BorderAddress {
 const isSingleBorderName = (name: string): boolean => /^border-\d+\./.test(name);
 
 /** Adds a border to the DNS records. */
-export function withBorder(names: Names, { name, publicIp }: BorderAddress): Names {
+export function withBorderDnsRecords(names: Names, { name, publicIp }: BorderAddress): Names {
   const records = names.records.map((record) =>
     isSingleBorderName(record.name) || record.aliasIn !== undefined
       ? record
@@ -35,7 +35,7 @@ export function withBorder(names: Names, { name, publicIp }: BorderAddress): Nam
 /**
  * Removes a border from the DNS records, unless it is the last one: resolvers cache negative answers for a long time.
  */
-export function withoutBorder(names: Names, { name, publicIp }: BorderAddress): Names {
+export function withoutBorderDnsRecords(names: Names, { name, publicIp }: BorderAddress): Names {
   const records = names.records
     .filter((record) => record.name !== name)
     .map((record) => ({ ...record, values: record.values.filter((value) => value !== publicIp) }));
@@ -48,7 +48,7 @@ type Balancer = PlanOf<'load-balancer'>;
  * Adds a border to the load balancer's targets or removes it. The last target is never removed: no other could take
  * over.
  */
-export function withTarget(balancer: Balancer, privateIp: string, takesRequests: boolean): Balancer {
+export function withBalancerTarget(balancer: Balancer, privateIp: string, takesRequests: boolean): Balancer {
   const targets = takesRequests
     ? [...new Set([...balancer.targets, privateIp])]
     : balancer.targets.filter((one) => one !== privateIp);
@@ -58,9 +58,10 @@ export function withTarget(balancer: Balancer, privateIp: string, takesRequests:
 /**
  * Returns the in-place update that sets the border load balancer's ports from the spec. Empty if they already match.
  */
-export function balancerPortAmendments(made: readonly ManifestEntry[], spec: ZoneSpec): Amendment[] {
+export function balancerPortUpdates(made: readonly ManifestEntry[], spec: ZoneSpec): ResourceUpdate[] {
   const part = made.find(({ step }) => step === balancerStep('border'));
   const amendment =
-    part && amendmentFor(part, { ...(part.plan as Balancer), ports: balancerPorts({ spec }, 'border') });
+    part &&
+    planResourceUpdate(part, { ...(part.plan as Balancer), ports: balancerPorts({ spec }, 'border') });
   return amendment === undefined ? [] : [amendment];
 }

@@ -1,13 +1,13 @@
 import { ETCD_CLUSTERS, peerUrl, type EtcdCluster } from '../../etcd/clusters.ts';
-import { memberName, type MachineConfigInput } from '../../machine-config.ts';
+import { etcdMemberName, type MachineConfigInput } from '../../machine-config.ts';
 import type { PlannedStep, StepName } from '../../plan.ts';
 import type { EtcdMembership } from '../../resources/etcd-member.ts';
-import { machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
+import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import { certificatesStep, instanceStep } from './machine-steps.ts';
 
-export const memberStep = (machine: string, cluster: EtcdCluster): StepName<'etcd-member'> =>
+export const etcdMemberStep = (machine: string, cluster: EtcdCluster): StepName<'etcd-member'> =>
   `machines/${machine}/etcd-member-${cluster}`;
-export const voterStep = (machine: string, cluster: EtcdCluster): StepName<'etcd-voter'> =>
+export const etcdVoterStep = (machine: string, cluster: EtcdCluster): StepName<'etcd-voter'> =>
   `machines/${machine}/etcd-voter-${cluster}`;
 
 type Director = Pick<MachinePlan, 'slot' | 'privateIp'>;
@@ -16,12 +16,12 @@ type Director = Pick<MachinePlan, 'slot' | 'privateIp'>;
 export const etcdMembersOf = ({ slot, privateIp }: Director): EtcdMembership[] =>
   ETCD_CLUSTERS.map((cluster) => ({
     cluster,
-    name: memberName(slot),
+    name: etcdMemberName(slot),
     peerUrl: peerUrl(cluster, privateIp),
   }));
 
 /** Configures a joining director's etcd members to join the existing clusters instead of bootstrapping new ones. */
-export const joiningConfig = (config: MachineConfigInput): MachineConfigInput => ({
+export const joiningDirectorConfig = (config: MachineConfigInput): MachineConfigInput => ({
   ...config,
   cluster: {
     ...config.cluster,
@@ -40,30 +40,32 @@ export function withEtcdMemberSteps(
   steps: readonly PlannedStep[],
 ): PlannedStep[] {
   const { name, role } = machine;
-  const others = machinesOf(layout, 'director').filter((one) => one.name !== name);
+  const others = machinesWithRole(layout, 'director').filter((one) => one.name !== name);
   const common = { name: `${layout.domain}-${name}`, role };
   const members = etcdMembersOf(machine).flatMap((member): PlannedStep[] => [
     {
       ...common,
-      step: memberStep(name, member.cluster),
+      step: etcdMemberStep(name, member.cluster),
       kind: 'etcd-member',
       summary: `adding ${name} to etcd "${member.cluster}" as a learner`,
       plan: { ...member, others: peerUrlsByName(others, member.cluster) },
     },
     {
       ...common,
-      step: voterStep(name, member.cluster),
+      step: etcdVoterStep(name, member.cluster),
       kind: 'etcd-voter',
       summary: `promoting ${name} in etcd "${member.cluster}"`,
       plan: member,
-      after: [memberStep(name, member.cluster), certificatesStep(name)],
+      after: [etcdMemberStep(name, member.cluster), certificatesStep(name)],
     },
   ]);
-  const memberSteps = ETCD_CLUSTERS.map((cluster) => memberStep(name, cluster));
+  const memberSteps = ETCD_CLUSTERS.map((cluster) => etcdMemberStep(name, cluster));
   const waits = (step: PlannedStep): PlannedStep =>
     step.step === instanceStep(name) ? { ...step, after: [...(step.after ?? []), ...memberSteps] } : step;
   return [...steps.map(waits), ...members];
 }
 
 const peerUrlsByName = (others: readonly Director[], cluster: EtcdCluster): Record<string, string> =>
-  Object.fromEntries(others.map(({ slot, privateIp }) => [memberName(slot), peerUrl(cluster, privateIp)]));
+  Object.fromEntries(
+    others.map(({ slot, privateIp }) => [etcdMemberName(slot), peerUrl(cluster, privateIp)]),
+  );

@@ -2,32 +2,32 @@
 import { sha256Hex } from '../../hash.ts';
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { BALANCER_PREFIX } from '../../resources/load-balancer.ts';
-import { directorAddresses, directorSlots, AZ_LETTERS } from '../layout/addresses.ts';
-import { machinesOf, type ZoneLayout } from '../layout/layout.ts';
-import { PUBLIC_ROUTE, subnetStep, VPC } from './network-steps.ts';
+import { directorAddresses, maxDirectors, AZ_LETTERS } from '../layout/addresses.ts';
+import { machinesWithRole, type ZoneLayout } from '../layout/layout.ts';
+import { PUBLIC_ROUTE_STEP, subnetStep, VPC_STEP } from './network-steps.ts';
 import {
-  groupPeer,
-  rulesStep,
+  securityGroupPeer,
+  securityGroupRulesStep,
   securityGroupStep,
-  tcp,
+  tcpRule,
   ANYWHERE,
-  type BalancedRole,
-  type Rule,
-  type Rules,
+  type LoadBalancedRole,
+  type PlannedSecurityGroupRule,
+  type SecurityGroupRuleSet,
 } from './rules.ts';
 
 export const API_PORT = 6443;
 
-export const balancerStep = (role: BalancedRole): StepName<'load-balancer'> =>
+export const balancerStep = (role: LoadBalancedRole): StepName<'load-balancer'> =>
   `network/load-balancer-${role}`;
 
 /** The roles that have a load balancer. */
-export const loadBalancedRoles = ({ spec }: ZoneLayout): BalancedRole[] => [
+export const loadBalancedRoles = ({ spec }: ZoneLayout): LoadBalancedRole[] => [
   ...(spec.border.loadBalancer ? (['border'] as const) : []),
   ...(spec.api?.by === 'load-balancer' ? (['director'] as const) : []),
 ];
 
-export const balancerPorts = ({ spec }: Pick<ZoneLayout, 'spec'>, role: BalancedRole): number[] =>
+export const balancerPorts = ({ spec }: Pick<ZoneLayout, 'spec'>, role: LoadBalancedRole): number[] =>
   role === 'border' ? [...new Set(spec.border.publicPorts)] : [API_PORT];
 
 export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
@@ -40,46 +40,46 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
     plan: {
       // The name includes a hash of the domain, because several environments can share an account.
       name: `${BALANCER_PREFIX}${layout.zone}-${sha256Hex(layout.domain).slice(0, 7)}-${role}`,
-      vpcId: output(VPC),
+      vpcId: output(VPC_STEP),
       subnetIds: AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`))),
       securityGroupId: output(securityGroupStep(`${role}-balancer`)),
       ports: balancerPorts(layout, role),
       ...targetsOf(layout, role),
     },
-    after: [PUBLIC_ROUTE, rulesStep(`${role}-balancer`)],
+    after: [PUBLIC_ROUTE_STEP, securityGroupRulesStep(`${role}-balancer`)],
   }));
 
 /**
  * Returns a load balancer's targets: the current borders, or all director addresses, whether or not they are in use.
  */
-const targetsOf = (layout: ZoneLayout, role: BalancedRole) =>
+const targetsOf = (layout: ZoneLayout, role: LoadBalancedRole) =>
   role === 'border'
-    ? { targets: machinesOf(layout, role).map(({ privateIp }) => privateIp), showsClients: true }
+    ? { targets: machinesWithRole(layout, role).map(({ privateIp }) => privateIp), showsClients: true }
     : {
-        targets: directorAddresses(layout.addresses, directorSlots(layout.spec)),
+        targets: directorAddresses(layout.addresses, maxDirectors(layout.spec)),
         healthPath: '/readyz',
         showsClients: false,
       };
 
-const apiClients = ({ spec }: ZoneLayout): Rule[] =>
-  [...new Set(spec.api?.from)].map((cidr) => tcp(API_PORT, { cidr }, 'API server, from outside'));
+const apiClients = ({ spec }: ZoneLayout): PlannedSecurityGroupRule[] =>
+  [...new Set(spec.api?.from)].map((cidr) => tcpRule(API_PORT, { cidr }, 'API server, from outside'));
 
-export const balancerRules = (layout: ZoneLayout, role: BalancedRole): Rules => ({
+export const balancerRules = (layout: ZoneLayout, role: LoadBalancedRole): SecurityGroupRuleSet => ({
   ingress:
     role === 'border'
-      ? balancerPorts(layout, role).map((port) => tcp(port, ANYWHERE, 'public'))
+      ? balancerPorts(layout, role).map((port) => tcpRule(port, ANYWHERE, 'public'))
       : apiClients(layout),
-  egress: balancerPorts(layout, role).map((port) => tcp(port, groupPeer(role), 'targets')),
+  egress: balancerPorts(layout, role).map((port) => tcpRule(port, securityGroupPeer(role), 'targets')),
 });
 
 /** The rules that let clients outside the zone reach the API servers. */
-export const externalApiRules = (layout: ZoneLayout): Rule[] =>
+export const externalApiRules = (layout: ZoneLayout): PlannedSecurityGroupRule[] =>
   loadBalancedRoles(layout).includes('director')
-    ? [tcp(API_PORT, groupPeer('director-balancer'), 'API server')]
+    ? [tcpRule(API_PORT, securityGroupPeer('director-balancer'), 'API server')]
     : apiClients(layout);
 
 /** The fields of an alias record that points at a role's load balancer. */
-export const balancerAlias = (role: BalancedRole) => ({
+export const balancerAlias = (role: LoadBalancedRole) => ({
   values: [output(balancerStep(role), 'dnsName')],
   aliasIn: output(balancerStep(role), 'hostedZoneId'),
 });

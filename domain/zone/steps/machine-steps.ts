@@ -1,25 +1,25 @@
 import type { MachineConfigInput } from '../../machine-config.ts';
-import { hostsFact } from '../../machines/host-relay.ts';
-import { monitoringFact } from '../../machines/monitoring.ts';
+import { externalHostsSetting } from '../../machines/host-relay.ts';
+import { monitoringSetting } from '../../machines/monitoring.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../../pki/authorities.ts';
 import { nodeName, type MachineRole } from '../../pki/facts.ts';
-import { output, type Output, type PlannedStep, type StepName } from '../../plan.ts';
-import { authoritiesFolder, authorityStep, profileStep, roleStep } from './access-steps.ts';
+import { output, type OutputReference, type PlannedStep, type StepName } from '../../plan.ts';
+import { authoritiesFolder, authorityStep, instanceProfileStep, iamRoleStep } from './access-steps.ts';
 import { machineConfig } from '../layout/machine-config.ts';
 import { directorRecordSteps, publicDnsStepIds } from '../dns/dns-steps.ts';
-import { machinesOf, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
+import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import {
   borderAddressStep,
-  privateRoute,
-  PUBLIC_ROUTE,
+  privateRouteStep,
+  PUBLIC_ROUTE_STEP,
   ROUTE_TABLES,
   routeTableStep,
   subnetStep,
 } from './network-steps.ts';
-import { privateNameSteps } from '../dns/private-names.ts';
+import { privateDnsRecordSteps } from '../dns/private-names.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
-import { rulesStep, securityGroupStep } from './rules.ts';
-import { slotSteps, slotAttachments } from './slot-steps.ts';
+import { securityGroupRulesStep, securityGroupStep } from './rules.ts';
+import { persistentResourceSteps, persistentAttachments } from './slot-steps.ts';
 
 /** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
 export type RenderUserData = (config: MachineConfigInput) => string;
@@ -27,13 +27,14 @@ export type RenderUserData = (config: MachineConfigInput) => string;
 export const instanceStep = (machine: string): StepName<'instance'> => `machines/${machine}/instance`;
 export const certificatesStep = (machine: string): StepName<'machine-certificates'> =>
   `machines/${machine}/certificates`;
-export const admissionStep = (machine: string): StepName<'node-admission'> => `machines/${machine}/admission`;
+export const nodeAdmissionStep = (machine: string): StepName<'node-admission'> =>
+  `machines/${machine}/admission`;
 /**
  * Id of the step that tracks a machine's Kubernetes Node. Initial nodes have none, as their rollback deletes the whole
  * zone.
  */
 export const nodeStep = (machine: string): StepName<'node'> => `machines/${machine}/node`;
-export const discoveryStep = (machine: string): StepName<'discovery-member'> =>
+export const discoveryMemberStep = (machine: string): StepName<'discovery-member'> =>
   `machines/${machine}/discovery`;
 const elasticIpStep = (machine: string): StepName<'elastic-ip-association'> =>
   `machines/${machine}/elastic-ip`;
@@ -43,10 +44,10 @@ const podRouteStep = (machine: string, table: string): StepName<'route'> =>
 /** Plans the steps of every machine: its instance, its related resources, and finally making its node schedulable. */
 export const machineSteps = (layout: ZoneLayout, userDataOf: RenderUserData): PlannedStep[] =>
   layout.machines.flatMap((machine) => [
-    ...slotSteps(layout, machine),
+    ...persistentResourceSteps(layout, machine),
     instance(layout, machine, userDataOf),
     ...(machine.role === 'border' ? [elasticIp(layout, machine)] : []),
-    ...privateNameSteps(layout, machine, output(instanceStep(machine.name))),
+    ...privateDnsRecordSteps(layout, machine, output(instanceStep(machine.name))),
     certificates(layout, machine),
     ...directorRecordSteps(layout, machine, certificatesStep(machine.name)),
     ...podRoutes(layout, machine),
@@ -69,18 +70,18 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       instanceType,
       root: { encrypted: true, volume: rootVolume },
       ...pickInstanceOptions(machine),
-      ...slotAttachments(machine),
+      ...persistentAttachments(machine),
       subnetId: output(subnetStep(subnet)),
       privateIp,
       securityGroupIds: [output(securityGroupStep(role))],
-      profileName: output(profileStep(role), 'profileName'),
+      profileName: output(instanceProfileStep(role), 'profileName'),
       userData: userDataOf(machineConfig(layout, machine)),
       shutdownBehavior: 'stop',
       // Worker nodes forward the packets of their pods, so they need EC2's source/destination check disabled.
       sourceDestCheck: role !== 'worker',
     },
     after: [
-      rulesStep(role),
+      securityGroupRulesStep(role),
       ...egressRoutes(machine),
       ...(role === 'border' ? publicDnsStepIds(layout) : []),
     ],
@@ -91,7 +92,9 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
  * Returns the ids of the route steps that give a machine internet access at boot, directly or through a NAT gateway.
  */
 const egressRoutes = ({ role, subnet }: MachinePlan): string[] =>
-  role === 'border' ? [PUBLIC_ROUTE] : [privateRoute(subnet.replace('private-', '')), PUBLIC_ROUTE];
+  role === 'border'
+    ? [PUBLIC_ROUTE_STEP]
+    : [privateRouteStep(subnet.replace('private-', '')), PUBLIC_ROUTE_STEP];
 
 const elasticIp = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   step: elasticIpStep(machine.name),
@@ -115,7 +118,7 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
     bucket: layout.facts.bucket,
     ...(layout.facts.storePrefix === '' ? {} : { storePrefix: layout.facts.storePrefix }),
     authorities: authoritiesFolder(layout),
-    roleId: output(roleStep(machine.role)),
+    roleId: output(iamRoleStep(machine.role)),
     instanceId: output(instanceStep(machine.name)),
     role: machine.role,
     facts: {
@@ -125,8 +128,8 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
       instanceId: output(instanceStep(machine.name)),
       privateIp: machine.privateIp,
       serviceCidr: layout.addresses.serviceCidr,
-      ...monitoringFact(layout.spec),
-      ...hostsFact(layout.spec),
+      ...monitoringSetting(layout.spec),
+      ...externalHostsSetting(layout.spec),
     },
   },
   after: [
@@ -159,7 +162,7 @@ const podRoutes = (layout: ZoneLayout, machine: MachinePlan): PlannedStep[] => {
  * Plans a machine's access to the service discovery etcd, where worker nodes register pods and borders look them up.
  */
 const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
-  step: discoveryStep(machine.name),
+  step: discoveryMemberStep(machine.name),
   kind: 'discovery-member',
   name: nameOf(layout, machine),
   role: machine.role,
@@ -177,34 +180,34 @@ const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
 /** Returns the ids of the steps that must finish before the border's Temporal worker can reach the directors. */
 const controlPlane = (layout: ZoneLayout): string[] =>
   (['border', 'director'] as const)
-    .flatMap((role) => machinesOf(layout, role))
+    .flatMap((role) => machinesWithRole(layout, role))
     .map(({ name }) => certificatesStep(name));
 
 /** Makes a node schedulable, once its pods are routable and the border can reach the API server. */
 const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
-  step: admissionStep(machine.name),
+  step: nodeAdmissionStep(machine.name),
   kind: 'node-admission',
   name: nameOf(layout, machine),
   role: machine.role,
   summary: `waiting for node ${machine.name} and letting it take work`,
   plan: {
-    node: nodeNameOf(machine.name, machine.role),
+    node: plannedNodeName(machine.name, machine.role),
     instanceId: output(instanceStep(machine.name)),
     labels: machine.labels ?? {},
   },
   after: [
     ...ROUTE_TABLES.map((table) => podRouteStep(machine.name, table)),
     certificatesStep(machine.name),
-    discoveryStep(machine.name),
+    discoveryMemberStep(machine.name),
     ...controlPlane(layout),
   ],
 });
 
 /** Returns a placeholder for a machine's Kubernetes Node name, which is resolved once its instance id is known. */
-export const nodeNameOf = (
+export const plannedNodeName = (
   machine: string,
   role: MachineRole,
-): Output<string> & { readonly format: string } => ({
+): OutputReference<string> & { readonly format: string } => ({
   ...output(instanceStep(machine)),
   format: nodeName({ instanceId: '{}', role }),
 });

@@ -1,14 +1,15 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { aclEntries } from '../spec/acl.ts';
-import { borderRanges, AZ_LETTERS, natIp } from '../layout/addresses.ts';
-import { hasBalancers, machinesOf, type ZoneLayout } from '../layout/layout.ts';
+import { reservedBorderCidrs, AZ_LETTERS, natIp } from '../layout/addresses.ts';
+import { hasLoadBalancers, machinesWithRole, type ZoneLayout } from '../layout/layout.ts';
 
 export type AzLetter = (typeof AZ_LETTERS)[number];
 
-export const VPC: StepName<'vpc'> = 'network/vpc';
+export const VPC_STEP: StepName<'vpc'> = 'network/vpc';
 const GATEWAY: StepName<'internet-gateway'> = 'network/internet-gateway';
-export const PUBLIC_ROUTE: StepName<'route'> = 'network/route-public-internet';
-export const privateRoute = (letter: string): StepName<'route'> => `network/route-private-${letter}-internet`;
+export const PUBLIC_ROUTE_STEP: StepName<'route'> = 'network/route-public-internet';
+export const privateRouteStep = (letter: string): StepName<'route'> =>
+  `network/route-private-${letter}-internet`;
 export const subnetStep = (name: string): StepName<'subnet'> => `network/subnet-${name}`;
 export const borderAddressStep = (slot: number): StepName<'elastic-ip'> =>
   `network/elastic-ip-border-${slot}`;
@@ -23,7 +24,7 @@ export const routeTableStep = (table: string): StepName<'route-table'> => `netwo
 /** Plans a zone's network: the VPC, gateways, subnets, Elastic IPs, route tables, default routes and S3 endpoint. */
 export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
-    step: VPC,
+    step: VPC_STEP,
     kind: 'vpc',
     name: layout.domain,
     summary: `creating VPC ${layout.addresses.vpcCidr}`,
@@ -34,7 +35,7 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     kind: 'internet-gateway',
     name: layout.domain,
     summary: 'creating the internet gateway',
-    plan: { vpcId: output(VPC) },
+    plan: { vpcId: output(VPC_STEP) },
   },
   ...layout.addresses.subnets.map(({ name, cidr, availabilityZone }): PlannedStep => ({
     step: subnetStep(name),
@@ -42,10 +43,12 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     name: `${layout.domain}-${name}`,
     summary: `creating subnet ${name} ${cidr} in ${availabilityZone}`,
     plan: {
-      vpcId: output(VPC),
+      vpcId: output(VPC_STEP),
       cidr,
       availabilityZone,
-      ...(name.startsWith('public') && hasBalancers(layout) ? { reserved: borderRanges(cidr) } : {}),
+      ...(name.startsWith('public') && hasLoadBalancers(layout)
+        ? { reserved: reservedBorderCidrs(cidr) }
+        : {}),
     },
   })),
   ...borderAddressSteps(layout),
@@ -58,7 +61,7 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     name: layout.domain,
     summary: 'giving the private subnets their way to S3',
     plan: {
-      vpcId: output(VPC),
+      vpcId: output(VPC_STEP),
       region: layout.spec.region,
       routeTableIds: AZ_LETTERS.map((letter) => output(routeTableStep(`private-${letter}`))),
     },
@@ -66,7 +69,7 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
 ];
 
 export const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
-  machinesOf(layout, 'border').map(({ name, slot }) => ({
+  machinesWithRole(layout, 'border').map(({ name, slot }) => ({
     step: borderAddressStep(slot),
     kind: 'elastic-ip',
     name: `${layout.domain}-${name}`,
@@ -81,7 +84,7 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
   const own = [addresses.vpcCidr, addresses.podCidr];
   const subnetIds = AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`)));
   const plan = {
-    vpcId: output(VPC),
+    vpcId: output(VPC_STEP),
     subnetIds,
     ingress: aclEntries(acl.ingress, own),
     egress: aclEntries(acl.egress, own),
@@ -92,7 +95,7 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
 }
 
 /** Returns the letters (`a`, `b`, `c`) of the availability zones that have a NAT gateway. */
-export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] =>
+export const natGatewayAzLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] =>
   spec.network.nat === 'single' ? ['a'] : AZ_LETTERS;
 
 /**
@@ -104,7 +107,7 @@ export const natGatewayFor = (letter: AzLetter, nats: readonly AzLetter[]): AzLe
   nats.includes(letter) ? letter : 'a';
 
 const natSteps = (layout: ZoneLayout): PlannedStep[] =>
-  natLetters(layout).flatMap((letter): PlannedStep[] => [
+  natGatewayAzLetters(layout).flatMap((letter): PlannedStep[] => [
     {
       step: natAddressStep(letter),
       kind: 'elastic-ip',
@@ -133,9 +136,9 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
     kind: 'route-table',
     name: `${layout.domain}-${name}`,
     summary: `creating route table ${name}`,
-    plan: { vpcId: output(VPC), subnetIds: subnets.map((subnet) => output(subnetStep(subnet))) },
+    plan: { vpcId: output(VPC_STEP), subnetIds: subnets.map((subnet) => output(subnetStep(subnet))) },
   });
-  const nats = natLetters(layout);
+  const nats = natGatewayAzLetters(layout);
   return [
     table(
       'public',
@@ -143,7 +146,7 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
     ),
     ...AZ_LETTERS.map((letter) => table(`private-${letter}`, [`private-${letter}`])),
     {
-      step: PUBLIC_ROUTE,
+      step: PUBLIC_ROUTE_STEP,
       kind: 'route',
       name: `${layout.domain}-public`,
       summary: 'routing the public subnets to the internet gateway',
@@ -156,7 +159,7 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
     ...AZ_LETTERS.map((letter): PlannedStep => {
       const nat = natGatewayFor(letter, nats);
       return {
-        step: privateRoute(letter),
+        step: privateRouteStep(letter),
         kind: 'route',
         name: `${layout.domain}-private-${letter}`,
         summary: `routing subnet private-${letter} to NAT gateway ${nat}`,

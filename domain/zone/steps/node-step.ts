@@ -1,6 +1,6 @@
 import { output, type PlannedStep } from '../../plan.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
-import { instanceStep, nodeNameOf, nodeStep } from './machine-steps.ts';
+import { instanceStep, plannedNodeName, nodeStep } from './machine-steps.ts';
 
 /**
  * Adds a step that waits for the instance's Kubernetes Node to appear before it is made schedulable. A rollback deletes
@@ -18,7 +18,7 @@ export function withNodeStep(
     name: `${layout.domain}-${name}`,
     role,
     summary: `waiting until Kubernetes knows ${name}`,
-    plan: { node: nodeNameOf(name, role), instanceId: output(instanceStep(name)) },
+    plan: { node: plannedNodeName(name, role), instanceId: output(instanceStep(name)) },
     undoneLast: true,
   };
   const waits = (step: PlannedStep): PlannedStep =>

@@ -1,7 +1,7 @@
-import { RELAY } from '../../machines/host-relay.ts';
-import { LOGS_PORT } from '../../machines/logs.ts';
+import { HOST_RELAY_ADDRESS } from '../../machines/host-relay.ts';
+import { LOG_INGEST_PORT } from '../../machines/logs.ts';
 import { MONITORED_PORTS } from '../../machines/monitoring.ts';
-import { ROLES, type MachineRole } from '../../pki/facts.ts';
+import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { output, type PlannedStep } from '../../plan.ts';
 import { isEqualJson } from '../../hash.ts';
 import {
@@ -11,20 +11,20 @@ import {
   balancerRules,
 } from './load-balancer-steps.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
-import { VPC } from './network-steps.ts';
+import { VPC_STEP } from './network-steps.ts';
 import {
-  allTraffic,
-  groupPeer,
+  allTrafficRule,
+  securityGroupPeer,
   dnsRules,
-  rulesStep,
+  securityGroupRulesStep,
   securityGroupStep,
-  tcp,
-  udp,
+  tcpRule,
+  udpRule,
   ANYWHERE,
   type SecurityGroupOwner,
-  type Peer,
-  type Rule,
-  type Rules,
+  type SecurityGroupPeer,
+  type PlannedSecurityGroupRule,
+  type SecurityGroupRuleSet,
 } from './rules.ts';
 
 const ETCD_CLIENT = 2379;
@@ -36,55 +36,59 @@ const SSH = 22;
 
 /** A security group with its rules for each machine role and load balancer. */
 export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
-  ...ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
+  ...MACHINE_ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
   ...loadBalancedRoles(layout).flatMap((role) =>
     groupSteps(layout, `${role}-balancer`, balancerRules(layout, role)),
   ),
 ];
 
-const RULES: Readonly<Record<MachineRole, (layout: ZoneLayout) => Rules>> = {
+const RULES: Readonly<Record<MachineRole, (layout: ZoneLayout) => SecurityGroupRuleSet>> = {
   border: borderRules,
   director: directorRules,
   worker: workerRules,
 };
 
-const pods = ({ addresses }: ZoneLayout): Peer => ({ cidr: addresses.podCidr });
+const pods = ({ addresses }: ZoneLayout): SecurityGroupPeer => ({ cidr: addresses.podCidr });
 const allowsSsh = ({ spec }: ZoneLayout): boolean => spec.border.sshFrom.length > 0;
 
 /**
  * Egress that every machine needs: HTTPS and HTTP for the zone store and AWS APIs, and NTP. Security groups do not
  * filter the VPC's resolver: https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html
  */
-const COMMON: readonly Rule[] = [
-  tcp(443, ANYWHERE, 'AWS and downloads'),
-  tcp(80, ANYWHERE, 'AWS and downloads without TLS'),
-  udp(123, ANYWHERE, 'time'),
+const COMMON: readonly PlannedSecurityGroupRule[] = [
+  tcpRule(443, ANYWHERE, 'AWS and downloads'),
+  tcpRule(80, ANYWHERE, 'AWS and downloads without TLS'),
+  udpRule(123, ANYWHERE, 'time'),
 ];
 
-function borderRules(layout: ZoneLayout): Rules {
+function borderRules(layout: ZoneLayout): SecurityGroupRuleSet {
   const { spec } = layout;
   return {
     ingress: [
-      ...[...new Set(spec.border.publicPorts)].map((port) => tcp(port, ANYWHERE, 'public')),
-      ...[...new Set(spec.border.sshFrom)].map((cidr) => tcp(SSH, { cidr }, 'ssh')),
-      ...(['director', 'worker'] as const).flatMap((role) => dnsRules(groupPeer(role))),
+      ...[...new Set(spec.border.publicPorts)].map((port) => tcpRule(port, ANYWHERE, 'public')),
+      ...[...new Set(spec.border.sshFrom)].map((cidr) => tcpRule(SSH, { cidr }, 'ssh')),
+      ...(['director', 'worker'] as const).flatMap((role) => dnsRules(securityGroupPeer(role))),
       ...dnsRules(pods(layout)),
-      ...(spec.hosts ? [tcp(RELAY.port, { cidr: spec.hosts.cidr }, 'zone store, for hosts')] : []),
-      ...ROLES.flatMap((role) => logs(layout, groupPeer(role))),
+      ...(spec.hosts
+        ? [tcpRule(HOST_RELAY_ADDRESS.port, { cidr: spec.hosts.cidr }, 'zone store, for hosts')]
+        : []),
+      ...MACHINE_ROLES.flatMap((role) => logs(layout, securityGroupPeer(role))),
     ],
     egress: [
       ...COMMON,
       ...customPortEgress(layout),
-      tcp(API, groupPeer('director'), 'API server'),
-      tcp(ETCD_CLIENT, groupPeer('director'), 'health of etcd'),
-      tcp(DISCOVERY_CLIENT, groupPeer('director'), 'discovery'),
-      tcp(KUBELET, groupPeer('worker'), 'kubelet'),
-      tcp(10_256, groupPeer('worker'), 'health of kube-proxy'),
-      allTraffic(pods(layout), 'pods'),
-      ...(['director', 'worker'] as const).flatMap((role) => monitored(layout, role, groupPeer(role))),
-      ...logs(layout, groupPeer('border')),
+      tcpRule(API, securityGroupPeer('director'), 'API server'),
+      tcpRule(ETCD_CLIENT, securityGroupPeer('director'), 'health of etcd'),
+      tcpRule(DISCOVERY_CLIENT, securityGroupPeer('director'), 'discovery'),
+      tcpRule(KUBELET, securityGroupPeer('worker'), 'kubelet'),
+      tcpRule(10_256, securityGroupPeer('worker'), 'health of kube-proxy'),
+      allTrafficRule(pods(layout), 'pods'),
+      ...(['director', 'worker'] as const).flatMap((role) =>
+        monitored(layout, role, securityGroupPeer(role)),
+      ),
+      ...logs(layout, securityGroupPeer('border')),
       ...(allowsSsh(layout)
-        ? (['director', 'worker'] as const).map((role) => tcp(SSH, groupPeer(role), 'ssh'))
+        ? (['director', 'worker'] as const).map((role) => tcpRule(SSH, securityGroupPeer(role), 'ssh'))
         : []),
     ],
   };
@@ -93,7 +97,7 @@ function borderRules(layout: ZoneLayout): Rules {
 /**
  * Egress from a border to the OpenID provider, the ACME server and Temporal, if they use ports other than 80 and 443.
  */
-function customPortEgress({ spec, facts }: ZoneLayout): Rule[] {
+function customPortEgress({ spec, facts }: ZoneLayout): PlannedSecurityGroupRule[] {
   const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
   const asked = new Map([
     [portOf(spec.signIn?.issuer), 'who people are'],
@@ -101,68 +105,74 @@ function customPortEgress({ spec, facts }: ZoneLayout): Rule[] {
     // The border's Temporal worker polls this port.
     [Number(facts.temporal.address.split(':').at(-1)), 'Temporal'],
   ]);
-  return [...asked].flatMap(([port, what]) => ([80, 443].includes(port) ? [] : [tcp(port, ANYWHERE, what)]));
+  return [...asked].flatMap(([port, what]) =>
+    [80, 443].includes(port) ? [] : [tcpRule(port, ANYWHERE, what)],
+  );
 }
 
-function directorRules(layout: ZoneLayout): Rules {
+function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
   const members = [
-    tcp(ETCD_CLIENT, groupPeer('director'), 'etcd clients'),
-    tcp(ETCD_PEER, groupPeer('director'), 'etcd peers'),
-    tcp(DISCOVERY_CLIENT, groupPeer('director'), 'discovery'),
-    tcp(DISCOVERY_PEER, groupPeer('director'), 'discovery peers'),
-    tcp(API, groupPeer('director'), 'API server'),
+    tcpRule(ETCD_CLIENT, securityGroupPeer('director'), 'etcd clients'),
+    tcpRule(ETCD_PEER, securityGroupPeer('director'), 'etcd peers'),
+    tcpRule(DISCOVERY_CLIENT, securityGroupPeer('director'), 'discovery'),
+    tcpRule(DISCOVERY_PEER, securityGroupPeer('director'), 'discovery peers'),
+    tcpRule(API, securityGroupPeer('director'), 'API server'),
   ];
   return {
     ingress: [
       ...members,
-      tcp(API, groupPeer('border'), 'API server'),
-      tcp(API, groupPeer('worker'), 'API server'),
+      tcpRule(API, securityGroupPeer('border'), 'API server'),
+      tcpRule(API, securityGroupPeer('worker'), 'API server'),
       ...externalApiRules(layout),
       // Pod traffic keeps its source address, which belongs to no security group.
-      tcp(API, pods(layout), 'API server, from pods'),
-      tcp(ETCD_CLIENT, groupPeer('border'), 'health of etcd'),
-      tcp(DISCOVERY_CLIENT, groupPeer('border'), 'discovery: services'),
-      tcp(DISCOVERY_CLIENT, groupPeer('worker'), 'discovery: presence'),
-      tcp(DISCOVERY_CLIENT, pods(layout), 'discovery: locks of services'),
-      ...(allowsSsh(layout) ? [tcp(SSH, groupPeer('border'), 'ssh')] : []),
-      ...monitored(layout, 'director', groupPeer('border')),
+      tcpRule(API, pods(layout), 'API server, from pods'),
+      tcpRule(ETCD_CLIENT, securityGroupPeer('border'), 'health of etcd'),
+      tcpRule(DISCOVERY_CLIENT, securityGroupPeer('border'), 'discovery: services'),
+      tcpRule(DISCOVERY_CLIENT, securityGroupPeer('worker'), 'discovery: presence'),
+      tcpRule(DISCOVERY_CLIENT, pods(layout), 'discovery: locks of services'),
+      ...(allowsSsh(layout) ? [tcpRule(SSH, securityGroupPeer('border'), 'ssh')] : []),
+      ...monitored(layout, 'director', securityGroupPeer('border')),
     ],
     egress: [
       ...COMMON,
       ...members,
-      ...dnsRules(groupPeer('border')),
-      ...logs(layout, groupPeer('border')),
-      tcp(KUBELET, groupPeer('worker'), 'kubelet: exec and logs'),
-      allTraffic(pods(layout), 'pods: webhooks and aggregated APIs'),
+      ...dnsRules(securityGroupPeer('border')),
+      ...logs(layout, securityGroupPeer('border')),
+      tcpRule(KUBELET, securityGroupPeer('worker'), 'kubelet: exec and logs'),
+      allTrafficRule(pods(layout), 'pods: webhooks and aggregated APIs'),
     ],
   };
 }
 
-function workerRules(layout: ZoneLayout): Rules {
+function workerRules(layout: ZoneLayout): SecurityGroupRuleSet {
   return {
     ingress: [
-      tcp(KUBELET, groupPeer('director'), 'kubelet: exec and logs'),
-      allTraffic(groupPeer('director'), 'pods, from API servers'),
+      tcpRule(KUBELET, securityGroupPeer('director'), 'kubelet: exec and logs'),
+      allTrafficRule(securityGroupPeer('director'), 'pods, from API servers'),
       // Allow all ports, because a rule cannot tell traffic for pods from traffic for their node. This covers kubelet
       // and SSH.
-      allTraffic(groupPeer('border'), 'pods, from the router'),
-      allTraffic(groupPeer('worker'), 'pods, from nodes'),
-      allTraffic(pods(layout), 'pods, from pods'),
+      allTrafficRule(securityGroupPeer('border'), 'pods, from the router'),
+      allTrafficRule(securityGroupPeer('worker'), 'pods, from nodes'),
+      allTrafficRule(pods(layout), 'pods, from pods'),
     ],
     egress: [
       ...COMMON,
-      ...dnsRules(groupPeer('border')),
-      ...logs(layout, groupPeer('border')),
-      tcp(API, groupPeer('director'), 'API server'),
-      tcp(DISCOVERY_CLIENT, groupPeer('director'), 'discovery'),
-      allTraffic(groupPeer('worker'), 'nodes'),
-      allTraffic(pods(layout), 'pods'),
+      ...dnsRules(securityGroupPeer('border')),
+      ...logs(layout, securityGroupPeer('border')),
+      tcpRule(API, securityGroupPeer('director'), 'API server'),
+      tcpRule(DISCOVERY_CLIENT, securityGroupPeer('director'), 'discovery'),
+      allTrafficRule(securityGroupPeer('worker'), 'nodes'),
+      allTrafficRule(pods(layout), 'pods'),
     ],
   };
 }
 
 /** Plans one security group. Its rules are a separate step, because the groups' rules refer to each other. */
-function groupSteps({ domain }: ZoneLayout, role: SecurityGroupOwner, rules: Rules): PlannedStep[] {
+function groupSteps(
+  { domain }: ZoneLayout,
+  role: SecurityGroupOwner,
+  rules: SecurityGroupRuleSet,
+): PlannedStep[] {
   const name = `${domain}-${role}`;
   return [
     {
@@ -171,10 +181,14 @@ function groupSteps({ domain }: ZoneLayout, role: SecurityGroupOwner, rules: Rul
       name,
       role,
       summary: `creating security group ${role}`,
-      plan: { vpcId: output(VPC), groupName: name, description: `Machines of role ${role} of ${domain}` },
+      plan: {
+        vpcId: output(VPC_STEP),
+        groupName: name,
+        description: `Machines of role ${role} of ${domain}`,
+      },
     },
     {
-      step: rulesStep(role),
+      step: securityGroupRulesStep(role),
       kind: 'security-group-rules',
       name,
       role,
@@ -185,15 +199,18 @@ function groupSteps({ domain }: ZoneLayout, role: SecurityGroupOwner, rules: Rul
 }
 
 /** Repeats each rule for worker nodes with the CIDR block of hosts outside EC2, which belong to no security group. */
-function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules): Rules {
+function withHosts(
+  { spec: { hosts } }: ZoneLayout,
+  { ingress, egress }: SecurityGroupRuleSet,
+): SecurityGroupRuleSet {
   if (hosts === undefined) return { ingress, egress };
   // EC2 rejects a duplicate rule even if its description differs.
-  const isAmong = (rules: readonly Rule[], rule: Rule) =>
+  const isAmong = (rules: readonly PlannedSecurityGroupRule[], rule: PlannedSecurityGroupRule) =>
     rules.some((one) => isEqualJson({ ...one, description: rule.description }, rule));
-  const widened = (rules: readonly Rule[]) => [
+  const widened = (rules: readonly PlannedSecurityGroupRule[]) => [
     ...rules,
     ...rules
-      .filter(({ peer }) => isEqualJson(peer, groupPeer('worker')))
+      .filter(({ peer }) => isEqualJson(peer, securityGroupPeer('worker')))
       .map((rule) => ({ ...rule, peer: { cidr: hosts.cidr } }))
       .filter((rule) => !isAmong(rules, rule)),
   ];
@@ -201,13 +218,17 @@ function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules):
 }
 
 /** Returns the rules that let Prometheus on the border scrape machines of a role. Empty if monitoring is off. */
-const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer): Rule[] => {
+const monitored = (
+  { spec }: ZoneLayout,
+  role: 'director' | 'worker',
+  peer: SecurityGroupPeer,
+): PlannedSecurityGroupRule[] => {
   if (spec.monitoring !== true) return [];
   const { machine, etcd, discovery } = MONITORED_PORTS;
   const ports = role === 'director' ? [machine, etcd, discovery] : [machine];
-  return ports.map((port) => tcp(port, peer, 'metrics'));
+  return ports.map((port) => tcpRule(port, peer, 'metrics'));
 };
 
 /** Returns the rule for the port on which the border receives logs. Empty if monitoring is off. */
-const logs = ({ spec }: ZoneLayout, peer: Peer): Rule[] =>
-  spec.monitoring === true ? [tcp(LOGS_PORT, peer, 'journals')] : [];
+const logs = ({ spec }: ZoneLayout, peer: SecurityGroupPeer): PlannedSecurityGroupRule[] =>
+  spec.monitoring === true ? [tcpRule(LOG_INGEST_PORT, peer, 'journals')] : [];

@@ -4,7 +4,7 @@ import { subnetStep } from './network-steps.ts';
 import { securityGroupStep } from './rules.ts';
 import type { Volume } from '../../volume.ts';
 
-export const interfaceStep = (machine: string): StepName<'network-interface'> =>
+export const networkInterfaceStep = (machine: string): StepName<'network-interface'> =>
   `machines/${machine}/interface`;
 export const etcdVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/etcd-volume`;
 export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/data-volume`;
@@ -13,7 +13,7 @@ export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `mac
  * Plans the resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that
  * volume and its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
  */
-export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
+export function persistentResourceSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
   const { name, role, subnet, privateIp, availabilityZone, etcdVolume, dataVolume } = machine;
   const common = { name: `${domain}-${name}`, role };
   const volumeAt = (step: StepName<'data-volume'>, of: string, volume: Volume): PlannedStep => ({
@@ -28,7 +28,7 @@ export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): Planned
   return [
     {
       ...common,
-      step: interfaceStep(name),
+      step: networkInterfaceStep(name),
       kind: 'network-interface',
       summary: `reserving ${privateIp} for ${name}`,
       plan: {
@@ -42,10 +42,10 @@ export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): Planned
 }
 
 /** Returns the instance settings that attach the machine's persistent volume and network interface, if it has them. */
-export const slotAttachments = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
+export const persistentAttachments = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
   dataVolume
     ? { volumeId: output(dataVolumeStep(name)) }
     : etcdVolume && {
-        networkInterfaceId: output(interfaceStep(name)),
+        networkInterfaceId: output(networkInterfaceStep(name)),
         volumeId: output(etcdVolumeStep(name)),
       };

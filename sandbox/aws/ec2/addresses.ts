@@ -4,20 +4,20 @@
  */
 import ipaddr from 'ipaddr.js';
 import { AwsError } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOrEmpty, textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlTextOrEmpty, xmlText } from '../proxy/xml.ts';
 
 /** AWS reserves the first four addresses of a subnet and the last one. */
 const RESERVED_AT_START = 4;
 
 /** Returns the requested address, or the first free one if none is requested. @throws {AwsError} if unavailable */
-export async function claimAddress(
-  world: AwsWorld,
+export async function claimPrivateAddress(
+  world: SimulatedAccount,
   subnetId: string,
   wanted: string | undefined,
 ): Promise<string> {
-  const subnet = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet')[0];
-  const [network, bits] = ipaddr.IPv4.parseCIDR(textOf(subnet, 'cidrBlock') ?? '');
+  const subnet = xmlItems(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet')[0];
+  const [network, bits] = ipaddr.IPv4.parseCIDR(xmlText(subnet, 'cidrBlock') ?? '');
   const start = numberOf(network.toString());
   const end = start + 2 ** (32 - bits) - 1;
   const taken = await takenAddresses(world, subnetId, wanted);
@@ -45,25 +45,29 @@ export async function claimAddress(
 }
 
 /** Lists the private addresses in use in a subnet. With `only`, checks just that address, which is faster. */
-async function takenAddresses(world: AwsWorld, subnetId: string, only?: string): Promise<Set<string>> {
+async function takenAddresses(
+  world: SimulatedAccount,
+  subnetId: string,
+  only?: string,
+): Promise<Set<string>> {
   const found = await world.read('DescribeNetworkInterfaces', {
     'Filter.1.Name': 'subnet-id',
     'Filter.1.Value.1': subnetId,
     ...(only === undefined ? {} : { 'Filter.2.Name': 'private-ip-address', 'Filter.2.Value.1': only }),
   });
   const taken = new Set<string>();
-  for (const each of itemsOf(found, 'networkInterfaceSet')) {
-    taken.add(textOf(each, 'privateIpAddress') ?? '');
-    for (const one of itemsOf(each, 'privateIpAddressesSet'))
-      taken.add(textOf(one, 'privateIpAddress') ?? '');
+  for (const each of xmlItems(found, 'networkInterfaceSet')) {
+    taken.add(xmlText(each, 'privateIpAddress') ?? '');
+    for (const one of xmlItems(each, 'privateIpAddressesSet'))
+      taken.add(xmlText(one, 'privateIpAddress') ?? '');
   }
   return taken;
 }
 
 /** The first unused public address in the sandbox's block. */
-export async function freeElasticAddress(world: AwsWorld): Promise<string> {
-  const elastic = itemsOf(await world.read('DescribeAddresses'), 'addressesSet').map((each) =>
-    textOf(each, 'publicIp'),
+export async function freeElasticAddress(world: SimulatedAccount): Promise<string> {
+  const elastic = xmlItems(await world.read('DescribeAddresses'), 'addressesSet').map((each) =>
+    xmlText(each, 'publicIp'),
   );
   const launched = world.instances.all
     .filter(({ state }) => state !== 'terminated')
@@ -86,14 +90,14 @@ const addressOf = (number: number): string =>
  * Picks a private address for a network interface that AWS creates itself. AWS can pick any free, unreserved address,
  * so the sandbox deliberately picks one that zonewright might want for a node, to expose conflicts.
  */
-export async function autoAssignAddress(world: AwsWorld, SubnetId: string): Promise<string> {
-  const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');
+export async function autoAssignAddress(world: SimulatedAccount, SubnetId: string): Promise<string> {
+  const [subnet] = xmlItems(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');
   const found = await world.read('GetSubnetCidrReservations', { SubnetId });
-  const reserved = itemsOf(found, 'subnetIpv4CidrReservationSet').map((one) =>
-    ipaddr.IPv4.parseCIDR(textOrEmpty(one, 'cidr')),
+  const reserved = xmlItems(found, 'subnetIpv4CidrReservationSet').map((one) =>
+    ipaddr.IPv4.parseCIDR(xmlTextOrEmpty(one, 'cidr')),
   );
   const taken = await takenAddresses(world, SubnetId);
-  for (let number = numberOf(textOrEmpty(subnet!, 'cidrBlock').replace(/\/.*/, '')) + 10; ; number++) {
+  for (let number = numberOf(xmlTextOrEmpty(subnet!, 'cidrBlock').replace(/\/.*/, '')) + 10; ; number++) {
     const address = addressOf(number);
     if (!taken.has(address) && !reserved.some((range) => ipaddr.IPv4.parse(address).match(range)))
       return address;

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BalancerListener, BalancerNode, StartBalancer } from '../../balancer/model.ts';
 import { autoAssignAddress, freeElasticAddress } from './addresses.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOrEmpty, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlTextOrEmpty, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 interface Balancer {
   readonly node: BalancerNode;
@@ -14,7 +14,7 @@ interface Balancer {
 }
 
 export class Balancers {
-  readonly #world: AwsWorld;
+  readonly #world: SimulatedAccount;
   readonly #start: StartBalancer;
   /** Keyed by load balancer ARN. */
   readonly #all = new Map<string, Balancer>();
@@ -23,7 +23,7 @@ export class Balancers {
   /** The load balancer node and listener port that check each target group, keyed by target group ARN. */
   readonly #served = new Map<string, { readonly node: BalancerNode; readonly port: number }>();
 
-  constructor(world: AwsWorld, start: StartBalancer) {
+  constructor(world: SimulatedAccount, start: StartBalancer) {
     this.#world = world;
     this.#start = start;
   }
@@ -33,7 +33,7 @@ export class Balancers {
     set: string,
     params: Readonly<Record<string, string>> = {},
   ): Promise<XmlObject[]> {
-    return itemsOf(await this.#world.emulator.query('elasticloadbalancing', action, params), set);
+    return xmlItems(await this.#world.emulator.query('elasticloadbalancing', action, params), set);
   }
 
   get addresses(): string[] {
@@ -45,14 +45,17 @@ export class Balancers {
 
   async add(created: XmlObject, SubnetId: string, groups: readonly string[]): Promise<void> {
     const world = this.#world;
-    const [arn, dnsName] = [textOrEmpty(created, 'LoadBalancerArn'), `${textOrEmpty(created, 'DNSName')}.`];
+    const [arn, dnsName] = [
+      xmlTextOrEmpty(created, 'LoadBalancerArn'),
+      `${xmlTextOrEmpty(created, 'DNSName')}.`,
+    ];
     const nic = await world.emulator.ec2('CreateNetworkInterface', {
       SubnetId,
       PrivateIpAddress: await autoAssignAddress(world, SubnetId),
-      Description: `ELB net/${textOrEmpty(created, 'LoadBalancerName')}`,
+      Description: `ELB net/${xmlTextOrEmpty(created, 'LoadBalancerName')}`,
       ...Object.fromEntries(groups.map((id, at) => [`SecurityGroupId.${at + 1}`, id])),
     });
-    const interfaceId = textOrEmpty(objectOf(nic, 'networkInterface'), 'networkInterfaceId');
+    const interfaceId = xmlTextOrEmpty(xmlChild(nic, 'networkInterface'), 'networkInterfaceId');
     const publicIp = await freeElasticAddress(world);
     world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp, isOpen: groups.length === 0 });
     world.route53.store.balancers.set(dnsName, publicIp);
@@ -107,7 +110,7 @@ export class Balancers {
       const listeners = await this.list('DescribeListeners', 'Listeners', { LoadBalancerArn });
       const ports = listeners.map((listener): BalancerListener => {
         const [arn, port] = [
-          textOrEmpty(itemsOf(listener, 'DefaultActions')[0]!, 'TargetGroupArn'),
+          xmlTextOrEmpty(xmlItems(listener, 'DefaultActions')[0]!, 'TargetGroupArn'),
           Number(listener['Port']),
         ];
         const group = groups.find((one) => one['TargetGroupArn'] === arn) ?? {};
@@ -118,7 +121,8 @@ export class Balancers {
           targets: this.healthOf(arn).flatMap(({ address, state }) =>
             state === 'draining' ? [] : [this.#hostOf(address)],
           ),
-          healthPath: group['HealthCheckProtocol'] === 'HTTPS' ? textOf(group, 'HealthCheckPath') : undefined,
+          healthPath:
+            group['HealthCheckProtocol'] === 'HTTPS' ? xmlText(group, 'HealthCheckPath') : undefined,
           intervalSeconds: Number(group['HealthCheckIntervalSeconds']),
           threshold: Number(group['UnhealthyThresholdCount']),
         };

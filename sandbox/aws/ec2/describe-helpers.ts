@@ -5,17 +5,21 @@ import {
   matchesPattern,
   type AwsResponse,
   type AwsCall,
-  type Filter,
+  type DescribeFilter,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { SOURCE_OWNER, type Tags } from './images.ts';
+import { SOURCE_IMAGE_OWNER, type Tags } from './images.ts';
 
-export function ownedBy(world: AwsWorld, ownerId: string, owners: readonly string[]): boolean {
+export function matchesOwnerFilter(
+  world: SimulatedAccount,
+  ownerId: string,
+  owners: readonly string[],
+): boolean {
   if (owners.length === 0) return true;
   const alias: Readonly<Record<string, string>> = {
     self: world.accountId,
-    amazon: SOURCE_OWNER,
+    amazon: SOURCE_IMAGE_OWNER,
     'aws-marketplace': '',
   };
   return owners.some((owner) => (alias[owner] ?? owner) === ownerId);
@@ -23,7 +27,7 @@ export function ownedBy(world: AwsWorld, ownerId: string, owners: readonly strin
 
 /** Whether a resource with these attributes and tags matches a Describe filter. */
 export function matchesFilter(
-  filter: Filter,
+  filter: DescribeFilter,
   attributes: Readonly<Record<string, string>>,
   tags: Tags,
 ): boolean {

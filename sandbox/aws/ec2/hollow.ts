@@ -5,7 +5,7 @@
 import type { MetadataSource, RoleCredentials } from '../../machines/model.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
 import { userDataOf } from '../rules/instance-attributes.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 
 /** The data that a real machine would read from the instance metadata service. */
 export interface HollowInstance {
@@ -14,7 +14,7 @@ export interface HollowInstance {
   readonly credentials: RoleCredentials | undefined;
 }
 
-export const createHollowControl = (world: AwsWorld, metadata: MetadataSource) => ({
+export const createHollowControl = (world: SimulatedAccount, metadata: MetadataSource) => ({
   /** Makes new instances of this type hollow (listed by EC2, but never booted). Undefined turns that off. */
   choose(instanceType: string | undefined): void {
     world.instances.hollowType = instanceType;
@@ -33,7 +33,10 @@ export const createHollowControl = (world: AwsWorld, metadata: MetadataSource) =
 export type HollowControl = ReturnType<typeof createHollowControl>;
 
 /** Whether a call affects only hollow (never booted) instances, in which case the network needs no update. */
-export function affectsOnlyHollowInstances({ instances }: AwsWorld, params: URLSearchParams): boolean {
+export function affectsOnlyHollowInstances(
+  { instances }: SimulatedAccount,
+  params: URLSearchParams,
+): boolean {
   const values = new Set(params.values());
   const named = instances.all.filter(({ id, interfaceId }) => values.has(id) || values.has(interfaceId));
   return named.length === 0

@@ -2,9 +2,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 
-export const hostSchema = z.strictObject({
+export const nonEc2HostSchema = z.strictObject({
   interfaceId: z.string().regex(/^eni-[0-9a-f]+$/),
   address: z.ipv4(),
 });
@@ -12,10 +12,10 @@ export const hostSchema = z.strictObject({
 const idOf = (interfaceId: string): string => interfaceId.replace('eni-', 'host-');
 
 /** Boots a simulated non-EC2 machine, which has no instance metadata or credentials. Returns its machine id. */
-export async function bootHost(
-  world: AwsWorld,
+export async function bootNonEc2Host(
+  world: SimulatedAccount,
   home: string,
-  { interfaceId, address }: z.output<typeof hostSchema>,
+  { interfaceId, address }: z.output<typeof nonEc2HostSchema>,
 ): Promise<{ id: string }> {
   const { images, mirror, machines, ec2Lock } = world;
   const instanceId = idOf(interfaceId);
@@ -35,7 +35,7 @@ export async function bootHost(
 }
 
 /** Stops and deletes all simulated non-EC2 machines. */
-export async function removeHosts({ mirror, machines, ec2Lock }: AwsWorld): Promise<void> {
+export async function removeNonEc2Hosts({ mirror, machines, ec2Lock }: SimulatedAccount): Promise<void> {
   for (const [interfaceId, { instanceId, outside }] of mirror.guests) {
     if (outside === undefined) continue;
     await machines.stop(instanceId, 1);

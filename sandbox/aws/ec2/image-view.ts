@@ -5,31 +5,31 @@
 import {
   AwsError,
   ec2Response,
-  filtersOf,
+  parseDescribeFilters,
   listParam,
   type AwsResponse,
   type AwsCall,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './describe-helpers.ts';
-import { ROOT_GIB, SOURCE_OWNER, type StoredImage } from './images.ts';
+import { matchesFilter, matchesOwnerFilter, paginatedResponse, tagsXml } from './describe-helpers.ts';
+import { ROOT_VOLUME_GIB, SOURCE_IMAGE_OWNER, type StoredImage } from './images.ts';
 
 export const imageState = (image: StoredImage): string =>
   image.availableAt > Date.now() ? 'pending' : 'available';
 
-export function describeImages(world: AwsWorld, call: AwsCall): AwsResponse {
+export function describeImages(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const ids = listParam(call.params, 'ImageId');
   for (const id of ids) {
     if (world.images.image(id) === undefined)
       throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
   }
   const owners = listParam(call.params, 'Owner');
-  const filters = filtersOf(call.params);
+  const filters = parseDescribeFilters(call.params);
   const found = world.images.images.filter(
     (image) =>
       (ids.length === 0 || ids.includes(image.id)) &&
-      ownedBy(world, image.ownerId, owners) &&
+      matchesOwnerFilter(world, image.ownerId, owners) &&
       filters.every((filter) => matchesFilter(filter, filterAttributes(world, image), image.tags)),
   );
   return paginatedResponse(
@@ -39,7 +39,7 @@ export function describeImages(world: AwsWorld, call: AwsCall): AwsResponse {
   );
 }
 
-export function imageAttribute(world: AwsWorld, call: AwsCall): AwsResponse {
+export function describeImageAttribute(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const id = call.params.get('ImageId') ?? '';
   const image = world.images.image(id);
   if (image === undefined)
@@ -53,7 +53,7 @@ export function imageAttribute(world: AwsWorld, call: AwsCall): AwsResponse {
   return ec2Response(call, { imageId: id, [attribute]: values[attribute] ?? {} });
 }
 
-function filterAttributes(world: AwsWorld, image: StoredImage): Readonly<Record<string, string>> {
+function filterAttributes(world: SimulatedAccount, image: StoredImage): Readonly<Record<string, string>> {
   return {
     name: image.name,
     description: image.description,
@@ -70,17 +70,17 @@ function filterAttributes(world: AwsWorld, image: StoredImage): Readonly<Record<
     'ena-support': 'true',
     hypervisor: 'xen',
     'block-device-mapping.snapshot-id': image.snapshotId,
-    'owner-alias': image.ownerId === SOURCE_OWNER ? 'amazon' : '',
+    'owner-alias': image.ownerId === SOURCE_IMAGE_OWNER ? 'amazon' : '',
     'block-device-mapping.encrypted': String(image.encrypted),
     'source-instance-id': image.sourceInstanceId ?? '',
     'source-image-region': world.region,
   };
 }
 
-function imageXml(world: AwsWorld, image: StoredImage): XmlObject {
+function imageXml(world: SimulatedAccount, image: StoredImage): XmlObject {
   const ebs = {
     snapshotId: image.snapshotId,
-    volumeSize: ROOT_GIB,
+    volumeSize: ROOT_VOLUME_GIB,
     deleteOnTermination: 'true',
     volumeType: 'gp3',
     encrypted: String(image.encrypted),
@@ -109,7 +109,7 @@ function imageXml(world: AwsWorld, image: StoredImage): XmlObject {
     ...(image.sourceImageId === undefined
       ? {}
       : { sourceImageId: image.sourceImageId, sourceImageRegion: world.region }),
-    ...(image.ownerId === SOURCE_OWNER ? { imageOwnerAlias: 'amazon' } : {}),
+    ...(image.ownerId === SOURCE_IMAGE_OWNER ? { imageOwnerAlias: 'amazon' } : {}),
     blockDeviceMapping: { item: [{ deviceName: image.rootDeviceName, ebs }] },
     tagSet: tagsXml(image.tags),
   };

@@ -49,12 +49,12 @@ interface Contents {
 }
 
 /** Debian's AWS account, which owns the source image of image recipes. */
-export const SOURCE_OWNER = '136693071363';
+export const SOURCE_IMAGE_OWNER = '136693071363';
 const UNTRUSTED_OWNER = '666666666666';
 export const ROOT_DEVICE = '/dev/xvda';
-export const ROOT_GIB = '8';
+export const ROOT_VOLUME_GIB = '8';
 
-export const newId = (prefix: string): string => `${prefix}${randomBytes(9).toString('hex').slice(0, 17)}`;
+export const newEc2Id = (prefix: string): string => `${prefix}${randomBytes(9).toString('hex').slice(0, 17)}`;
 
 export class ImageStore {
   readonly #folder: string;
@@ -92,7 +92,7 @@ export class ImageStore {
 
   /** Reserves a name and path for a new layer, which is safe from cleanup until the caller calls `settle`. */
   newLayer(): { readonly name: string; readonly path: string; settle(): void } {
-    const name = newId('layer-');
+    const name = newEc2Id('layer-');
     this.#arriving.add(name);
     return { name, path: join(this.#folder, name), settle: () => void this.#arriving.delete(name) };
   }
@@ -106,7 +106,7 @@ export class ImageStore {
     const id = `ami-${hash.slice(0, 17)}`;
     const known = this.image(id);
     if (known !== undefined) return known;
-    const common = { ownerId: SOURCE_OWNER, layers: [folder], encrypted: false };
+    const common = { ownerId: SOURCE_IMAGE_OWNER, layers: [folder], encrypted: false };
     const snapshotId = `snap-${hash.slice(17, 34)}`;
     const now = new Date().toISOString();
     const outdated = this.images.filter((image) => image.public && image.name === name);
@@ -124,7 +124,7 @@ export class ImageStore {
     const image = { ...common, ...facts, ...kind, id, name, creationDate: now, snapshotId, availableAt: 0 };
     // Add a decoy: on AWS, any account can publish a newer image under the same name.
     const soon = new Date(Date.now() + 3_600_000).toISOString();
-    const decoy = { ...image, id: newId('ami-'), ownerId: UNTRUSTED_OWNER, creationDate: soon };
+    const decoy = { ...image, id: newEc2Id('ami-'), ownerId: UNTRUSTED_OWNER, creationDate: soon };
     this.#contents.images.push(image, decoy);
     this.save();
     return image;

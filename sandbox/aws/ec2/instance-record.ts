@@ -2,7 +2,7 @@
 
 export type InstanceState = 'pending' | 'running' | 'stopping' | 'stopped' | 'shutting-down' | 'terminated';
 
-export const STATE_CODES: Readonly<Record<InstanceState, string>> = {
+export const INSTANCE_STATE_CODES: Readonly<Record<InstanceState, string>> = {
   pending: '0',
   running: '16',
   'shutting-down': '32',

@@ -1,7 +1,7 @@
 /** Merges the proxy's lifecycle state into the emulator's description of an instance. */
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, objectOf, type XmlObject } from '../proxy/xml.ts';
-import { STATE_CODES, type InstanceRecord } from './instance-record.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlChild, type XmlObject } from '../proxy/xml.ts';
+import { INSTANCE_STATE_CODES, type InstanceRecord } from './instance-record.ts';
 
 /** Fields that EC2 omits for a terminated instance. */
 const OMITTED_WHEN_TERMINATED = [
@@ -14,19 +14,19 @@ const OMITTED_WHEN_TERMINATED = [
   'ipAddress',
 ];
 
-export function stateXml(record: Pick<InstanceRecord, 'state'>): XmlObject {
-  return { code: STATE_CODES[record.state], name: record.state };
+export function instanceStateXml(record: Pick<InstanceRecord, 'state'>): XmlObject {
+  return { code: INSTANCE_STATE_CODES[record.state], name: record.state };
 }
 
 /** Overwrites the emulator's description of an instance, in place, with the state that the proxy tracks. */
-export function correctInstanceDescription(world: AwsWorld, instance: XmlObject): void {
+export function correctInstanceDescription(world: SimulatedAccount, instance: XmlObject): void {
   const record = world.instances.get(String(instance['instanceId']));
   if (record === undefined) return;
   instance['imageId'] = record.imageId;
-  instance['instanceState'] = stateXml(record);
+  instance['instanceState'] = instanceStateXml(record);
   instance['rootDeviceName'] = record.rootDeviceName;
   instance['clientToken'] = record.clientToken ?? '';
-  instance['placement'] = { ...objectOf(instance, 'placement'), tenancy: record.tenancy };
+  instance['placement'] = { ...xmlChild(instance, 'placement'), tenancy: record.tenancy };
   instance['reason'] = '';
   delete instance['stateReason'];
   if (record.reason !== undefined) {
@@ -36,17 +36,17 @@ export function correctInstanceDescription(world: AwsWorld, instance: XmlObject)
       : '';
     instance['stateReason'] = { code, message };
   }
-  for (const nic of itemsOf(instance, 'networkInterfaceSet')) {
+  for (const nic of xmlItems(instance, 'networkInterfaceSet')) {
     const own = record.ownInterfaceIds.includes(String(nic['networkInterfaceId']));
-    nic['attachment'] = { ...objectOf(nic, 'attachment'), deleteOnTermination: String(own) };
+    nic['attachment'] = { ...xmlChild(nic, 'attachment'), deleteOnTermination: String(own) };
   }
   if (record.publicIp !== undefined && instance['ipAddress'] === undefined)
     instance['ipAddress'] = record.publicIp;
   // The emulator reports the security groups from launch. The current ones are those of the primary interface.
-  const primary = itemsOf(instance, 'networkInterfaceSet').find(
+  const primary = xmlItems(instance, 'networkInterfaceSet').find(
     (nic) => nic['networkInterfaceId'] === record.interfaceId,
   );
-  instance['groupSet'] = { item: itemsOf(primary, 'groupSet') };
+  instance['groupSet'] = { item: xmlItems(primary, 'groupSet') };
   if (record.state !== 'terminated') return;
   for (const name of OMITTED_WHEN_TERMINATED) delete instance[name];
   instance['blockDeviceMapping'] = '';
@@ -55,6 +55,6 @@ export function correctInstanceDescription(world: AwsWorld, instance: XmlObject)
 }
 
 /** Whether DescribeInstances still lists the instance. Terminated instances disappear after a delay. */
-export function isInstanceListed(world: AwsWorld, record: InstanceRecord): boolean {
+export function isInstanceListed(world: SimulatedAccount, record: InstanceRecord): boolean {
   return record.terminatedAt === undefined || Date.now() - record.terminatedAt < world.delays.terminatedMs;
 }

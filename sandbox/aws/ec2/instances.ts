@@ -16,7 +16,7 @@ import {
   type InstanceRecord,
 } from './instance-record.ts';
 import type { NetworkMirror } from './network-mirror.ts';
-import { itemsOf, textOf } from '../proxy/xml.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
 
 export interface InstancesDependencies {
   readonly emulator: Emulator;
@@ -197,10 +197,10 @@ export class Instances {
 async function releaseRecords(emulator: Emulator, record: InstanceRecord): Promise<void> {
   const interfaces = await interfacesOf(emulator, record.id);
   const { addressesSet } = await emulator.ec2('DescribeAddresses');
-  for (const address of itemsOf({ addressesSet }, 'addressesSet')) {
-    const association = textOf(address, 'associationId');
-    const mapped = interfaces.includes(textOf(address, 'networkInterfaceId') ?? '');
-    if (association !== undefined && (mapped || textOf(address, 'instanceId') === record.id)) {
+  for (const address of xmlItems({ addressesSet }, 'addressesSet')) {
+    const association = xmlText(address, 'associationId');
+    const mapped = interfaces.includes(xmlText(address, 'networkInterfaceId') ?? '');
+    if (association !== undefined && (mapped || xmlText(address, 'instanceId') === record.id)) {
       await emulator.ec2('DisassociateAddress', { AssociationId: association });
     }
   }
@@ -217,7 +217,7 @@ async function interfacesOf(emulator: Emulator, instanceId: string): Promise<str
     'Filter.1.Name': 'attachment.instance-id',
     'Filter.1.Value.1': instanceId,
   });
-  return itemsOf(found, 'networkInterfaceSet').flatMap((each) => textOf(each, 'networkInterfaceId') ?? []);
+  return xmlItems(found, 'networkInterfaceSet').flatMap((each) => xmlText(each, 'networkInterfaceId') ?? []);
 }
 
 async function ignoring(code: string, done: Promise<unknown>): Promise<void> {

@@ -1,8 +1,8 @@
 /** Supplies the instance metadata service with data from the proxy's records. */
 import type { InstanceMetadata, MetadataSource, RoleCredentials } from '../../machines/model.ts';
 import { AwsError } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { userDataOf } from '../rules/instance-attributes.ts';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html */
@@ -12,14 +12,14 @@ const RENEWED_BEFORE_MS = 10 * 60_000;
 const CACHE_MS = 1000;
 
 export class ProxyMetadataSource implements MetadataSource {
-  readonly #world: AwsWorld;
+  readonly #world: SimulatedAccount;
   readonly #facts = new Map<
     string,
     { readonly at: number; readonly facts: Promise<InstanceMetadata | undefined> }
   >();
   readonly #sessions = new Map<string, { readonly roleId: string; readonly credentials: RoleCredentials }>();
 
-  constructor(world: AwsWorld) {
+  constructor(world: SimulatedAccount) {
     this.#world = world;
   }
 
@@ -53,20 +53,20 @@ export class ProxyMetadataSource implements MetadataSource {
       'Filter.2.Name': 'vpc-id',
       'Filter.2.Value.1': vpcId,
     });
-    const id = textOf(instance, 'instanceId');
+    const id = xmlText(instance, 'instanceId');
     if (instance === undefined || id === undefined) return undefined;
-    const subnetId = textOf(instance, 'subnetId') ?? '';
-    const [nic] = itemsOf(instance, 'networkInterfaceSet');
+    const subnetId = xmlText(instance, 'subnetId') ?? '';
+    const [nic] = xmlItems(instance, 'networkInterfaceSet');
     const [subnets, vpcs, userData, profile] = await Promise.all([
       world.read('DescribeSubnets', { 'SubnetId.1': subnetId }),
       world.read('DescribeVpcs', { 'VpcId.1': vpcId }),
       userDataOf(world, id),
       this.#profile(instance),
     ]);
-    const publicIp = textOf(instance, 'ipAddress');
-    const tags = itemsOf(instance, 'tagSet').map((tag) => [
-      textOf(tag, 'key') ?? '',
-      textOf(tag, 'value') ?? '',
+    const publicIp = xmlText(instance, 'ipAddress');
+    const tags = xmlItems(instance, 'tagSet').map((tag) => [
+      xmlText(tag, 'key') ?? '',
+      xmlText(tag, 'value') ?? '',
     ]);
     return {
       instanceId: id,
@@ -75,17 +75,17 @@ export class ProxyMetadataSource implements MetadataSource {
       vpcId,
       region: world.region,
       accountId: world.accountId,
-      imageId: textOf(instance, 'imageId') ?? '',
-      instanceType: textOf(instance, 'instanceType') ?? '',
-      hostname: textOf(instance, 'privateDnsName') ?? '',
-      macAddress: textOf(nic, 'macAddress') ?? '',
-      interfaceId: textOf(nic, 'networkInterfaceId') ?? '',
-      subnetCidr: textOf(itemsOf(subnets, 'subnetSet')[0], 'cidrBlock') ?? '',
-      vpcCidr: textOf(itemsOf(vpcs, 'vpcSet')[0], 'cidrBlock') ?? '',
-      availabilityZone: textOf(instance, 'placement', 'availabilityZone') ?? '',
-      securityGroupNames: itemsOf(nic, 'groupSet').map((group) => textOf(group, 'groupName') ?? ''),
+      imageId: xmlText(instance, 'imageId') ?? '',
+      instanceType: xmlText(instance, 'instanceType') ?? '',
+      hostname: xmlText(instance, 'privateDnsName') ?? '',
+      macAddress: xmlText(nic, 'macAddress') ?? '',
+      interfaceId: xmlText(nic, 'networkInterfaceId') ?? '',
+      subnetCidr: xmlText(xmlItems(subnets, 'subnetSet')[0], 'cidrBlock') ?? '',
+      vpcCidr: xmlText(xmlItems(vpcs, 'vpcSet')[0], 'cidrBlock') ?? '',
+      availabilityZone: xmlText(instance, 'placement', 'availabilityZone') ?? '',
+      securityGroupNames: xmlItems(nic, 'groupSet').map((group) => xmlText(group, 'groupName') ?? ''),
       tags: Object.fromEntries(tags) as Record<string, string>,
-      tagsInMetadata: textOf(instance, 'metadataOptions', 'instanceMetadataTags') === 'enabled',
+      tagsInMetadata: xmlText(instance, 'metadataOptions', 'instanceMetadataTags') === 'enabled',
       ...(publicIp === undefined ? {} : { publicIp }),
       ...(userData === undefined ? {} : { userData }),
       ...(profile === undefined ? {} : { instanceProfile: profile }),
@@ -97,22 +97,22 @@ export class ProxyMetadataSource implements MetadataSource {
       if (error instanceof AwsError && error.code === 'InvalidInstanceID.NotFound') return {};
       throw error;
     });
-    return itemsOf(itemsOf(found, 'reservationSet')[0], 'instancesSet')[0];
+    return xmlItems(xmlItems(found, 'reservationSet')[0], 'instancesSet')[0];
   }
 
   async #profile(
     instance: XmlObject | undefined,
   ): Promise<{ arn: string; id: string; roleName: string; roleId: string } | undefined> {
-    const arn = textOf(instance, 'iamInstanceProfile', 'arn');
+    const arn = xmlText(instance, 'iamInstanceProfile', 'arn');
     if (arn === undefined) return undefined;
     const InstanceProfileName = arn.split('/').at(-1) ?? '';
     try {
       const found = await this.#world.emulator.query('iam', 'GetInstanceProfile', { InstanceProfileName });
-      const profile = objectOf(found, 'InstanceProfile');
-      const [role] = itemsOf(profile, 'Roles');
+      const profile = xmlChild(found, 'InstanceProfile');
+      const [role] = xmlItems(profile, 'Roles');
       if (role === undefined) return undefined;
-      const id = textOf(profile, 'InstanceProfileId') ?? '';
-      return { arn, id, roleName: textOf(role, 'RoleName') ?? '', roleId: textOf(role, 'RoleId') ?? '' };
+      const id = xmlText(profile, 'InstanceProfileId') ?? '';
+      return { arn, id, roleName: xmlText(role, 'RoleName') ?? '', roleId: xmlText(role, 'RoleId') ?? '' };
     } catch (error) {
       // The instance profile or role was deleted, so the machine no longer has credentials.
       if (error instanceof AwsError && error.code === 'NoSuchEntity') return undefined;

@@ -3,8 +3,8 @@
  * their subnet.
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
-import { isObject, type XmlValue } from '../proxy/xml.ts';
-import type { NatState } from './network-records.ts';
+import { isXmlObject, type XmlValue } from '../proxy/xml.ts';
+import type { NatGatewayState } from './network-records.ts';
 
 export interface NatRecord {
   readonly id: string;
@@ -32,7 +32,7 @@ export class NatGateways {
     return [...this.#records.values()];
   }
 
-  stateOf(id: string): NatState | undefined {
+  stateOf(id: string): NatGatewayState | undefined {
     return this.#records.get(id);
   }
 
@@ -46,6 +46,6 @@ export class NatGateways {
 function replaceTexts(value: XmlValue, texts: ReadonlyMap<string, string>): XmlValue {
   if (typeof value === 'string') return texts.get(value) ?? value;
   if (Array.isArray(value)) return value.map((each: XmlValue) => replaceTexts(each, texts));
-  if (!isObject(value)) return value;
+  if (!isXmlObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, replaceTexts(each, texts)]));
 }

@@ -1,13 +1,13 @@
 /** Keeps the sandbox's Linux network in sync with the emulator's EC2 records. */
 import type { Network } from '../../network/model.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { itemsOf } from '../proxy/xml.ts';
+import { xmlItems } from '../proxy/xml.ts';
 import type { InstanceRecord } from './instance-record.ts';
 import {
   buildNetworkModel,
   NETWORK_SOURCES,
   type NonInstanceInterfaces,
-  type NatState,
+  type NatGatewayState,
   type NetworkRecords,
   type NetworkSource,
 } from './network-records.ts';
@@ -33,7 +33,7 @@ const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly NetworkS
 export class NetworkMirror {
   readonly #emulator: Emulator;
   readonly #network: Network;
-  readonly #natGateways: (id: string) => NatState | undefined;
+  readonly #natGateways: (id: string) => NatGatewayState | undefined;
   readonly #instances: () => readonly InstanceRecord[];
   readonly #records: NetworkRecords = {};
   #applied = '';
@@ -42,7 +42,7 @@ export class NetworkMirror {
   constructor(
     emulator: Emulator,
     network: Network,
-    natGateways: (id: string) => NatState | undefined,
+    natGateways: (id: string) => NatGatewayState | undefined,
     instances: () => readonly InstanceRecord[],
   ) {
     this.#instances = instances;
@@ -68,7 +68,7 @@ export class NetworkMirror {
         only?.length === 0
           ? {}
           : await this.#emulator.ec2(NETWORK_SOURCES[source], Object.fromEntries(only ?? []));
-      this.#records[source] = itemsOf(found, source);
+      this.#records[source] = xmlItems(found, source);
     };
     await Promise.all(changed.map(read));
     const publicIpOf = (id: string) => machines.find((one) => one.id === id)?.publicIp;

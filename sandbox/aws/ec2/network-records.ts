@@ -10,7 +10,7 @@ import type {
   SubnetModel,
   VpcModel,
 } from '../../network/model.ts';
-import { itemsOf, textOrEmpty, textOf, type XmlObject } from '../proxy/xml.ts';
+import { xmlItems, xmlTextOrEmpty, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 /** The EC2 data that the network model is built from: each response field and the call that returns it. */
 export const NETWORK_SOURCES = {
@@ -30,7 +30,7 @@ export type NetworkSource = keyof typeof NETWORK_SOURCES;
 /** The items from the latest response to each Describe call, keyed by response field. */
 export type NetworkRecords = Partial<Record<NetworkSource, XmlObject[]>>;
 
-export interface NatState {
+export interface NatGatewayState {
   /** Address in the gateway's subnet. The address that the emulator chose might be outside the subnet. */
   readonly privateIp: string;
   readonly state: string;
@@ -47,7 +47,7 @@ export type NonInstanceInterfaces = Map<
 
 export function buildNetworkModel(
   records: Readonly<NetworkRecords>,
-  natOf: (id: string) => NatState | undefined,
+  natOf: (id: string) => NatGatewayState | undefined,
   publicIpOf: PublicIpOf,
   guests: NonInstanceInterfaces,
 ): NetworkModel {
@@ -63,10 +63,10 @@ export function buildNetworkModel(
     networkAclSet: acls = [],
   } = records;
   const hopLimits = new Map<string, number>();
-  for (const instance of instances.flatMap((reservation) => itemsOf(reservation, 'instancesSet'))) {
-    if (textOf(instance, 'instanceState', 'name') === 'terminated') continue;
-    const limit = Number(textOf(instance, 'metadataOptions', 'httpPutResponseHopLimit') ?? '1');
-    hopLimits.set(textOf(instance, 'instanceId') ?? '', limit);
+  for (const instance of instances.flatMap((reservation) => xmlItems(reservation, 'instancesSet'))) {
+    if (xmlText(instance, 'instanceState', 'name') === 'terminated') continue;
+    const limit = Number(xmlText(instance, 'metadataOptions', 'httpPutResponseHopLimit') ?? '1');
+    hopLimits.set(xmlText(instance, 'instanceId') ?? '', limit);
   }
   return {
     vpcs: vpcs.map((vpc) => vpcModel(vpc, gateways)),
@@ -81,24 +81,24 @@ export function buildNetworkModel(
 }
 
 function vpcModel(vpc: XmlObject, gateways: readonly XmlObject[]): VpcModel {
-  const id = textOrEmpty(vpc, 'vpcId');
-  const associated = itemsOf(vpc, 'cidrBlockAssociationSet')
-    .filter((each) => (textOf(each, 'cidrBlockState', 'state') ?? 'associated') === 'associated')
-    .flatMap((each) => textOf(each, 'cidrBlock') ?? []);
+  const id = xmlTextOrEmpty(vpc, 'vpcId');
+  const associated = xmlItems(vpc, 'cidrBlockAssociationSet')
+    .filter((each) => (xmlText(each, 'cidrBlockState', 'state') ?? 'associated') === 'associated')
+    .flatMap((each) => xmlText(each, 'cidrBlock') ?? []);
   const attached = gateways.some((gateway) =>
-    itemsOf(gateway, 'attachmentSet').some((each) => each['vpcId'] === id),
+    xmlItems(gateway, 'attachmentSet').some((each) => each['vpcId'] === id),
   );
   return {
     id,
-    cidrs: [...new Set([textOrEmpty(vpc, 'cidrBlock'), ...associated])],
+    cidrs: [...new Set([xmlTextOrEmpty(vpc, 'cidrBlock'), ...associated])],
     internetGateway: attached,
   };
 }
 
 function subnetModel(subnet: XmlObject, tables: readonly XmlObject[]): SubnetModel[] {
-  const id = textOrEmpty(subnet, 'subnetId');
-  const vpcId = textOrEmpty(subnet, 'vpcId');
-  const associations = (table: XmlObject): XmlObject[] => itemsOf(table, 'associationSet');
+  const id = xmlTextOrEmpty(subnet, 'subnetId');
+  const vpcId = xmlTextOrEmpty(subnet, 'vpcId');
+  const associations = (table: XmlObject): XmlObject[] => xmlItems(table, 'associationSet');
   const table =
     tables.find((each) => associations(each).some((one) => one['subnetId'] === id)) ??
     tables.find(
@@ -106,7 +106,12 @@ function subnetModel(subnet: XmlObject, tables: readonly XmlObject[]): SubnetMod
     );
   if (table === undefined) return [];
   return [
-    { id, vpcId, cidr: textOrEmpty(subnet, 'cidrBlock'), routeTableId: textOrEmpty(table, 'routeTableId') },
+    {
+      id,
+      vpcId,
+      cidr: xmlTextOrEmpty(subnet, 'cidrBlock'),
+      routeTableId: xmlTextOrEmpty(table, 'routeTableId'),
+    },
   ];
 }
 
@@ -116,21 +121,21 @@ function interfaceModel(
   publicIpOf: PublicIpOf,
   guests: NonInstanceInterfaces,
 ): InterfaceModel[] {
-  const guest = guests.get(textOrEmpty(each, 'networkInterfaceId'));
-  const instanceId = guest?.instanceId ?? textOf(each, 'attachment', 'instanceId');
+  const guest = guests.get(xmlTextOrEmpty(each, 'networkInterfaceId'));
+  const instanceId = guest?.instanceId ?? xmlText(each, 'attachment', 'instanceId');
   const metadataHopLimit = guest ? 1 : hopLimits.get(instanceId ?? '');
   if (instanceId === undefined || metadataHopLimit === undefined) return [];
-  const publicIp = textOf(each, 'association', 'publicIp') ?? publicIpOf(instanceId);
+  const publicIp = xmlText(each, 'association', 'publicIp') ?? publicIpOf(instanceId);
   const model = {
-    id: textOrEmpty(each, 'networkInterfaceId'),
+    id: xmlTextOrEmpty(each, 'networkInterfaceId'),
     instanceId,
-    vpcId: textOrEmpty(each, 'vpcId'),
-    subnetId: textOrEmpty(each, 'subnetId'),
-    privateIp: textOrEmpty(each, 'privateIpAddress'),
-    macAddress: textOrEmpty(each, 'macAddress'),
-    sourceDestCheck: textOrEmpty(each, 'sourceDestCheck') !== 'false',
-    securityGroupIds: itemsOf(each, 'groupSet')
-      .map((group) => textOrEmpty(group, 'groupId'))
+    vpcId: xmlTextOrEmpty(each, 'vpcId'),
+    subnetId: xmlTextOrEmpty(each, 'subnetId'),
+    privateIp: xmlTextOrEmpty(each, 'privateIpAddress'),
+    macAddress: xmlTextOrEmpty(each, 'macAddress'),
+    sourceDestCheck: xmlTextOrEmpty(each, 'sourceDestCheck') !== 'false',
+    securityGroupIds: xmlItems(each, 'groupSet')
+      .map((group) => xmlTextOrEmpty(group, 'groupId'))
       .sort(),
     metadataHopLimit,
     ...guest,
@@ -138,42 +143,42 @@ function interfaceModel(
   return [publicIp === undefined ? model : { ...model, publicIp }];
 }
 
-function natModel(nat: XmlObject, states: (id: string) => NatState | undefined): NatGatewayModel[] {
-  const id = textOrEmpty(nat, 'natGatewayId');
-  const publicIp = textOf(itemsOf(nat, 'natGatewayAddressSet')[0], 'publicIp');
+function natModel(nat: XmlObject, states: (id: string) => NatGatewayState | undefined): NatGatewayModel[] {
+  const id = xmlTextOrEmpty(nat, 'natGatewayId');
+  const publicIp = xmlText(xmlItems(nat, 'natGatewayAddressSet')[0], 'publicIp');
   const known = states(id);
   if (known === undefined || known.state === 'deleted' || publicIp === undefined) return [];
   const { privateIp, state } = known;
   return [
-    { id, subnetId: textOrEmpty(nat, 'subnetId'), privateIp, publicIp, available: state === 'available' },
+    { id, subnetId: xmlTextOrEmpty(nat, 'subnetId'), privateIp, publicIp, available: state === 'available' },
   ];
 }
 
 function routeTableModel(table: XmlObject): RouteTableModel {
-  const routes = itemsOf(table, 'routeSet').flatMap((route): RouteModel[] => {
-    const destination = textOf(route, 'destinationCidrBlock');
+  const routes = xmlItems(table, 'routeSet').flatMap((route): RouteModel[] => {
+    const destination = xmlText(route, 'destinationCidrBlock');
     const target = routeTarget(route);
     return destination === undefined || target === undefined ? [] : [{ destination, target }];
   });
-  return { id: textOrEmpty(table, 'routeTableId'), vpcId: textOrEmpty(table, 'vpcId'), routes };
+  return { id: xmlTextOrEmpty(table, 'routeTableId'), vpcId: xmlTextOrEmpty(table, 'vpcId'), routes };
 }
 
 function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
-  const gateway = textOf(route, 'gatewayId');
+  const gateway = xmlText(route, 'gatewayId');
   if (gateway === 'local') return undefined;
-  if (textOf(route, 'state') === 'blackhole') return { kind: 'blackhole' };
+  if (xmlText(route, 'state') === 'blackhole') return { kind: 'blackhole' };
   if (gateway?.startsWith('igw-') === true) return { kind: 'internet-gateway' };
-  const nat = textOf(route, 'natGatewayId');
+  const nat = xmlText(route, 'natGatewayId');
   if (nat !== undefined) return { kind: 'nat-gateway', id: nat };
-  const id = textOf(route, 'networkInterfaceId');
+  const id = xmlText(route, 'networkInterfaceId');
   return id === undefined ? { kind: 'blackhole' } : { kind: 'interface', id };
 }
 
 function securityGroupModel(group: XmlObject): SecurityGroupModel {
   const rules = (name: string): SecurityRuleModel[] =>
-    itemsOf(group, name).flatMap((each) => ruleModels(each));
+    xmlItems(group, name).flatMap((each) => ruleModels(each));
   const [ingress, egress] = [rules('ipPermissions'), rules('ipPermissionsEgress')];
-  return { id: textOrEmpty(group, 'groupId'), vpcId: textOrEmpty(group, 'vpcId'), ingress, egress };
+  return { id: xmlTextOrEmpty(group, 'groupId'), vpcId: xmlTextOrEmpty(group, 'vpcId'), ingress, egress };
 }
 
 const PROTOCOLS: Readonly<Record<string, SecurityRuleModel['protocol']>> = {
@@ -188,13 +193,13 @@ const PROTOCOLS: Readonly<Record<string, SecurityRuleModel['protocol']>> = {
 };
 
 function ruleModels(permission: XmlObject): SecurityRuleModel[] {
-  const protocol = PROTOCOLS[textOrEmpty(permission, 'ipProtocol')];
+  const protocol = PROTOCOLS[xmlTextOrEmpty(permission, 'ipProtocol')];
   if (protocol === undefined) return [];
   const peers: Array<SecurityRuleModel['peer']> = [
-    ...itemsOf(permission, 'ipRanges').map((range) => ({ cidr: textOrEmpty(range, 'cidrIp') })),
-    ...itemsOf(permission, 'groups').map((group) => ({ securityGroupId: textOrEmpty(group, 'groupId') })),
+    ...xmlItems(permission, 'ipRanges').map((range) => ({ cidr: xmlTextOrEmpty(range, 'cidrIp') })),
+    ...xmlItems(permission, 'groups').map((group) => ({ securityGroupId: xmlTextOrEmpty(group, 'groupId') })),
   ];
-  const [from, to] = [textOf(permission, 'fromPort'), textOf(permission, 'toPort')];
+  const [from, to] = [xmlText(permission, 'fromPort'), xmlText(permission, 'toPort')];
   const ports = {
     ...(from === undefined || protocol === '-1' ? {} : { fromPort: Number(from) }),
     ...(to === undefined || protocol === '-1' ? {} : { toPort: Number(to) }),
@@ -204,18 +209,18 @@ function ruleModels(permission: XmlObject): SecurityRuleModel[] {
 
 /** The rules of the subnet's network ACL, unless it uses the default ACL. */
 function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 'acl'> {
-  const own = acls.find((acl) => itemsOf(acl, 'associationSet').some((one) => one['subnetId'] === subnetId));
+  const own = acls.find((acl) => xmlItems(acl, 'associationSet').some((one) => one['subnetId'] === subnetId));
   if (own === undefined || own['default'] === 'true') return {};
-  const entries = itemsOf(own, 'entrySet').toSorted(
+  const entries = xmlItems(own, 'entrySet').toSorted(
     (a, b) => Number(a['ruleNumber']) - Number(b['ruleNumber']),
   );
   const acl = entries.map((entry) => {
-    const [from, to] = [textOf(entry, 'portRange', 'from'), textOf(entry, 'portRange', 'to')];
+    const [from, to] = [xmlText(entry, 'portRange', 'from'), xmlText(entry, 'portRange', 'to')];
     return {
       egress: entry['egress'] === 'true',
       allows: entry['ruleAction'] === 'allow',
-      cidr: textOrEmpty(entry, 'cidrBlock'),
-      protocol: textOrEmpty(entry, 'protocol'),
+      cidr: xmlTextOrEmpty(entry, 'cidrBlock'),
+      protocol: xmlTextOrEmpty(entry, 'protocol'),
       ...(to === undefined ? {} : { ports: `${from ?? 0}-${to}` }),
     };
   });

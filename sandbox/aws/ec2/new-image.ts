@@ -1,13 +1,13 @@
 /** Builds and looks up image and snapshot records for EC2 calls. */
 import { AwsError, tagSpecification, type AwsCall } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { newId, ROOT_DEVICE, type StoredImage, type StoredSnapshot } from './images.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { newEc2Id, ROOT_DEVICE, type StoredImage, type StoredSnapshot } from './images.ts';
 
 /**
  * Returns the call's `Name` after checking that it is valid and unused.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateImage.html
  */
-export function requireUnusedImageName(world: AwsWorld, call: AwsCall): string {
+export function requireUnusedImageName(world: SimulatedAccount, call: AwsCall): string {
   const name = call.params.get('Name') ?? '';
   if (!/^[\w()[\] ./\-'@]{3,128}$/.test(name)) {
     throw new AwsError(
@@ -20,14 +20,14 @@ export function requireUnusedImageName(world: AwsWorld, call: AwsCall): string {
   throw new AwsError('InvalidAMIName.Duplicate', `AMI name ${name} is already in use by AMI ${used.id}`);
 }
 
-export function requireImage(world: AwsWorld, id: string): StoredImage {
+export function requireImage(world: SimulatedAccount, id: string): StoredImage {
   const image = world.images.image(id);
   if (image === undefined)
     throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
   return image;
 }
 
-export function requireOwnedImage(world: AwsWorld, id: string): StoredImage {
+export function requireOwnedImage(world: SimulatedAccount, id: string): StoredImage {
   const image = requireImage(world, id);
   if (image.ownerId === world.accountId) return image;
   throw new AwsError('AuthFailure', `Not authorized for image:${id}`, 403);
@@ -36,10 +36,10 @@ export function requireOwnedImage(world: AwsWorld, id: string): StoredImage {
 type SnapshotFacts = Pick<StoredSnapshot, 'layers' | 'encrypted' | 'volumeId' | 'description' | 'kmsKeyId'>;
 
 /** Stores a new pending snapshot, tagged from the call's TagSpecification. */
-export function newSnapshot(world: AwsWorld, call: AwsCall, facts: SnapshotFacts): StoredSnapshot {
+export function newSnapshot(world: SimulatedAccount, call: AwsCall, facts: SnapshotFacts): StoredSnapshot {
   const now = Date.now();
   const snapshot = {
-    id: newId('snap-'),
+    id: newEc2Id('snap-'),
     ownerId: world.accountId,
     startTime: new Date(now).toISOString(),
     tags: tagSpecification(call.params, 'snapshot'),
@@ -51,7 +51,7 @@ export function newSnapshot(world: AwsWorld, call: AwsCall, facts: SnapshotFacts
 }
 
 export function newImage(
-  world: AwsWorld,
+  world: SimulatedAccount,
   call: AwsCall,
   snapshot: StoredSnapshot,
   named: { id: string; name: string },

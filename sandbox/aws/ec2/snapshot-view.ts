@@ -2,27 +2,27 @@
  * Implements DescribeSnapshots.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeSnapshots.html
  */
-import { AwsError, filtersOf, listParam, type AwsResponse, type AwsCall } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import { AwsError, parseDescribeFilters, listParam, type AwsResponse, type AwsCall } from '../proxy/call.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import { matchesFilter, ownedBy, paginatedResponse, tagsXml } from './describe-helpers.ts';
-import { ROOT_GIB, type StoredSnapshot } from './images.ts';
+import { matchesFilter, matchesOwnerFilter, paginatedResponse, tagsXml } from './describe-helpers.ts';
+import { ROOT_VOLUME_GIB, type StoredSnapshot } from './images.ts';
 
 export const snapshotState = (snapshot: StoredSnapshot): string =>
   snapshot.completeAt > Date.now() ? 'pending' : 'completed';
 
-export function describeSnapshots(world: AwsWorld, call: AwsCall): AwsResponse {
+export function describeSnapshots(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const ids = listParam(call.params, 'SnapshotId');
   for (const id of ids) {
     if (world.images.snapshot(id) === undefined)
       throw new AwsError('InvalidSnapshot.NotFound', `The snapshot '${id}' does not exist.`);
   }
   const owners = listParam(call.params, 'Owner');
-  const filters = filtersOf(call.params);
+  const filters = parseDescribeFilters(call.params);
   const found = world.images.snapshots.filter(
     (snapshot) =>
       (ids.length === 0 || ids.includes(snapshot.id)) &&
-      ownedBy(world, snapshot.ownerId, owners) &&
+      matchesOwnerFilter(world, snapshot.ownerId, owners) &&
       filters.every((filter) => matchesFilter(filter, filterAttributes(snapshot), snapshot.tags)),
   );
   return paginatedResponse(
@@ -40,7 +40,7 @@ function filterAttributes(snapshot: StoredSnapshot): Readonly<Record<string, str
     status: snapshotState(snapshot),
     'owner-id': snapshot.ownerId,
     encrypted: String(snapshot.encrypted),
-    'volume-size': ROOT_GIB,
+    'volume-size': ROOT_VOLUME_GIB,
     'start-time': snapshot.startTime,
   };
 }
@@ -53,7 +53,7 @@ export function snapshotXml(snapshot: StoredSnapshot): XmlObject {
     startTime: snapshot.startTime,
     progress: snapshotState(snapshot) === 'completed' ? '100%' : '50%',
     ownerId: snapshot.ownerId,
-    volumeSize: ROOT_GIB,
+    volumeSize: ROOT_VOLUME_GIB,
     description: snapshot.description,
     storageTier: 'standard',
     encrypted: String(snapshot.encrypted),

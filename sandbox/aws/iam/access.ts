@@ -1,21 +1,21 @@
 /** Authorizes calls by evaluating the caller's IAM policies (stored in the emulator) and role trust policies. */
 import { balancerTags } from '../proxy/balancer-inventory.ts';
-import { AwsError, type AwsCall, type Identity } from '../proxy/call.ts';
+import { AwsError, type AwsCall, type CallerIdentity } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { kindOfId, type Ec2ResourceKind } from '../proxy/kinds.ts';
+import { ec2ResourceKindOfId, type Ec2ResourceKind } from '../proxy/kinds.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
 import { requiredPermissions } from './required-permissions.ts';
 import { evaluatePolicies, type PolicyStatement, type PolicyDecision } from './policy.ts';
 import { parsePolicy, readRolePolicies, evaluateRolePolicies, type RolePolicies } from './role-policies.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
 
-type Role = Extract<Identity, { readonly kind: 'role' }>;
+type Role = Extract<CallerIdentity, { readonly kind: 'role' }>;
 
 export interface AuthorizerOptions extends EmulatedAccount {
   /** IAM propagation delay: how long a role's old policies stay in effect after a change. */
   readonly unseenMs: number;
-  readonly read: AwsWorld['read'];
+  readonly read: SimulatedAccount['read'];
 }
 
 export class Authorizer {
@@ -67,7 +67,7 @@ export class Authorizer {
   /** @throws {AwsError} unless every permission is allowed */
   async require(
     service: string,
-    identity: Identity,
+    identity: CallerIdentity,
     permissions: readonly RequiredPermission[],
     context: ConditionKeys = {},
   ): Promise<void> {
@@ -79,7 +79,7 @@ export class Authorizer {
 
   /** Evaluates the caller's policies for an API request, adding the region and transport condition keys. */
   verdict(
-    identity: Identity,
+    identity: CallerIdentity,
     permission: RequiredPermission,
     context: ConditionKeys = {},
   ): Promise<PolicyDecision> {
@@ -89,7 +89,7 @@ export class Authorizer {
 
   /** Evaluates an identity's policies with the given condition keys, as the IAM policy simulator does. */
   async simulate(
-    identity: Identity,
+    identity: CallerIdentity,
     permission: RequiredPermission,
     context: ConditionKeys,
   ): Promise<PolicyDecision> {
@@ -127,7 +127,7 @@ const callerContext = ({ userId }: Role, arn: string, accountId: string): Condit
 
 function accessDeniedError(
   service: string,
-  identity: Identity,
+  identity: CallerIdentity,
   permission: RequiredPermission,
   verdict: PolicyDecision,
 ): AwsError {
@@ -153,7 +153,7 @@ function accessDeniedError(
  * https://github.com/aws/karpenter-provider-aws/issues/2100
  */
 async function resourceTags(
-  { read, emulator }: Pick<AwsWorld, 'read' | 'emulator'>,
+  { read, emulator }: Pick<SimulatedAccount, 'read' | 'emulator'>,
   { action, resource }: RequiredPermission,
 ): Promise<ConditionKeys> {
   if (/^arn:aws:elasticloadbalancing:[^*]+$/.test(resource)) {
@@ -161,16 +161,16 @@ async function resourceTags(
     return Object.fromEntries(tags.map(([key, value]) => [`aws:ResourceTag/${key}`, value]));
   }
   const id = resource.split('/').at(-1) ?? '';
-  const kind = kindOfId(id);
+  const kind = ec2ResourceKindOfId(id);
   if (kind === undefined) return {};
   const found = await read('DescribeTags', { 'Filter.1.Name': 'resource-id', 'Filter.1.Value.1': id });
-  const tags = itemsOf(found, 'tagSet');
+  const tags = xmlItems(found, 'tagSet');
   // The emulator keeps the tags of deleted resources. Create calls report a missing resource themselves.
   const creates = /^ec2:(Run|Create(?!Tags))/.test(action);
   if (tags.length > 0 && !creates && !(await exists(read, kind, id))) return {};
   return Object.fromEntries(
     tags.flatMap((tag) => {
-      const [key, value] = [textOf(tag, 'key') ?? '', textOf(tag, 'value') ?? ''];
+      const [key, value] = [xmlText(tag, 'key') ?? '', xmlText(tag, 'value') ?? ''];
       return [
         [`aws:ResourceTag/${key}`, value],
         [`ec2:ResourceTag/${key}`, value],
@@ -180,7 +180,7 @@ async function resourceTags(
 }
 
 async function exists(
-  read: AwsWorld['read'],
+  read: SimulatedAccount['read'],
   { describe, idField }: Ec2ResourceKind,
   id: string,
 ): Promise<boolean> {
@@ -206,7 +206,7 @@ interface TrustStatement extends PolicyStatement {
 async function trusts(emulator: Emulator, roleArn: string, principals: readonly string[]): Promise<boolean> {
   const RoleName = roleArn.split('/').at(-1) ?? '';
   const role = await emulator.query('iam', 'GetRole', { RoleName }).catch(() => ({}));
-  const { Statement = [] } = parsePolicy(textOf(role, 'Role', 'AssumeRolePolicyDocument'));
+  const { Statement = [] } = parsePolicy(xmlText(role, 'Role', 'AssumeRolePolicyDocument'));
   const naming = [Statement].flat().filter(({ Principal }: TrustStatement) => {
     const named = Principal === '*' ? ['*'] : [Principal?.AWS ?? []].flat();
     return named.some((one) => one === '*' || principals.includes(one));

@@ -3,8 +3,8 @@
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html#identifiers-unique-ids
  */
 import { randomBytes } from 'node:crypto';
-import { AwsError, type Identity } from '../proxy/call.ts';
-import { parseAmzTime, isSignatureValid, type SignableRequest, type SignatureClaim } from './signature.ts';
+import { AwsError, type CallerIdentity } from '../proxy/call.ts';
+import { parseAmzTime, isSignatureValid, type SignableRequest, type ParsedSignature } from './signature.ts';
 
 export interface SessionCredentials {
   readonly accessKeyId: string;
@@ -15,7 +15,7 @@ export interface SessionCredentials {
 
 interface Key {
   readonly secret: string;
-  readonly identity: Identity;
+  readonly identity: CallerIdentity;
   readonly token?: string;
   readonly expiration?: Date;
 }
@@ -44,7 +44,7 @@ export class Identities {
       token: randomBytes(96).toString('base64'),
       expiration: new Date(Math.floor(Date.now() / 1000 + seconds) * 1000),
     };
-    const identity: Identity = {
+    const identity: CallerIdentity = {
       kind: 'role',
       arn: `arn:aws:sts::${this.#accountId}:assumed-role/${role.name}/${sessionName}`,
       userId: `${role.id}:${sessionName}`,
@@ -57,7 +57,7 @@ export class Identities {
   }
 
   /** @throws {AwsError} if the access key, token, timestamp or signature is invalid */
-  verify(claim: SignatureClaim, request: SignableRequest): Identity {
+  verify(claim: ParsedSignature, request: SignableRequest): CallerIdentity {
     const key = this.#keys.get(claim.accessKeyId);
     if (key === undefined) throw unknownKey(claim.service);
     if (key.token !== claim.token) {
@@ -75,7 +75,7 @@ export class Identities {
   }
 }
 
-function rejectIfExpired(claim: SignatureClaim, expiration: Date | undefined): void {
+function rejectIfExpired(claim: ParsedSignature, expiration: Date | undefined): void {
   const now = Date.now();
   if (expiration !== undefined && now > expiration.getTime()) {
     const code = claim.service === 'ec2' ? 'RequestExpired' : 'ExpiredToken';

@@ -4,9 +4,9 @@
  */
 import { structListParam, type AwsCall } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { kindOfId, EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
+import { ec2ResourceKindOfId, EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
-import { itemsOf, objectOf, textOf } from '../proxy/xml.ts';
+import { xmlItems, xmlChild, xmlText } from '../proxy/xml.ts';
 
 /** Returns all permissions that the call requires. */
 export async function requiredPermissions(
@@ -99,7 +99,7 @@ async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<
   const action = `ec2:${call.action}`;
   if (/^(Describe|GetEbs)/.test(call.action)) return [{ action, resource: '*' }];
   const named = [...call.params.values()].flatMap((value) => {
-    const kind = kindOfId(value);
+    const kind = ec2ResourceKindOfId(value);
     return kind === undefined ? [] : arnOf(account, kind.resourceType, value);
   });
   const created = touchedBy(call.action).map((type) => arnOf(account, type, '*'));
@@ -187,9 +187,9 @@ async function passRolePermissions(
   const InstanceProfileName = given.split('/').at(-1) ?? '';
   // RunInstances reports a missing instance profile itself.
   const found = await emulator.query('iam', 'GetInstanceProfile', { InstanceProfileName }).catch(() => ({}));
-  return itemsOf(objectOf(found, 'InstanceProfile'), 'Roles').map((role) => ({
+  return xmlItems(xmlChild(found, 'InstanceProfile'), 'Roles').map((role) => ({
     action: 'iam:PassRole',
-    resource: textOf(role, 'Arn') ?? '*',
+    resource: xmlText(role, 'Arn') ?? '*',
     context: { 'iam:PassedToService': 'ec2.amazonaws.com' },
   }));
 }
@@ -245,9 +245,9 @@ async function lookUp(
   name: string,
 ): Promise<{ readonly arn: string; readonly boundary?: string } | undefined> {
   const found = await emulator.query('iam', `Get${noun}`, { [`${noun}Name`]: name }).catch(() => undefined);
-  const arn = found && textOf(found, noun, 'Arn');
+  const arn = found && xmlText(found, noun, 'Arn');
   if (arn === undefined) return undefined;
-  const boundary = textOf(found, noun, 'PermissionsBoundary', 'PermissionsBoundaryArn');
+  const boundary = xmlText(found, noun, 'PermissionsBoundary', 'PermissionsBoundaryArn');
   return boundary === undefined ? { arn } : { arn, boundary };
 }
 

@@ -1,7 +1,7 @@
 /** Reads a role's policies and permissions boundary from the emulator. */
 import { AwsError } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { isObject, itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import { isXmlObject, xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { evaluatePolicies, type AccessRequest, type PolicyDocument, type PolicyDecision } from './policy.ts';
 
 export interface RolePolicies {
@@ -23,20 +23,20 @@ export function evaluateRolePolicies(
 /** @throws {AwsError} `NoSuchEntity` if the role does not exist */
 export async function readRolePolicies(emulator: Emulator, RoleName: string): Promise<RolePolicies> {
   const role = await emulator.query('iam', 'GetRole', { RoleName });
-  const boundary = textOf(role, 'Role', 'PermissionsBoundary', 'PermissionsBoundaryArn');
+  const boundary = xmlText(role, 'Role', 'PermissionsBoundary', 'PermissionsBoundaryArn');
   const inline = await emulator.query('iam', 'ListRolePolicies', { RoleName });
   const attached = await emulator.query('iam', 'ListAttachedRolePolicies', { RoleName });
   const own = await Promise.all([
     ...namesOf(inline, 'PolicyNames').map(async (PolicyName) =>
       parsePolicy(
-        textOf(await emulator.query('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument'),
+        xmlText(await emulator.query('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument'),
       ),
     ),
-    ...itemsOf(attached, 'AttachedPolicies').map(({ PolicyArn }) =>
+    ...xmlItems(attached, 'AttachedPolicies').map(({ PolicyArn }) =>
       readManagedPolicy(emulator, String(PolicyArn)),
     ),
   ]);
-  const arn = textOf(role, 'Role', 'Arn') ?? '';
+  const arn = xmlText(role, 'Role', 'Arn') ?? '';
   return {
     arn,
     own,
@@ -48,9 +48,9 @@ export async function readRolePolicies(emulator: Emulator, RoleName: string): Pr
 async function readManagedPolicy(emulator: Emulator, PolicyArn: string): Promise<PolicyDocument> {
   try {
     const policy = await emulator.query('iam', 'GetPolicy', { PolicyArn });
-    const VersionId = textOf(policy, 'Policy', 'DefaultVersionId') ?? 'v1';
+    const VersionId = xmlText(policy, 'Policy', 'DefaultVersionId') ?? 'v1';
     const found = await emulator.query('iam', 'GetPolicyVersion', { PolicyArn, VersionId });
-    return parsePolicy(textOf(found, 'PolicyVersion', 'Document'));
+    return parsePolicy(xmlText(found, 'PolicyVersion', 'Document'));
   } catch (error) {
     if (error instanceof AwsError && error.code === 'NoSuchEntity') return { Statement: [] };
     throw error;
@@ -62,5 +62,5 @@ export const parsePolicy = (text = '{"Statement":[]}'): PolicyDocument =>
 
 function namesOf(fields: XmlObject, name: string): readonly string[] {
   const list = fields[name];
-  return isObject(list) ? ((list['member'] as readonly string[] | undefined) ?? []) : [];
+  return isXmlObject(list) ? ((list['member'] as readonly string[] | undefined) ?? []) : [];
 }

@@ -8,7 +8,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 
 /** Signature fields from the Authorization header or from the query string of a presigned URL. */
-export interface SignatureClaim {
+export interface ParsedSignature {
   readonly accessKeyId: string;
   readonly day: string;
   readonly region: string;
@@ -34,7 +34,7 @@ export interface SignableRequest {
 export function parseSignature(
   headers: IncomingHttpHeaders,
   query: URLSearchParams,
-): SignatureClaim | undefined {
+): ParsedSignature | undefined {
   const header = headers.authorization;
   if (header?.startsWith('AWS4-HMAC-SHA256') === true) {
     const part = (name: string): string => new RegExp(`${name}=([^,\\s]+)`).exec(header)?.[1] ?? '';
@@ -60,7 +60,7 @@ function claim(
   signature: string,
   time: string,
   token: string | string[] | undefined,
-): SignatureClaim | undefined {
+): ParsedSignature | undefined {
   const [accessKeyId, day, region, service, end] = credential.split('/');
   if (!accessKeyId || !day || !region || !service || end !== 'aws4_request') return undefined;
   const headers = signedHeaders.split(';');
@@ -69,7 +69,7 @@ function claim(
 }
 
 /** Computes the request's signature, in hexadecimal. */
-export function computeSignature(claim: SignatureClaim, request: SignableRequest, secret: string): string {
+export function computeSignature(claim: ParsedSignature, request: SignableRequest, secret: string): string {
   const scope = `${claim.day}/${claim.region}/${claim.service}/aws4_request`;
   const canonical = canonicalRequest(claim, request);
   const text = ['AWS4-HMAC-SHA256', claim.time, scope, sha256(canonical)].join('\n');
@@ -78,13 +78,13 @@ export function computeSignature(claim: SignatureClaim, request: SignableRequest
   return hmac(key, text).toString('hex');
 }
 
-export function isSignatureValid(claim: SignatureClaim, request: SignableRequest, secret: string): boolean {
+export function isSignatureValid(claim: ParsedSignature, request: SignableRequest, secret: string): boolean {
   const expected = Buffer.from(computeSignature(claim, request, secret));
   const actual = Buffer.from(claim.signature);
   return expected.length === actual.length && timingSafeEqual(expected, actual);
 }
 
-function canonicalRequest(claim: SignatureClaim, request: SignableRequest): string {
+function canonicalRequest(claim: ParsedSignature, request: SignableRequest): string {
   const headers = claim.signedHeaders
     .map((name) => `${name}:${headerValue(request.headers[name])}\n`)
     .join('');
@@ -124,7 +124,7 @@ export const sha256 = (data: string | Uint8Array): string => createHash('sha256'
 const hmac = (key: string | Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 
 /** Formats a date for `x-amz-date`, such as `20261121T135400Z`. */
-export const amzTime = (date: Date): string => date.toISOString().replaceAll(/[-:]|\.\d{3}/g, '');
+export const formatAmzTime = (date: Date): string => date.toISOString().replaceAll(/[-:]|\.\d{3}/g, '');
 
 /** Parses an `x-amz-date` into epoch milliseconds. Returns NaN if it is malformed. */
 export function parseAmzTime(time: string): number {

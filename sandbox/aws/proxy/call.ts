@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { XmlDocument, XmlObject } from './xml.ts';
 
 /** The authenticated caller. */
-export type Identity =
+export type CallerIdentity =
   | { readonly kind: 'admin'; readonly arn: string; readonly userId: string }
   | {
       readonly kind: 'role';
@@ -26,7 +26,7 @@ export interface AwsCall {
   readonly body: Buffer;
   /** Query protocol parameters. Proxy rules can change them before the call is forwarded to the emulator. */
   readonly params: URLSearchParams;
-  readonly identity: Identity;
+  readonly identity: CallerIdentity;
 }
 
 export interface AwsResponse {
@@ -98,12 +98,12 @@ export function structListParam(params: URLSearchParams, name: string): Array<Ma
   return [...found].sort(([a], [b]) => a - b).map(([, structure]) => structure);
 }
 
-export interface Filter {
+export interface DescribeFilter {
   readonly name: string;
   readonly values: readonly string[];
 }
 
-export function filtersOf(params: URLSearchParams): Filter[] {
+export function parseDescribeFilters(params: URLSearchParams): DescribeFilter[] {
   return structListParam(params, 'Filter').map((filter) => ({
     name: filter.get('Name') ?? '',
     values: [...filter].filter(([key]) => key.startsWith('Value.')).map(([, value]) => value),
@@ -116,7 +116,7 @@ export function deleteParams(params: URLSearchParams, name: string): void {
     if (key === name || key.startsWith(`${name}.`)) params.delete(key);
 }
 
-export function setFilters(params: URLSearchParams, filters: readonly Filter[]): void {
+export function setDescribeFilters(params: URLSearchParams, filters: readonly DescribeFilter[]): void {
   deleteParams(params, 'Filter');
   filters.forEach((filter, i) => {
     params.set(`Filter.${i + 1}.Name`, filter.name);
@@ -148,13 +148,13 @@ export function ec2Response(call: AwsCall, fields: XmlObject): AwsResponse {
 }
 
 /** Throws `DryRunOperation` if the call is an EC2 dry run. EC2 checks little more than permissions in one. */
-export function endDryRun({ service, params }: AwsCall): void {
+export function throwIfDryRun({ service, params }: AwsCall): void {
   if (service !== 'ec2' || params.get('DryRun') !== 'true') return;
   const message = 'Request would have succeeded, but DryRun flag is set.';
   throw new AwsError('DryRunOperation', message, 412);
 }
 
-export const succeeded = (answer: AwsResponse): boolean => answer.status < 300;
+export const isSuccessResponse = (answer: AwsResponse): boolean => answer.status < 300;
 
 /** EC2 wildcard match: `*` matches any text and `?` any one character. */
 export function matchesPattern(pattern: string, value: string): boolean {

@@ -2,10 +2,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { z, ZodError } from 'zod';
 import type { HollowControl } from '../ec2/hollow.ts';
-import { hostSchema } from '../ec2/hosts.ts';
+import { nonEc2HostSchema } from '../ec2/hosts.ts';
 import type { CallLog } from './call-log.ts';
 import { faultSchema, type Faults } from './faults.ts';
-import { readAll } from './forwarding.ts';
+import { readMessageBody } from './forwarding.ts';
 import type { InventoryItem } from './inventory.ts';
 import type { Quotas } from './profiles.ts';
 
@@ -21,7 +21,7 @@ export interface ControlDependencies {
   readonly computer: string;
   /** Sets an instance's network link up or down. */
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
-  readonly bootHost: (host: z.output<typeof hostSchema>) => Promise<{ readonly id: string }>;
+  readonly bootHost: (host: z.output<typeof nonEc2HostSchema>) => Promise<{ readonly id: string }>;
   readonly removeHosts: () => Promise<void>;
   readonly hollow: HollowControl;
   /** The account's service quotas. */
@@ -49,7 +49,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'GET /_sandbox/inventory': ({ inventory }) => inventory(),
   'GET /_sandbox/faults': ({ faults }) => faults.list(),
   'POST /_sandbox/faults': async ({ faults }, request) => {
-    const body: unknown = JSON.parse((await readAll(request)).toString());
+    const body: unknown = JSON.parse((await readMessageBody(request)).toString());
     const given = z.array(faultSchema).parse(Array.isArray(body) ? body : [body]);
     return { ids: given.map((fault) => faults.add(fault)) };
   },
@@ -58,25 +58,25 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return { ok: true };
   },
   'POST /_sandbox/quotas': async ({ quotas }, request) => {
-    const body: unknown = JSON.parse((await readAll(request)).toString());
+    const body: unknown = JSON.parse((await readMessageBody(request)).toString());
     return Object.assign(quotas, quotasSchema.parse(body));
   },
   'POST /_sandbox/links': async ({ setLink }, request) => {
-    const { instances, up } = linksSchema.parse(JSON.parse((await readAll(request)).toString()));
+    const { instances, up } = linksSchema.parse(JSON.parse((await readMessageBody(request)).toString()));
     for (const id of instances) await setLink(id, up);
     return { ok: true };
   },
   'POST /_sandbox/hosts': async ({ bootHost }, request) =>
-    bootHost(hostSchema.parse(JSON.parse((await readAll(request)).toString()))),
+    bootHost(nonEc2HostSchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
   'DELETE /_sandbox/hosts': ({ removeHosts }) => removeHosts().then(() => ({ ok: true })),
   'POST /_sandbox/hollow': async ({ hollow }, request) => {
-    hollow.choose(hollowSchema.parse(JSON.parse((await readAll(request)).toString())).instanceType);
+    hollow.choose(hollowSchema.parse(JSON.parse((await readMessageBody(request)).toString())).instanceType);
     return { ok: true };
   },
   'GET /_sandbox/hollow': ({ hollow }) => hollow.running(),
   'GET /_sandbox/hollow/instance': ({ hollow }, _, url) => hollow.instance(url.searchParams.get('id') ?? ''),
   'POST /_sandbox/domains': async ({ registerDomain }, request) => {
-    const body: unknown = JSON.parse((await readAll(request)).toString());
+    const body: unknown = JSON.parse((await readMessageBody(request)).toString());
     await registerDomain(domainSchema.parse(body).domain);
     return { ok: true };
   },

@@ -1,9 +1,9 @@
 /** Parses the proxy's incoming requests and writes its responses and errors. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { SignatureClaim } from '../iam/signature.ts';
-import { routeAction } from '../route53/actions.ts';
+import type { ParsedSignature } from '../iam/signature.ts';
+import { route53ActionOf } from '../route53/actions.ts';
 import type { LoggedCall } from './call-log.ts';
-import { AwsError, type AwsResponse, type AwsCall, type Identity } from './call.ts';
+import { AwsError, type AwsResponse, type AwsCall, type CallerIdentity } from './call.ts';
 import { ConnectionDroppedError } from './fault-injection.ts';
 import { renderAwsError } from './errors.ts';
 import { renderXml } from './xml.ts';
@@ -18,14 +18,14 @@ export interface RequestState {
   action: string;
   status: number;
   code?: string;
-  identity?: Identity;
+  identity?: CallerIdentity;
   fault: string | undefined;
   parameters?: Readonly<Record<string, string>>;
 }
 
-export function readCall(
+export function parseAwsCall(
   state: RequestState,
-  claim: SignatureClaim,
+  claim: ParsedSignature,
   request: IncomingMessage,
   body: Buffer,
 ): Omit<AwsCall, 'identity'> {
@@ -37,7 +37,7 @@ export function readCall(
     .at(-1);
   const action =
     params.get('Action') ??
-    (claim.service === 'route53' ? routeAction(method, state.path) : undefined) ??
+    (claim.service === 'route53' ? route53ActionOf(method, state.path) : undefined) ??
     (target || `${method} ${state.path}`);
   const { id, path, query } = state;
   return { id, service: claim.service, action, method, path, query, headers: request.headers, body, params };
@@ -74,7 +74,7 @@ export function sendError(state: RequestState, error: unknown, response: ServerR
 
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
-export async function readAll(stream: IncomingMessage): Promise<Buffer> {
+export async function readMessageBody(stream: IncomingMessage): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of stream as AsyncIterable<Buffer>) {

@@ -5,8 +5,8 @@ import type { Emulator } from './emulator.ts';
 import { EC2_RESOURCE_KINDS, type Ec2ResourceKind } from './kinds.ts';
 import { activeHealthChecks } from '../route53/health-checks.ts';
 import type { S3Server } from '../s3/server.ts';
-import type { AwsWorld } from './world.ts';
-import { itemsOf, objectOf, parseXml, textOf, type XmlObject } from './xml.ts';
+import type { SimulatedAccount } from './world.ts';
+import { xmlItems, xmlChild, parseXml, xmlText, type XmlObject } from './xml.ts';
 
 export interface InventoryItem {
   /** The EC2 resource type as in ARNs (`vpc`, `natgateway`), or a name such as `role`, `hosted-zone` or `s3-prefix`. */
@@ -20,7 +20,7 @@ export interface InventoryItem {
   readonly count?: number;
 }
 
-export async function listAllResources(world: AwsWorld, s3: S3Server): Promise<InventoryItem[]> {
+export async function listAllResources(world: SimulatedAccount, s3: S3Server): Promise<InventoryItem[]> {
   const parts = await Promise.all([
     ...EC2_RESOURCE_KINDS.map((kind) => listKind(world, kind)),
     listIam(world),
@@ -32,28 +32,28 @@ export async function listAllResources(world: AwsWorld, s3: S3Server): Promise<I
   return parts.flat();
 }
 
-async function listKind(world: AwsWorld, kind: Ec2ResourceKind): Promise<InventoryItem[]> {
+async function listKind(world: SimulatedAccount, kind: Ec2ResourceKind): Promise<InventoryItem[]> {
   const items = await allPages<XmlObject, string>(async (NextToken) => {
     const fields = await world.read(kind.describe, NextToken === undefined ? {} : { NextToken });
-    const sets = kind.describe === 'DescribeInstances' ? itemsOf(fields, 'reservationSet') : [fields];
+    const sets = kind.describe === 'DescribeInstances' ? xmlItems(fields, 'reservationSet') : [fields];
     return {
-      items: sets.flatMap((each) => itemsOf(each, kind.set)),
-      next: textOf(fields, 'nextToken') || undefined,
+      items: sets.flatMap((each) => xmlItems(each, kind.set)),
+      next: xmlText(fields, 'nextToken') || undefined,
     };
   });
   return items.flatMap((item): InventoryItem[] => {
-    const id = textOf(item, kind.idField);
+    const id = xmlText(item, kind.idField);
     if (id === undefined || isImplicit(world, kind, item)) return [];
     const state =
-      textOf(item, 'instanceState', 'name') ?? textOf(item, 'state') ?? textOf(item, 'imageState');
+      xmlText(item, 'instanceState', 'name') ?? xmlText(item, 'state') ?? xmlText(item, 'imageState');
     if (state === 'terminated' || state === 'deleted') return [];
-    const parent = kind.parentField === undefined ? undefined : textOf(item, kind.parentField);
-    const name = textOf(item, 'groupName') ?? textOf(item, 'name');
+    const parent = kind.parentField === undefined ? undefined : xmlText(item, kind.parentField);
+    const name = xmlText(item, 'groupName') ?? xmlText(item, 'name');
     return [
       {
         kind: kind.resourceType,
         id,
-        tags: tagsOf(itemsOf(item, 'tagSet')),
+        tags: tagsOf(xmlItems(item, 'tagSet')),
         ...(parent === undefined ? {} : { parent }),
         ...(state === undefined ? {} : { state }),
         ...(name === undefined ? {} : { name }),
@@ -63,19 +63,19 @@ async function listKind(world: AwsWorld, kind: Ec2ResourceKind): Promise<Invento
 }
 
 /** Whether a resource is created and deleted with its VPC, NAT gateway or instance, or belongs to another account. */
-function isImplicit(world: AwsWorld, { resourceType }: Ec2ResourceKind, item: XmlObject): boolean {
+function isImplicit(world: SimulatedAccount, { resourceType }: Ec2ResourceKind, item: XmlObject): boolean {
   if (resourceType === 'security-group') return item['groupName'] === 'default';
   if (resourceType === 'network-acl') return item['default'] === 'true';
   if (resourceType === 'route-table')
-    return itemsOf(item, 'associationSet').some((each) => each['main'] === 'true');
+    return xmlItems(item, 'associationSet').some((each) => each['main'] === 'true');
   if (resourceType === 'image') return item['imageOwnerId'] !== world.accountId;
   if (resourceType === 'network-interface') {
     return (
-      item['requesterManaged'] === 'true' || textOf(item, 'attachment', 'deleteOnTermination') === 'true'
+      item['requesterManaged'] === 'true' || xmlText(item, 'attachment', 'deleteOnTermination') === 'true'
     );
   }
   if (resourceType === 'volume') {
-    return itemsOf(item, 'attachmentSet').some((each) => each['deleteOnTermination'] === 'true');
+    return xmlItems(item, 'attachmentSet').some((each) => each['deleteOnTermination'] === 'true');
   }
   if (resourceType === 'snapshot') return item['ownerId'] !== world.accountId;
   return false;
@@ -84,30 +84,32 @@ function isImplicit(world: AwsWorld, { resourceType }: Ec2ResourceKind, item: Xm
 const tagsOf = (tags: readonly XmlObject[]): Record<string, string> =>
   Object.fromEntries(
     tags.map((tag) => [
-      textOf(tag, 'key') ?? textOf(tag, 'Key'),
-      textOf(tag, 'value') ?? textOf(tag, 'Value') ?? '',
+      xmlText(tag, 'key') ?? xmlText(tag, 'Key'),
+      xmlText(tag, 'value') ?? xmlText(tag, 'Value') ?? '',
     ]),
   );
 
-async function listIam(world: AwsWorld): Promise<InventoryItem[]> {
-  const roles = itemsOf(await world.emulator.query('iam', 'ListRoles'), 'Roles');
-  const profiles = itemsOf(await world.emulator.query('iam', 'ListInstanceProfiles'), 'InstanceProfiles');
+async function listIam(world: SimulatedAccount): Promise<InventoryItem[]> {
+  const roles = xmlItems(await world.emulator.query('iam', 'ListRoles'), 'Roles');
+  const profiles = xmlItems(await world.emulator.query('iam', 'ListInstanceProfiles'), 'InstanceProfiles');
   return [
     ...(await Promise.all(
       roles.map(async (role) => {
-        const RoleName = textOf(role, 'RoleName') ?? '';
-        const tags = tagsOf(itemsOf(await world.emulator.query('iam', 'ListRoleTags', { RoleName }), 'Tags'));
+        const RoleName = xmlText(role, 'RoleName') ?? '';
+        const tags = tagsOf(
+          xmlItems(await world.emulator.query('iam', 'ListRoleTags', { RoleName }), 'Tags'),
+        );
         return { kind: 'role', id: RoleName, tags };
       }),
     )),
     ...profiles.map((profile) => {
-      const id = textOf(profile, 'InstanceProfileName') ?? '';
-      return { kind: 'instance-profile', id, tags: tagsOf(itemsOf(profile, 'Tags')) };
+      const id = xmlText(profile, 'InstanceProfileName') ?? '';
+      return { kind: 'instance-profile', id, tags: tagsOf(xmlItems(profile, 'Tags')) };
     }),
   ];
 }
 
-function listZones({ route53: { store } }: AwsWorld): InventoryItem[] {
+function listZones({ route53: { store } }: SimulatedAccount): InventoryItem[] {
   const zones = [...store.zones.values()];
   const sets = [...store.sets.values()].filter((set) => set.reusable);
   return [
@@ -129,8 +131,8 @@ async function listObjects(s3: S3Server): Promise<InventoryItem[]> {
     return parseXml(answer.body.toString()).fields;
   };
   const found: InventoryItem[] = [];
-  const buckets = itemsOf(objectOf(await get('/'), 'Buckets'), 'Bucket');
-  for (const bucket of buckets.flatMap((each) => textOf(each, 'Name') ?? [])) {
+  const buckets = xmlItems(xmlChild(await get('/'), 'Buckets'), 'Bucket');
+  for (const bucket of buckets.flatMap((each) => xmlText(each, 'Name') ?? [])) {
     found.push({ kind: 'bucket', id: bucket, tags: {} });
     const counts = new Map<string, number>();
     let token: string | undefined;
@@ -140,11 +142,11 @@ async function listObjects(s3: S3Server): Promise<InventoryItem[]> {
         ...(token === undefined ? {} : { 'continuation-token': token }),
       });
       const page = await get(`/${bucket}`, query);
-      for (const { Key } of itemsOf(page, 'Contents')) {
+      for (const { Key } of xmlItems(page, 'Contents')) {
         const prefix = String(Key).split('/').slice(0, -1).slice(0, 2).join('/');
         counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
       }
-      token = textOf(page, 'NextContinuationToken');
+      token = xmlText(page, 'NextContinuationToken');
     } while (token !== undefined);
     for (const [prefix, count] of counts)
       found.push({ kind: 's3-prefix', id: `${bucket}/${prefix}`, parent: bucket, tags: {}, count });

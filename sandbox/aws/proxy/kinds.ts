@@ -108,7 +108,7 @@ export const EC2_RESOURCE_KINDS: readonly Ec2ResourceKind[] = [
 ];
 
 /** The resource type of an id, or undefined if the text is not an EC2 id. */
-export function kindOfId(id: string): Ec2ResourceKind | undefined {
+export function ec2ResourceKindOfId(id: string): Ec2ResourceKind | undefined {
   return EC2_RESOURCE_KINDS.find(
     ({ prefix }) => id.startsWith(prefix) && /^[0-9a-f]{8,}$/.test(id.slice(prefix.length)),
   );

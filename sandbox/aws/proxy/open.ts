@@ -5,7 +5,7 @@ import type { StartBalancer } from '../../balancer/model.ts';
 import type { Machines, MetadataSource } from '../../machines/model.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
 import { createHollowControl } from '../ec2/hollow.ts';
-import { bootHost, removeHosts } from '../ec2/hosts.ts';
+import { bootNonEc2Host, removeNonEc2Hosts } from '../ec2/hosts.ts';
 import { ImageStore, type StoredImage } from '../ec2/images.ts';
 import { Instances } from '../ec2/instances.ts';
 import { ProxyMetadataSource } from '../ec2/metadata-source.ts';
@@ -16,7 +16,7 @@ import { Identities } from '../iam/identity.ts';
 import { Route53 } from '../route53/service.ts';
 import { cloudFormationRule } from '../rules/cloudformation.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
-import { createRules } from '../rules/index.ts';
+import { createProxyRules } from '../rules/index.ts';
 import { policySimulationRule } from '../rules/simulations.ts';
 import { S3Server } from '../s3/server.ts';
 import { BucketSettings } from '../s3/settings.ts';
@@ -29,8 +29,8 @@ import { listAllResources } from './inventory.ts';
 import type { AwsProfile } from './profiles.ts';
 import { AwsProxyServer } from './server.ts';
 import { StaleReads } from './stale-reads.ts';
-import type { AwsWorld } from './world.ts';
-import { itemsOf, textOf } from './xml.ts';
+import type { SimulatedAccount } from './world.ts';
+import { xmlItems, xmlText } from './xml.ts';
 
 export interface AwsProxyOptions {
   readonly home: string;
@@ -54,7 +54,7 @@ export interface AwsProxy {
   readonly metadata: MetadataSource;
   readonly route53: Route53;
   readonly faults: Faults;
-  readonly world: AwsWorld;
+  readonly world: SimulatedAccount;
   /** Starts listening and returns the bound port. */
   listen(host: string, port: number): Promise<number>;
   registerSourceImage(name: string, folder: string): StoredImage;
@@ -88,9 +88,9 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
     inventory: () => listAllResources(world, server),
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
-    bootHost: (host) => bootHost(world, home, host),
+    bootHost: (host) => bootNonEc2Host(world, home, host),
     hollow: createHollowControl(world, metadata),
-    removeHosts: () => removeHosts(world),
+    removeHosts: () => removeNonEc2Hosts(world),
     registerDomain: (domain: string) => register(domain),
   };
   const proxy: AwsProxyServer = new AwsProxyServer({
@@ -104,7 +104,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
       options.watch ?? [],
       policySimulationRule(world, access),
       cloudFormationRule({ region, credentials: options.admin }),
-      createRules(world),
+      createProxyRules(world),
     ].flat(),
     s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
     control: (request, response) => handleControlRequest(controlParts, request, response),
@@ -133,8 +133,8 @@ function createWorld(
   options: AwsProxyOptions,
   emulator: Emulator,
   identities: Identities,
-  read: AwsWorld['read'],
-): AwsWorld {
+  read: SimulatedAccount['read'],
+): SimulatedAccount {
   const { region, accountId, addresses, network, machines, startBalancer } = options;
   const { profile } = options;
   const { delays } = profile;
@@ -172,7 +172,7 @@ function createWorld(
   };
 }
 
-async function setLink(world: AwsWorld, instanceId: string, up: boolean): Promise<void> {
+async function setLink(world: SimulatedAccount, instanceId: string, up: boolean): Promise<void> {
   const record = requireInstance(world, instanceId);
   if (!record.isHollow) await world.network.setLink(record.interfaceId, up);
   record.isCutOff = !up;
@@ -180,11 +180,11 @@ async function setLink(world: AwsWorld, instanceId: string, up: boolean): Promis
 
 /** Deletes the emulator's default VPCs, so that a sandbox account starts with no resources. */
 async function removeDefaultVpcs(emulator: Emulator): Promise<void> {
-  for (const vpc of itemsOf(await emulator.ec2('DescribeVpcs'), 'vpcSet')) {
-    const VpcId = textOf(vpc, 'vpcId') ?? '';
+  for (const vpc of xmlItems(await emulator.ec2('DescribeVpcs'), 'vpcSet')) {
+    const VpcId = xmlText(vpc, 'vpcId') ?? '';
     const inVpc = { 'Filter.1.Name': 'vpc-id', 'Filter.1.Value.1': VpcId };
-    for (const subnet of itemsOf(await emulator.ec2('DescribeSubnets', inVpc), 'subnetSet')) {
-      await emulator.ec2('DeleteSubnet', { SubnetId: textOf(subnet, 'subnetId') ?? '' });
+    for (const subnet of xmlItems(await emulator.ec2('DescribeSubnets', inVpc), 'subnetSet')) {
+      await emulator.ec2('DeleteSubnet', { SubnetId: xmlText(subnet, 'subnetId') ?? '' });
     }
     await emulator.ec2('DeleteVpc', { VpcId });
   }

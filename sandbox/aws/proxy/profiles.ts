@@ -109,5 +109,5 @@ export function speedUpProfile(
   };
 }
 
-export const PROFILES = { usual, hostile } as const satisfies Record<string, AwsProfile>;
-export type ProfileName = keyof typeof PROFILES;
+export const SIMULATED_AWS_PROFILES = { usual, hostile } as const satisfies Record<string, AwsProfile>;
+export type SimulatedAwsProfileName = keyof typeof SIMULATED_AWS_PROFILES;

@@ -10,26 +10,33 @@ import { redactedParameters, type CallLog } from './call-log.ts';
 import {
   ruleApplies,
   AwsError,
-  endDryRun,
+  throwIfDryRun,
   isReadOnlyAction,
   type AwsResponse,
   type AwsCall,
-  type Identity,
+  type CallerIdentity,
   type NextHandler,
   type ProxyRule,
 } from './call.ts';
 import { runWithFaults } from './fault-injection.ts';
 import type { Faults } from './faults.ts';
-import { toLogEntry, readAll, readCall, sendError, sendResponse, type RequestState } from './forwarding.ts';
+import {
+  toLogEntry,
+  readMessageBody,
+  parseAwsCall,
+  sendError,
+  sendResponse,
+  type RequestState,
+} from './forwarding.ts';
 import type { StaleReads } from './stale-reads.ts';
-import type { AwsWorld } from './world.ts';
+import type { SimulatedAccount } from './world.ts';
 import type { XmlObject } from './xml.ts';
 
 /** The identity of the proxy's own reads. */
-const INTERNAL: Identity = { kind: 'admin', arn: 'internal', userId: 'internal' };
+const INTERNAL: CallerIdentity = { kind: 'admin', arn: 'internal', userId: 'internal' };
 
 export interface AwsProxyDependencies {
-  readonly world: AwsWorld;
+  readonly world: SimulatedAccount;
   readonly identities: Identities;
   readonly access: Authorizer;
   readonly faults: Faults;
@@ -126,8 +133,8 @@ export class AwsProxyServer {
     }
     state.service = claim.service;
     if (claim.service === 's3') return handleS3Request(this.#parts.s3, state, claim, request, response);
-    const body = await readAll(request);
-    const call = readCall(state, claim, request, body);
+    const body = await readMessageBody(request);
+    const call = parseAwsCall(state, claim, request, body);
     state.action = call.action;
     if (this.#parts.log.hasParameters) state.parameters = redactedParameters(call.params);
     const identity = this.#parts.identities.verify(claim, {
@@ -164,7 +171,7 @@ export class AwsProxyServer {
   async #perform(call: AwsCall): Promise<AwsResponse> {
     const { world, access, stale } = this.#parts;
     await access.authorise(call);
-    endDryRun(call);
+    throwIfDryRun(call);
     const inner = this.#chain(call);
     const chain: NextHandler = ruleApplies(stale, call) ? (passed) => stale.apply(passed, inner) : inner;
     if (isReadOnlyAction(call.action)) return chain(call);

@@ -4,9 +4,9 @@
  */
 import { AwsError, isReadOnlyAction } from './call.ts';
 import type { AwsResponse, AwsCall, NextHandler, ProxyRule } from './call.ts';
-import { kindOfId, EC2_RESOURCE_KINDS } from './kinds.ts';
+import { ec2ResourceKindOfId, EC2_RESOURCE_KINDS } from './kinds.ts';
 import type { AwsProfile } from './profiles.ts';
-import { isObject, itemsOf } from './xml.ts';
+import { isXmlObject, xmlItems } from './xml.ts';
 import type { XmlObject, XmlValue } from './xml.ts';
 
 /** Actions whose new resources are briefly hidden from reads. Route 53 is exempt: it lists them immediately. */
@@ -66,29 +66,29 @@ export class StaleReads implements ProxyRule {
     if (call.service === 'route53')
       throw new AwsError('NoSuchHostedZone', `No hosted zone found with ID: ${value}`, 404);
     const filtered = [...call.params].some(([key, each]) => each === value && key.startsWith('Filter.'));
-    const code = kindOfId(value)?.notFound;
+    const code = ec2ResourceKindOfId(value)?.notFound;
     if (code !== undefined && !filtered) throw new AwsError(code, `The ID '${value}' does not exist`);
   }
 
   #filter(fields: XmlObject): void {
     for (const { set, idField } of EC2_RESOURCE_KINDS) {
-      if (isObject(fields[set]))
-        fields[set] = { item: itemsOf(fields, set).filter((item) => !this.#isHidden(item[idField])) };
+      if (isXmlObject(fields[set]))
+        fields[set] = { item: xmlItems(fields, set).filter((item) => !this.#isHidden(item[idField])) };
     }
-    if (isObject(fields['reservationSet'])) {
-      const reservations = itemsOf(fields, 'reservationSet');
+    if (isXmlObject(fields['reservationSet'])) {
+      const reservations = xmlItems(fields, 'reservationSet');
       for (const reservation of reservations) this.#filter(reservation);
       fields['reservationSet'] = {
-        item: reservations.filter((each) => itemsOf(each, 'instancesSet').length > 0),
+        item: reservations.filter((each) => xmlItems(each, 'instancesSet').length > 0),
       };
     }
-    if (isObject(fields['tagSet'])) {
+    if (isXmlObject(fields['tagSet'])) {
       fields['tagSet'] = {
-        item: itemsOf(fields, 'tagSet').filter((tag) => !this.#isHidden(tag['resourceId'])),
+        item: xmlItems(fields, 'tagSet').filter((tag) => !this.#isHidden(tag['resourceId'])),
       };
     }
     for (const [list, entry] of [['HostedZones', 'HostedZone']] as const) {
-      const zones = isObject(fields[list]) ? itemsOf(fields[list], entry) : undefined;
+      const zones = isXmlObject(fields[list]) ? xmlItems(fields[list], entry) : undefined;
       if (zones === undefined) continue;
       fields[list] = {
         [entry]: zones.filter((zone) => !this.#isHidden(String(zone['Id']).split('/').at(-1))),
@@ -100,8 +100,8 @@ export class StaleReads implements ProxyRule {
 function idsIn(value: XmlValue): string[] {
   if (typeof value === 'string') {
     const last = value.split('/').at(-1) ?? '';
-    return kindOfId(value) !== undefined ? [value] : /^\/hostedzone\/Z/.test(value) ? [last] : [];
+    return ec2ResourceKindOfId(value) !== undefined ? [value] : /^\/hostedzone\/Z/.test(value) ? [last] : [];
   }
   if (Array.isArray(value)) return value.flatMap((each: XmlValue) => idsIn(each));
-  return isObject(value) ? Object.values(value).flatMap((each) => idsIn(each)) : [];
+  return isXmlObject(value) ? Object.values(value).flatMap((each) => idsIn(each)) : [];
 }

@@ -13,7 +13,7 @@ import type { Route53 } from '../route53/service.ts';
 import type { XmlObject } from './xml.ts';
 import type { StartBalancer } from '../../balancer/model.ts';
 
-export interface AwsWorld {
+export interface SimulatedAccount {
   readonly region: string;
   readonly accountId: string;
   readonly addresses: SandboxAddresses;

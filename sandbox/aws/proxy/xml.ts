@@ -36,7 +36,7 @@ export function parseXml(text: string): XmlDocument {
   const [entry] = Object.entries(parser.parse(text) as XmlObject);
   if (entry === undefined) throw new Error(`Cannot read XML "${text.slice(0, 80)}": expected a root element`);
   const [name, fields] = entry;
-  return { name, fields: isObject(fields) ? fields : {} };
+  return { name, fields: isXmlObject(fields) ? fields : {} };
 }
 
 export function renderXml(document: XmlDocument): string {
@@ -52,26 +52,26 @@ function escapeXml(text: string): string {
     .replaceAll('\r', '&#13;');
 }
 
-export const isObject = (value: unknown): value is XmlObject =>
+export const isXmlObject = (value: unknown): value is XmlObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Reads a field as a list of objects: its `<item>` or `<member>` children, or repeated elements. Empty if missing. */
-export function itemsOf(fields: XmlObject | undefined, name: string): XmlObject[] {
+export function xmlItems(fields: XmlObject | undefined, name: string): XmlObject[] {
   const value = fields?.[name];
-  const list = isObject(value) ? (value['item'] ?? value['member'] ?? value) : (value ?? []);
-  return (Array.isArray(list) ? list : [list]).filter(isObject);
+  const list = isXmlObject(value) ? (value['item'] ?? value['member'] ?? value) : (value ?? []);
+  return (Array.isArray(list) ? list : [list]).filter(isXmlObject);
 }
 
-export function textOf(fields: XmlObject | undefined, ...path: string[]): string | undefined {
+export function xmlText(fields: XmlObject | undefined, ...path: string[]): string | undefined {
   let value: XmlValue = fields;
-  for (const name of path) value = isObject(value) ? value[name] : undefined;
+  for (const name of path) value = isXmlObject(value) ? value[name] : undefined;
   return typeof value === 'string' && value !== '' ? value : undefined;
 }
 
-export function objectOf(fields: XmlObject | undefined, name: string): XmlObject {
+export function xmlChild(fields: XmlObject | undefined, name: string): XmlObject {
   const value = fields?.[name];
-  return isObject(value) ? value : {};
+  return isXmlObject(value) ? value : {};
 }
 
 /** Like `textOf`, for a field that should always be present. Returns an empty string if it is not. */
-export const textOrEmpty = (fields: XmlObject, name: string): string => textOf(fields, name) ?? '';
+export const xmlTextOrEmpty = (fields: XmlObject, name: string): string => xmlText(fields, name) ?? '';

@@ -21,7 +21,7 @@ const ROUTES: ReadonlyArray<readonly [method: string, path: RegExp, action: stri
   ['GET', /^\/tags\/(hostedzone|healthcheck)\/[^/]+$/, 'ListTagsForResource'],
 ];
 
-export function routeAction(method: string, path: string): string | undefined {
+export function route53ActionOf(method: string, path: string): string | undefined {
   const rest = path.replace(/^\/2013-04-01/, '').replace(/\/$/, '');
   return ROUTES.find(([each, pattern]) => each === method && pattern.test(rest))?.[2];
 }

@@ -4,25 +4,25 @@
  */
 import { connect } from 'node:net';
 import { AwsError, type AwsResponse } from '../proxy/call.ts';
-import { objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import { xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { normalizeDnsName } from './records.ts';
 import { route53Response } from './render.ts';
 import type { Route53Request } from './request.ts';
-import { newId, type HealthCheck, type Route53Store } from './store.ts';
+import { newRoute53Id, type HealthCheck, type Route53Store } from './store.ts';
 
 const CONNECT_MS = 4_000;
 
 export function createHealthCheck(store: Route53Store, { call, fields }: Route53Request): AwsResponse {
-  const callerReference = textOf(fields, 'CallerReference') ?? '';
-  const config = objectOf(fields, 'HealthCheckConfig');
+  const callerReference = xmlText(fields, 'CallerReference') ?? '';
+  const config = xmlChild(fields, 'HealthCheckConfig');
   const wanted = {
     callerReference,
-    domain: normalizeDnsName(textOf(config, 'FullyQualifiedDomainName') ?? ''),
-    port: Number(textOf(config, 'Port')),
-    intervalSeconds: Number(textOf(config, 'RequestInterval') ?? 30),
-    threshold: Number(textOf(config, 'FailureThreshold') ?? 3),
+    domain: normalizeDnsName(xmlText(config, 'FullyQualifiedDomainName') ?? ''),
+    port: Number(xmlText(config, 'Port')),
+    intervalSeconds: Number(xmlText(config, 'RequestInterval') ?? 30),
+    threshold: Number(xmlText(config, 'FailureThreshold') ?? 3),
   };
-  if (textOf(config, 'Type') !== 'TCP' || wanted.domain === '.' || !(wanted.port > 0))
+  if (xmlText(config, 'Type') !== 'TCP' || wanted.domain === '.' || !(wanted.port > 0))
     throw new AwsError(
       'InvalidInput',
       'The sandbox supports only TCP health checks with a domain name and a port',
@@ -37,7 +37,7 @@ export function createHealthCheck(store: Route53Store, { call, fields }: Route53
     );
   const created = existing ?? {
     ...wanted,
-    id: newId('').toLowerCase(),
+    id: newRoute53Id('').toLowerCase(),
     tags: {},
     isHealthy: true,
     against: 0,

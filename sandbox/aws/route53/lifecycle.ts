@@ -1,43 +1,49 @@
 /** Creates and deletes hosted zones and delegation sets. */
 import { AwsError, type AwsResponse } from '../proxy/call.ts';
-import { objectOf, textOf } from '../proxy/xml.ts';
+import { xmlChild, xmlText } from '../proxy/xml.ts';
 import { normalizeDnsName } from './records.ts';
-import { changeXml, delegationSetXml, route53Response, zoneXml } from './render.ts';
+import { changeXml, delegationSetXml, route53Response, hostedZoneXml } from './render.ts';
 import type { Route53Request } from './request.ts';
-import { apexRecords, newId, type DelegationSet, type HostedZone, type Route53Store } from './store.ts';
+import {
+  apexRecords,
+  newRoute53Id,
+  type DelegationSet,
+  type HostedZone,
+  type Route53Store,
+} from './store.ts';
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html */
 export function createHostedZone(
   store: Route53Store,
   { call, fields, changeMs }: Route53Request,
 ): AwsResponse {
-  const name = normalizeDnsName(textOf(fields, 'Name') ?? '');
-  const callerReference = textOf(fields, 'CallerReference') ?? '';
+  const name = normalizeDnsName(xmlText(fields, 'Name') ?? '');
+  const callerReference = xmlText(fields, 'CallerReference') ?? '';
   if (!/^([a-z0-9_-]{1,63}\.)+$/.test(name))
     throw new AwsError('InvalidDomainName', `The domain name "${name}" is not valid`);
   if ([...store.zones.values()].some((zone) => zone.callerReference === callerReference)) {
     const message = `A hosted zone has already been created with the specified caller reference: ${callerReference}`;
     throw new AwsError('HostedZoneAlreadyExists', message, 409);
   }
-  const vpcId = textOf(fields, 'VPC', 'VPCId');
-  const reusable = textOf(fields, 'DelegationSetId')?.split('/').at(-1);
+  const vpcId = xmlText(fields, 'VPC', 'VPCId');
+  const reusable = xmlText(fields, 'DelegationSetId')?.split('/').at(-1);
   const set = reusable === undefined ? undefined : store.set(reusable);
   if (set !== undefined) refuseConflict(store, name, set);
   const delegationSet = set ?? store.createDelegationSet(undefined);
   const zone: HostedZone = {
-    id: newId('Z'),
+    id: newRoute53Id('Z'),
     name,
     callerReference,
     delegationSet,
     tags: {},
     serial: 1,
-    comment: textOf(objectOf(fields, 'HostedZoneConfig'), 'Comment') ?? '',
-    ...(vpcId === undefined ? {} : { vpc: { id: vpcId, region: textOf(fields, 'VPC', 'VPCRegion') ?? '' } }),
+    comment: xmlText(xmlChild(fields, 'HostedZoneConfig'), 'Comment') ?? '',
+    ...(vpcId === undefined ? {} : { vpc: { id: vpcId, region: xmlText(fields, 'VPC', 'VPCRegion') ?? '' } }),
     records: apexRecords(name, delegationSet),
   };
   store.zones.set(zone.id, zone);
   const answer = route53Response(call, {
-    HostedZone: zoneXml(zone),
+    HostedZone: hostedZoneXml(zone),
     ChangeInfo: changeXml(store.submitChange(''), changeMs),
     ...(vpcId === undefined ? { DelegationSet: delegationSetXml(delegationSet) } : {}),
   });
@@ -75,12 +81,12 @@ export function deleteHostedZone(store: Route53Store, { call, id, changeMs }: Ro
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateReusableDelegationSet.html */
 export function createDelegationSet(store: Route53Store, { call, fields }: Route53Request): AwsResponse {
-  const callerReference = textOf(fields, 'CallerReference') ?? '';
+  const callerReference = xmlText(fields, 'CallerReference') ?? '';
   if ([...store.sets.values()].some((set) => set.callerReference === callerReference)) {
     const message = `A delegation set with the same owner and caller reference combination has already been created: ${callerReference}`;
     throw new AwsError('DelegationSetAlreadyCreated', message);
   }
-  const zoneId = textOf(fields, 'HostedZoneId')?.split('/').at(-1);
+  const zoneId = xmlText(fields, 'HostedZoneId')?.split('/').at(-1);
   const set =
     zoneId === undefined ? store.createDelegationSet(callerReference) : reuse(store, zoneId, callerReference);
   const answer = route53Response(call, { DelegationSet: delegationSetXml(set) });

@@ -4,7 +4,7 @@
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import { AwsError } from '../proxy/call.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 import type { HostedZone, RecordSet } from './store.ts';
 
 export interface RecordChange {
@@ -21,11 +21,11 @@ export function normalizeDnsName(name: string): string {
 }
 
 export function parseChangeBatch(fields: XmlObject): RecordChange[] {
-  const changes = itemsOf(objectOf(objectOf(fields, 'ChangeBatch'), 'Changes'), 'Change');
+  const changes = xmlItems(xmlChild(xmlChild(fields, 'ChangeBatch'), 'Changes'), 'Change');
   if (changes.length === 0) throw new AwsError('InvalidInput', 'A change batch needs at least one change');
   const read = changes.map((change) => ({
-    action: (textOf(change, 'Action') ?? '') as RecordChange['action'],
-    record: readRecord(objectOf(change, 'ResourceRecordSet')),
+    action: (xmlText(change, 'Action') ?? '') as RecordChange['action'],
+    record: readRecord(xmlChild(change, 'ResourceRecordSet')),
   }));
   checkBatchSize(read);
   return read;
@@ -42,22 +42,22 @@ function checkBatchSize(changes: readonly RecordChange[]): void {
 }
 
 function readRecord(fields: XmlObject): RecordSet {
-  const name = normalizeDnsName(textOf(fields, 'Name') ?? '');
-  const type = textOf(fields, 'Type') ?? '';
-  const identifier = textOf(fields, 'SetIdentifier');
-  const weight = textOf(fields, 'Weight');
-  const healthCheckId = textOf(fields, 'HealthCheckId');
+  const name = normalizeDnsName(xmlText(fields, 'Name') ?? '');
+  const type = xmlText(fields, 'Type') ?? '';
+  const identifier = xmlText(fields, 'SetIdentifier');
+  const weight = xmlText(fields, 'Weight');
+  const healthCheckId = xmlText(fields, 'HealthCheckId');
   if ((identifier === undefined) !== (weight === undefined)) {
     throw new AwsError(
       'InvalidInput',
       `Record "${name}": the sandbox supports only simple and weighted routing`,
     );
   }
-  const values = itemsOf(objectOf(fields, 'ResourceRecords'), 'ResourceRecord').flatMap(
-    (each) => textOf(each, 'Value') ?? [],
+  const values = xmlItems(xmlChild(fields, 'ResourceRecords'), 'ResourceRecord').flatMap(
+    (each) => xmlText(each, 'Value') ?? [],
   );
-  const target = objectOf(fields, 'AliasTarget');
-  const ttl = textOf(fields, 'TTL');
+  const target = xmlChild(fields, 'AliasTarget');
+  const ttl = xmlText(fields, 'TTL');
   return {
     name,
     type,
@@ -76,9 +76,9 @@ function readRecord(fields: XmlObject): RecordSet {
       ? {}
       : {
           alias: {
-            zoneId: textOf(target, 'HostedZoneId') ?? '',
-            name: normalizeDnsName(textOf(target, 'DNSName') ?? ''),
-            evaluateHealth: textOf(target, 'EvaluateTargetHealth') === 'true',
+            zoneId: xmlText(target, 'HostedZoneId') ?? '',
+            name: normalizeDnsName(xmlText(target, 'DNSName') ?? ''),
+            evaluateHealth: xmlText(target, 'EvaluateTargetHealth') === 'true',
           },
         }),
   };

@@ -1,7 +1,7 @@
 /** Builds Route 53's XML responses. */
 import type { AwsResponse, AwsCall } from '../proxy/call.ts';
 import type { XmlObject } from '../proxy/xml.ts';
-import type { Change, DelegationSet, HostedZone, RecordSet } from './store.ts';
+import type { Route53Change, DelegationSet, HostedZone, RecordSet } from './store.ts';
 
 const NAMESPACE = 'https://route53.amazonaws.com/doc/2013-04-01/';
 
@@ -10,7 +10,7 @@ export function route53Response(call: AwsCall, fields: XmlObject): AwsResponse {
   return { status: 200, headers: {}, document };
 }
 
-export function zoneXml(zone: HostedZone): XmlObject {
+export function hostedZoneXml(zone: HostedZone): XmlObject {
   return {
     Id: `/hostedzone/${zone.id}`,
     Name: zone.name,
@@ -28,7 +28,7 @@ export function delegationSetXml(set: DelegationSet): XmlObject {
 }
 
 /** Renders a change's status: PENDING for `changeMs` after it is submitted, then INSYNC. */
-export function changeXml(change: Change, changeMs: number): XmlObject {
+export function changeXml(change: Route53Change, changeMs: number): XmlObject {
   return {
     Id: `/change/${change.id}`,
     Status: Date.now() - change.submittedAt.getTime() < changeMs ? 'PENDING' : 'INSYNC',

@@ -13,10 +13,10 @@ import {
 } from './health-checks.ts';
 import { createDelegationSet, createHostedZone, deleteDelegationSet, deleteHostedZone } from './lifecycle.ts';
 import { applyRecordChanges, isAtOrAfterListStart, parseChangeBatch } from './records.ts';
-import { changeXml, delegationSetXml, recordXml, route53Response, zoneXml } from './render.ts';
+import { changeXml, delegationSetXml, recordXml, route53Response, hostedZoneXml } from './render.ts';
 import type { Route53Request } from './request.ts';
 import { Route53Store } from './store.ts';
-import { itemsOf, objectOf, parseXml, textOf } from '../proxy/xml.ts';
+import { xmlItems, xmlChild, parseXml, xmlText } from '../proxy/xml.ts';
 
 type Handler = (store: Route53Store, request: Route53Request) => AwsResponse;
 
@@ -64,7 +64,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const vpc =
       zone.vpc === undefined ? {} : { VPCs: { VPC: [{ VPCRegion: zone.vpc.region, VPCId: zone.vpc.id }] } };
     const servers = zone.vpc === undefined ? { DelegationSet: delegationSetXml(zone.delegationSet) } : {};
-    return route53Response(call, { HostedZone: zoneXml(zone), ...servers, ...vpc });
+    return route53Response(call, { HostedZone: hostedZoneXml(zone), ...servers, ...vpc });
   },
   GetHostedZoneCount: (store, { call }) =>
     route53Response(call, { HostedZoneCount: String(store.zones.size) }),
@@ -72,14 +72,14 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   ListHostedZonesByName: listHostedZones,
   UpdateHostedZoneComment: (store, { call, id, fields }) => {
     const zone = store.zone(id);
-    zone.comment = textOf(fields, 'Comment') ?? '';
-    return route53Response(call, { HostedZone: zoneXml(zone) });
+    zone.comment = xmlText(fields, 'Comment') ?? '';
+    return route53Response(call, { HostedZone: hostedZoneXml(zone) });
   },
   ChangeResourceRecordSets: (store, { call, id, fields, changeMs }) => {
     const zone = store.zone(id);
     zone.records = applyRecordChanges(zone, parseChangeBatch(fields));
     zone.serial += 1;
-    const change = store.submitChange(textOf(objectOf(fields, 'ChangeBatch'), 'Comment') ?? '');
+    const change = store.submitChange(xmlText(xmlChild(fields, 'ChangeBatch'), 'Comment') ?? '');
     return route53Response(call, { ChangeInfo: changeXml(change, changeMs) });
   },
   ListResourceRecordSets: listRecords,
@@ -98,9 +98,9 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
   ChangeTagsForResource: (store, { call, id, fields }) => {
     const { tags: all } = taggedBy(store, call, id);
-    for (const tag of itemsOf(objectOf(fields, 'AddTags'), 'Tag'))
-      all[textOf(tag, 'Key') ?? ''] = textOf(tag, 'Value') ?? '';
-    const removed = objectOf(fields, 'RemoveTagKeys')['Key'];
+    for (const tag of xmlItems(xmlChild(fields, 'AddTags'), 'Tag'))
+      all[xmlText(tag, 'Key') ?? ''] = xmlText(tag, 'Value') ?? '';
+    const removed = xmlChild(fields, 'RemoveTagKeys')['Key'];
     for (const key of Array.isArray(removed) ? removed : [removed]) delete all[String(key)];
     return route53Response(call, {});
   },
@@ -145,7 +145,7 @@ function listHostedZones(store: Route53Store, { call }: Route53Request): AwsResp
       }
     : { Marker: marker ?? '', ...(rest && { NextMarker: rest.id }) };
   return route53Response(call, {
-    HostedZones: { HostedZone: zones.slice(0, maxItems).map((zone) => zoneXml(zone)) },
+    HostedZones: { HostedZone: zones.slice(0, maxItems).map((zone) => hostedZoneXml(zone)) },
     IsTruncated: String(rest !== undefined),
     MaxItems: String(maxItems),
     ...markers,

@@ -41,7 +41,7 @@ export interface HostedZone {
   serial: number;
 }
 
-export interface Change {
+export interface Route53Change {
   readonly id: string;
   readonly submittedAt: Date;
   readonly comment: string;
@@ -68,7 +68,7 @@ const MAX_SETS = 63;
 export class Route53Store {
   readonly zones = new Map<string, HostedZone>();
   readonly sets = new Map<string, DelegationSet>();
-  readonly changes = new Map<string, Change>();
+  readonly changes = new Map<string, Route53Change>();
   /** Keyed by caller reference. Null marks a deleted health check. */
   readonly healthChecks = new Map<string, HealthCheck | null>();
   /** Load balancer DNS name → address, for alias records. */
@@ -87,7 +87,7 @@ export class Route53Store {
       if (taken.has(`${prefix}.${index * 4}`)) continue;
       const numbers = TOP_LEVELS.map((_, i) => index * 4 + i);
       const set: DelegationSet = {
-        id: newId('N'),
+        id: newRoute53Id('N'),
         reusable: callerReference !== undefined,
         ...(callerReference === undefined ? {} : { callerReference }),
         nameServers: numbers.map((number, i) => `ns-${number}.sandbox-dns.${TOP_LEVELS[i]}`),
@@ -123,22 +123,22 @@ export class Route53Store {
     throw new AwsError('NoSuchDelegationSet', `The specified delegation set does not exist: ${id}`);
   }
 
-  change(id: string): Change {
+  change(id: string): Route53Change {
     const change = this.changes.get(id);
     if (change === undefined)
       throw new AwsError('NoSuchChange', `Could not find resource with ID: ${id}`, 404);
     return change;
   }
 
-  submitChange(comment: string): Change {
-    const change = { id: newId('C'), submittedAt: new Date(), comment };
+  submitChange(comment: string): Route53Change {
+    const change = { id: newRoute53Id('C'), submittedAt: new Date(), comment };
     this.changes.set(change.id, change);
     return change;
   }
 }
 
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
-export const newId = (prefix: string): string =>
+export const newRoute53Id = (prefix: string): string =>
   prefix + Array.from({ length: 20 }, () => LETTERS[randomInt(LETTERS.length)]).join('');
 
 /** The NS and SOA records of a new hosted zone. */

@@ -3,10 +3,16 @@
  * token with different parameters, or for a terminated instance, is an error.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
-import { AwsError, succeeded, type AwsResponse, type AwsCall, type ProxyRule } from '../proxy/call.ts';
-import { kindOfId } from '../proxy/kinds.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import {
+  AwsError,
+  isSuccessResponse,
+  type AwsResponse,
+  type AwsCall,
+  type ProxyRule,
+} from '../proxy/call.ts';
+import { ec2ResourceKindOfId } from '../proxy/kinds.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 /** For each action, the response field that holds the created resource and the field that holds its id. */
 const CREATED: Readonly<Record<string, { readonly field: string | undefined; readonly id: string }>> = {
@@ -26,7 +32,7 @@ interface Remembered {
   readonly answer: AwsResponse;
 }
 
-export function clientTokensRule(world: AwsWorld): ProxyRule {
+export function clientTokensRule(world: SimulatedAccount): ProxyRule {
   const remembered = new Map<string, Remembered>();
   return {
     name: 'client-tokens',
@@ -41,19 +47,19 @@ export function clientTokensRule(world: AwsWorld): ProxyRule {
       const known = remembered.get(key);
       if (known !== undefined) return repeat(world, call, known, fingerprint);
       const answer = await next(call);
-      if (succeeded(answer)) remembered.set(key, { fingerprint, ids: idsOf(call, answer), answer });
+      if (isSuccessResponse(answer)) remembered.set(key, { fingerprint, ids: idsOf(call, answer), answer });
       return answer;
     },
   };
 }
 
 /** Returns the availability zone to which a RunInstances client token is scoped, or an empty string if none. */
-async function zoneOf(world: AwsWorld, call: AwsCall): Promise<string> {
+async function zoneOf(world: SimulatedAccount, call: AwsCall): Promise<string> {
   if (call.action !== 'RunInstances') return '';
   const subnetId = call.params.get('SubnetId') ?? call.params.get('NetworkInterface.1.SubnetId');
   if (subnetId === null) return call.params.get('Placement.AvailabilityZone') ?? '';
   const subnets = await world.read('DescribeSubnets', { 'SubnetId.1': subnetId });
-  return textOf(itemsOf(subnets, 'subnetSet')[0], 'availabilityZone') ?? '';
+  return xmlText(xmlItems(subnets, 'subnetSet')[0], 'availabilityZone') ?? '';
 }
 
 function fingerprintOf(call: AwsCall): string {
@@ -64,12 +70,12 @@ function fingerprintOf(call: AwsCall): string {
 function idsOf(call: AwsCall, answer: AwsResponse): string[] {
   const { field, id } = CREATED[call.action]!;
   const fields = answer.document?.fields ?? {};
-  const created = field === undefined ? [fields] : itemsOf(fields, field);
-  return created.flatMap((each) => textOf(each, id) ?? []);
+  const created = field === undefined ? [fields] : xmlItems(fields, field);
+  return created.flatMap((each) => xmlText(each, id) ?? []);
 }
 
 async function repeat(
-  world: AwsWorld,
+  world: SimulatedAccount,
   call: AwsCall,
   known: Remembered,
   fingerprint: string,
@@ -79,7 +85,7 @@ async function repeat(
       'The client token you have provided is associated with a resource with different parameters.';
     throw new AwsError('IdempotentParameterMismatch', message);
   }
-  const kind = kindOfId(known.ids[0] ?? '');
+  const kind = ec2ResourceKindOfId(known.ids[0] ?? '');
   const name = known.answer.document?.name;
   if (kind === undefined || name === undefined) return known.answer;
   if (call.action === 'RunInstances') refuseTerminated(world, known.ids);
@@ -95,7 +101,7 @@ async function repeat(
     : { ...known.answer, document: { name, fields: { ...known.answer.document?.fields, ...now } } };
 }
 
-function refuseTerminated(world: AwsWorld, ids: readonly string[]): void {
+function refuseTerminated(world: SimulatedAccount, ids: readonly string[]): void {
   for (const id of ids) {
     const state = world.instances.get(id)?.state;
     if (state !== 'terminated' && state !== 'shutting-down') continue;
@@ -107,10 +113,10 @@ function refuseTerminated(world: AwsWorld, ids: readonly string[]): void {
 function currentResponseFields(call: AwsCall, described: XmlObject, set: string): XmlObject | undefined {
   const { field } = CREATED[call.action]!;
   if (call.action === 'RunInstances') {
-    const instances = itemsOf(described, 'reservationSet').flatMap((each) => itemsOf(each, 'instancesSet'));
+    const instances = xmlItems(described, 'reservationSet').flatMap((each) => xmlItems(each, 'instancesSet'));
     return instances.length === 0 ? undefined : { instancesSet: { item: instances } };
   }
-  const created = itemsOf(described, set)[0];
+  const created = xmlItems(described, set)[0];
   return created === undefined || call.action === 'CopyImage'
     ? undefined
     : field === undefined

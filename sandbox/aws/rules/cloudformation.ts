@@ -99,16 +99,18 @@ class CloudFormation {
       return { Status: 'FAILED', StatusReason: "The submitted information didn't contain changes." };
     if (deployed !== undefined)
       return { Status: 'FAILED', StatusReason: 'The sandbox cannot update a stack.' };
-    const member = Object.entries((JSON.parse(body) as Template).Resources).map(([name, { Type }]) => ({
-      Type: 'Resource',
-      ResourceChange: { Action: 'Add', LogicalResourceId: name, ResourceType: Type },
-    }));
+    const member = Object.entries((JSON.parse(body) as CloudFormationTemplate).Resources).map(
+      ([name, { Type }]) => ({
+        Type: 'Resource',
+        ResourceChange: { Action: 'Add', LogicalResourceId: name, ResourceType: Type },
+      }),
+    );
     return { Status: 'CREATE_COMPLETE', Changes: { member } };
   }
 
   async #execute({ stack: name, body, parameters }: ChangeSet, endpoint: string): Promise<XmlObject> {
     const stack = this.#stack(name);
-    const template = JSON.parse(body) as Template;
+    const template = JSON.parse(body) as CloudFormationTemplate;
     const { region, credentials } = this.#account;
     // Pass a copy, because the SDK mutates the credentials object.
     const creation = new StackCreation(template, parameters, {
@@ -158,7 +160,7 @@ class CloudFormation {
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/intrinsic-function-reference.html
  */
 
-export interface Template {
+export interface CloudFormationTemplate {
   readonly Parameters?: Readonly<Record<string, { readonly Type: string; readonly Default?: string }>>;
   readonly Conditions?: Readonly<Record<string, unknown>>;
   readonly Resources: Readonly<Record<string, { readonly Type: string; readonly Properties?: unknown }>>;
@@ -166,12 +168,16 @@ export interface Template {
 }
 
 class StackCreation {
-  readonly #template: Template;
+  readonly #template: CloudFormationTemplate;
   readonly #parameters: Readonly<Record<string, string>>;
   readonly #connection: StackConnection;
   readonly #created = new Map<string, CreatedStackResource>();
 
-  constructor(template: Template, parameters: Readonly<Record<string, string>>, connection: StackConnection) {
+  constructor(
+    template: CloudFormationTemplate,
+    parameters: Readonly<Record<string, string>>,
+    connection: StackConnection,
+  ) {
     this.#template = template;
     this.#parameters = parameters;
     this.#connection = connection;

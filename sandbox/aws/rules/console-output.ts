@@ -3,10 +3,10 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html
  */
 import { ec2Response, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function consoleOutputRule(world: AwsWorld): ProxyRule {
+export function consoleOutputRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'console-output',
     actions: ['ec2:GetConsoleOutput'],

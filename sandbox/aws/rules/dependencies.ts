@@ -3,13 +3,13 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html: DependencyViolation
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 interface Deletion {
   readonly parameter: string;
   /** Returns the error message if something blocks the deletion. */
-  readonly blocker: (world: AwsWorld, id: string) => Promise<string | undefined>;
+  readonly blocker: (world: SimulatedAccount, id: string) => Promise<string | undefined>;
 }
 
 const DELETIONS: Readonly<Record<string, Deletion>> = {
@@ -32,7 +32,7 @@ const DELETIONS: Readonly<Record<string, Deletion>> = {
     parameter: 'VpcId',
     blocker: async (world, id) => {
       const interfaces = await find(world, 'DescribeNetworkInterfaces', 'networkInterfaceSet', 'vpc-id', id);
-      const mapped = interfaces.some((each) => textOf(each, 'association', 'publicIp') !== undefined);
+      const mapped = interfaces.some((each) => xmlText(each, 'association', 'publicIp') !== undefined);
       if (!mapped) return undefined;
       return `Network ${id} has some mapped public address(es). Please unmap those public address(es) before detaching the gateway.`;
     },
@@ -40,17 +40,17 @@ const DELETIONS: Readonly<Record<string, Deletion>> = {
   DeleteRouteTable: {
     parameter: 'RouteTableId',
     blocker: async (world, id) => {
-      const [table] = itemsOf(
+      const [table] = xmlItems(
         await world.read('DescribeRouteTables', { 'RouteTableId.1': id }),
         'routeTableSet',
       );
-      const blocked = itemsOf(table, 'associationSet').length > 0;
+      const blocked = xmlItems(table, 'associationSet').length > 0;
       return blocked ? `The routeTable '${id}' has dependencies and cannot be deleted.` : undefined;
     },
   },
 };
 
-export function dependenciesRule(world: AwsWorld): ProxyRule {
+export function dependenciesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'dependencies',
     actions: Object.keys(DELETIONS).map((action) => `ec2:${action}`),
@@ -64,7 +64,7 @@ export function dependenciesRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function vpcBlocker(world: AwsWorld, id: string): Promise<string | undefined> {
+async function vpcBlocker(world: SimulatedAccount, id: string): Promise<string | undefined> {
   const [subnets, gateways, interfaces, groups, tables, endpoints, acls] = await Promise.all([
     find(world, 'DescribeSubnets', 'subnetSet', 'vpc-id', id),
     find(world, 'DescribeInternetGateways', 'internetGatewaySet', 'attachment.vpc-id', id),
@@ -84,10 +84,10 @@ async function vpcBlocker(world: AwsWorld, id: string): Promise<string | undefin
 }
 
 const isMain = (table: XmlObject): boolean =>
-  itemsOf(table, 'associationSet').some((each) => each['main'] === 'true');
+  xmlItems(table, 'associationSet').some((each) => each['main'] === 'true');
 
-async function groupBlocker(world: AwsWorld, id: string): Promise<string | undefined> {
-  const [group] = itemsOf(
+async function groupBlocker(world: SimulatedAccount, id: string): Promise<string | undefined> {
+  const [group] = xmlItems(
     await world.read('DescribeSecurityGroups', { 'GroupId.1': id }),
     'securityGroupInfo',
   );
@@ -103,25 +103,25 @@ async function groupBlocker(world: AwsWorld, id: string): Promise<string | undef
     'DescribeSecurityGroups',
     'securityGroupInfo',
     'vpc-id',
-    textOf(group, 'vpcId') ?? '',
+    xmlText(group, 'vpcId') ?? '',
   );
   const referenced = groups.some((each) => each['groupId'] !== id && refersTo(each, id));
   return interfaces.length > 0 || referenced ? `resource ${id} has a dependent object` : undefined;
 }
 
 function refersTo(group: XmlObject, id: string): boolean {
-  const permissions = [...itemsOf(group, 'ipPermissions'), ...itemsOf(group, 'ipPermissionsEgress')];
+  const permissions = [...xmlItems(group, 'ipPermissions'), ...xmlItems(group, 'ipPermissionsEgress')];
   return permissions.some((permission) =>
-    itemsOf(permission, 'groups').some((each) => each['groupId'] === id),
+    xmlItems(permission, 'groups').some((each) => each['groupId'] === id),
   );
 }
 
 async function find(
-  world: AwsWorld,
+  world: SimulatedAccount,
   action: string,
   set: string,
   filter: string,
   value: string,
 ): Promise<XmlObject[]> {
-  return itemsOf(await world.read(action, { 'Filter.1.Name': filter, 'Filter.1.Value.1': value }), set);
+  return xmlItems(await world.read(action, { 'Filter.1.Name': filter, 'Filter.1.Value.1': value }), set);
 }

@@ -2,25 +2,25 @@
  * Reports and filters instances by the proxy's state, image and launch data instead of the emulator's.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html
  */
-import { STATE_CODES, type InstanceRecord } from '../ec2/instance-record.ts';
-import { correctInstanceDescription, stateXml, isInstanceListed } from '../ec2/instance-view.ts';
+import { INSTANCE_STATE_CODES, type InstanceRecord } from '../ec2/instance-record.ts';
+import { correctInstanceDescription, instanceStateXml, isInstanceListed } from '../ec2/instance-view.ts';
 import {
   AwsError,
-  filtersOf,
+  parseDescribeFilters,
   listParam,
   matchesPattern,
-  setFilters,
+  setDescribeFilters,
   type AwsCall,
-  type Filter,
+  type DescribeFilter,
   type ProxyRule,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems } from '../proxy/xml.ts';
 
 /** Filters that the proxy evaluates itself, because the emulator's values are wrong. */
 const OWN_FILTERS: Readonly<Record<string, (record: InstanceRecord) => string>> = {
   'instance-state-name': (record) => record.state,
-  'instance-state-code': (record) => STATE_CODES[record.state],
+  'instance-state-code': (record) => INSTANCE_STATE_CODES[record.state],
   'image-id': (record) => record.imageId,
   'client-token': (record) => record.clientToken ?? '',
   'root-device-name': (record) => record.rootDeviceName,
@@ -33,7 +33,7 @@ const LIVE_ONLY_FILTERS = /^(vpc-id|subnet-id|private-ip-address|network-interfa
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
 const UNREACHABLE = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
 
-export function describeInstancesRule(world: AwsWorld): ProxyRule {
+export function describeInstancesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'describe-instances',
     actions: ['ec2:DescribeInstances', 'ec2:DescribeInstanceStatus'],
@@ -53,10 +53,10 @@ export function describeInstancesRule(world: AwsWorld): ProxyRule {
         );
       };
       if (call.action === 'DescribeInstanceStatus') {
-        const statuses = itemsOf(fields, 'instanceStatusSet').filter((each) => wanted(each['instanceId']));
+        const statuses = xmlItems(fields, 'instanceStatusSet').filter((each) => wanted(each['instanceId']));
         for (const status of statuses) {
           const record = world.instances.get(String(status['instanceId']))!;
-          status['instanceState'] = stateXml(record);
+          status['instanceState'] = instanceStateXml(record);
           if (record.isCutOff && record.state === 'running') status['instanceStatus'] = UNREACHABLE;
         }
         const shown = statuses.filter(
@@ -65,13 +65,13 @@ export function describeInstancesRule(world: AwsWorld): ProxyRule {
         fields['instanceStatusSet'] = { item: shown };
         return answer;
       }
-      const reservations = itemsOf(fields, 'reservationSet');
+      const reservations = xmlItems(fields, 'reservationSet');
       for (const reservation of reservations) {
-        const instances = itemsOf(reservation, 'instancesSet').filter((each) => wanted(each['instanceId']));
+        const instances = xmlItems(reservation, 'instancesSet').filter((each) => wanted(each['instanceId']));
         for (const instance of instances) correctInstanceDescription(world, instance);
         reservation['instancesSet'] = { item: instances };
       }
-      const shown = reservations.filter((each) => itemsOf(each, 'instancesSet').length > 0);
+      const shown = reservations.filter((each) => xmlItems(each, 'instancesSet').length > 0);
       fields['reservationSet'] = { item: shown };
       return answer;
     },
@@ -79,24 +79,24 @@ export function describeInstancesRule(world: AwsWorld): ProxyRule {
 }
 
 /** Looks up an instance. @throws {AwsError} if it does not exist or is no longer listed */
-export function requireInstance(world: AwsWorld, id: string): InstanceRecord {
+export function requireInstance(world: SimulatedAccount, id: string): InstanceRecord {
   const record = world.instances.get(id);
   if (record !== undefined && isInstanceListed(world, record)) return record;
   throw new AwsError('InvalidInstanceID.NotFound', `The instance ID '${id}' does not exist`);
 }
 
-function takeFilters(call: AwsCall): { own: Filter[]; living: boolean } {
-  const filters = filtersOf(call.params);
+function takeFilters(call: AwsCall): { own: DescribeFilter[]; living: boolean } {
+  const filters = parseDescribeFilters(call.params);
   const own = filters.filter(({ name }) => name in OWN_FILTERS);
   if (own.length > 0)
-    setFilters(
+    setDescribeFilters(
       call.params,
       filters.filter(({ name }) => !(name in OWN_FILTERS)),
     );
   return { own, living: filters.some(({ name }) => LIVE_ONLY_FILTERS.test(name)) };
 }
 
-function matchesOwnFilter(filter: Filter, record: InstanceRecord): boolean {
+function matchesOwnFilter(filter: DescribeFilter, record: InstanceRecord): boolean {
   const value = OWN_FILTERS[filter.name]!(record);
   return filter.values.some((pattern) => matchesPattern(pattern, value));
 }

@@ -3,9 +3,9 @@
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_DeleteRole.html: DeleteConflict
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 
-export function detachedRolesRule({ delays }: AwsWorld): ProxyRule {
+export function detachedRolesRule({ delays }: SimulatedAccount): ProxyRule {
   const until = new Map<string, number>();
   return {
     name: 'detached-roles',

@@ -13,11 +13,11 @@ import {
   type NextHandler,
   type ProxyRule,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-type Handler = (world: AwsWorld, call: AwsCall, next: NextHandler) => Promise<AwsResponse>;
+type Handler = (world: SimulatedAccount, call: AwsCall, next: NextHandler) => Promise<AwsResponse>;
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
   AllocateAddress: async (world, call, next) => {
@@ -28,8 +28,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   AssociateAddress: associate,
   ReleaseAddress: async (world, call, next) => {
     const address = await requireAddress(world, call);
-    if (textOf(address, 'associationId') === undefined) return next(call);
-    throw new AwsError('InvalidIPAddress.InUse', `Address ${textOf(address, 'publicIp')} is in use.`);
+    if (xmlText(address, 'associationId') === undefined) return next(call);
+    throw new AwsError('InvalidIPAddress.InUse', `Address ${xmlText(address, 'publicIp')} is in use.`);
   },
   DescribeAddresses: async (world, call, next) => {
     const answer = await next(call);
@@ -38,7 +38,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-export function elasticAddressesRule(world: AwsWorld): ProxyRule {
+export function elasticAddressesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'elastic-addresses',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -47,22 +47,22 @@ export function elasticAddressesRule(world: AwsWorld): ProxyRule {
 }
 
 /** Implements AssociateAddress. Removes the old associations first, because the emulator would keep them. */
-async function associate(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
+async function associate(world: SimulatedAccount, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const { params } = call;
   const address = await requireAddress(world, call);
   const interfaceId = targetInterface(world, params);
-  const associationId = textOf(address, 'associationId');
+  const associationId = xmlText(address, 'associationId');
   if (associationId !== undefined && address['networkInterfaceId'] === interfaceId) {
     return ec2Response(call, { return: 'true', associationId });
   }
   if (associationId !== undefined && params.get('AllowReassociation') === 'false') {
-    const message = `resource ${textOf(address, 'allocationId')} is already associated with associate-id ${associationId}`;
+    const message = `resource ${xmlText(address, 'allocationId')} is already associated with associate-id ${associationId}`;
     throw new AwsError('Resource.AlreadyAssociated', message);
   }
-  const all = itemsOf(await world.read('DescribeAddresses'), 'addressesSet');
+  const all = xmlItems(await world.read('DescribeAddresses'), 'addressesSet');
   const replaced = all.filter((each) => each['networkInterfaceId'] === interfaceId);
   for (const each of [address, ...replaced]) {
-    const AssociationId = textOf(each, 'associationId');
+    const AssociationId = xmlText(each, 'associationId');
     if (AssociationId !== undefined) await world.emulator.ec2('DisassociateAddress', { AssociationId });
   }
   // For a primary interface, the emulator reports the instance only if the request names the instance.
@@ -74,7 +74,7 @@ async function associate(world: AwsWorld, call: AwsCall, next: NextHandler): Pro
   return next(call);
 }
 
-function targetInterface(world: AwsWorld, params: URLSearchParams): string {
+function targetInterface(world: SimulatedAccount, params: URLSearchParams): string {
   const interfaceId = params.get('NetworkInterfaceId');
   const record =
     interfaceId === null
@@ -85,11 +85,11 @@ function targetInterface(world: AwsWorld, params: URLSearchParams): string {
   throw new AwsError('InvalidInstanceID', message);
 }
 
-async function requireAddress(world: AwsWorld, { params }: AwsCall): Promise<XmlObject> {
+async function requireAddress(world: SimulatedAccount, { params }: AwsCall): Promise<XmlObject> {
   const id = params.get('AllocationId');
   const wanted: Record<string, string> =
     id === null ? { 'PublicIp.1': params.get('PublicIp') ?? '' } : { 'AllocationId.1': id };
-  const [address] = itemsOf(await world.read('DescribeAddresses', wanted), 'addressesSet');
+  const [address] = xmlItems(await world.read('DescribeAddresses', wanted), 'addressesSet');
   if (address !== undefined) return address;
   throw new AwsError('InvalidAllocationID.NotFound', `The allocation ID '${id}' does not exist`);
 }

@@ -6,7 +6,7 @@ import {
   AwsError,
   deleteParams,
   ec2Response,
-  filtersOf,
+  parseDescribeFilters,
   listParam,
   matchesPattern,
   structListParam,
@@ -15,11 +15,11 @@ import {
   type NextHandler,
   type ProxyRule,
 } from '../proxy/call.ts';
-import { kindOfId } from '../proxy/kinds.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, type XmlObject } from '../proxy/xml.ts';
+import { ec2ResourceKindOfId } from '../proxy/kinds.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, type XmlObject } from '../proxy/xml.ts';
 
-export function imageTagsRule(world: AwsWorld): ProxyRule {
+export function imageTagsRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'image-tags',
     actions: ['ec2:CreateTags', 'ec2:DeleteTags', 'ec2:DescribeTags'],
@@ -28,14 +28,14 @@ export function imageTagsRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function change(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
+async function change(world: SimulatedAccount, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const ids = listParam(call.params, 'ResourceId');
   const own = ids.filter((id) => /^(ami|snap)-/.test(id));
   if (own.length === 0) return next(call);
   const tagged = own.map((id) => {
     const found = world.images.image(id) ?? world.images.snapshot(id);
     if (found !== undefined) return found;
-    throw new AwsError(kindOfId(id)?.notFound ?? 'InvalidID', `The ID '${id}' does not exist`);
+    throw new AwsError(ec2ResourceKindOfId(id)?.notFound ?? 'InvalidID', `The ID '${id}' does not exist`);
   });
   for (const resource of tagged) {
     for (const tag of structListParam(call.params, 'Tag')) {
@@ -54,8 +54,8 @@ async function change(world: AwsWorld, call: AwsCall, next: NextHandler): Promis
   return next(call);
 }
 
-async function describe(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
-  const filters = filtersOf(call.params);
+async function describe(world: SimulatedAccount, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
+  const filters = parseDescribeFilters(call.params);
   const answer = await next(call);
   const own: XmlObject[] = [];
   for (const [resourceType, list] of [
@@ -72,8 +72,8 @@ async function describe(world: AwsWorld, call: AwsCall, next: NextHandler): Prom
   );
   const fields = answer.document!.fields;
   // The emulator uses nonstandard names for some resource types.
-  const others = itemsOf(fields, 'tagSet').map((tag) => {
-    const kind = kindOfId(String(tag['resourceId']));
+  const others = xmlItems(fields, 'tagSet').map((tag) => {
+    const kind = ec2ResourceKindOfId(String(tag['resourceId']));
     return kind === undefined ? tag : { ...tag, resourceType: kind.resourceType };
   });
   fields['tagSet'] = { item: [...others, ...matching] };

@@ -5,8 +5,8 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CopyImage.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeregisterImage.html
  */
-import { describeImages, imageAttribute, imageState } from '../ec2/image-view.ts';
-import { newId, ROOT_DEVICE } from '../ec2/images.ts';
+import { describeImages, describeImageAttribute, imageState } from '../ec2/image-view.ts';
+import { newEc2Id, ROOT_DEVICE } from '../ec2/images.ts';
 import {
   requireUnusedImageName,
   newImage,
@@ -22,23 +22,23 @@ import {
   type AwsCall,
   type ProxyRule,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 const HANDLERS: Readonly<
-  Record<string, (world: AwsWorld, call: AwsCall) => Promise<AwsResponse> | AwsResponse>
+  Record<string, (world: SimulatedAccount, call: AwsCall) => Promise<AwsResponse> | AwsResponse>
 > = {
   CreateImage: createImage,
   RegisterImage: registerImage,
   CopyImage: copyImage,
   DeregisterImage: deregisterImage,
   DescribeImages: describeImages,
-  DescribeImageAttribute: imageAttribute,
+  DescribeImageAttribute: describeImageAttribute,
   ModifyImageAttribute: modifyImageAttribute,
 };
 
-export function imagesRule(world: AwsWorld): ProxyRule {
+export function imagesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'images',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -46,7 +46,7 @@ export function imagesRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function createImage(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+async function createImage(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
   const record = requireInstance(world, call.params.get('InstanceId') ?? '');
   const name = requireUnusedImageName(world, call);
   if (record.state !== 'stopped' && record.state !== 'running') {
@@ -62,10 +62,10 @@ async function createImage(world: AwsWorld, call: AwsCall): Promise<AwsResponse>
     );
   }
   const found = await world.read('DescribeInstances', { 'InstanceId.1': record.id });
-  const [instance] = itemsOf(itemsOf(found, 'reservationSet')[0], 'instancesSet');
-  const volumeId = textOf(itemsOf(instance, 'blockDeviceMapping')[0], 'ebs', 'volumeId') ?? '';
+  const [instance] = xmlItems(xmlItems(found, 'reservationSet')[0], 'instancesSet');
+  const volumeId = xmlText(xmlItems(instance, 'blockDeviceMapping')[0], 'ebs', 'volumeId') ?? '';
   const layers = await world.instances.capture(record);
-  const id = newId('ami-');
+  const id = newEc2Id('ami-');
   const snapshot = newSnapshot(world, call, {
     layers,
     encrypted: record.encrypted,
@@ -77,7 +77,7 @@ async function createImage(world: AwsWorld, call: AwsCall): Promise<AwsResponse>
   return ec2Response(call, { imageId: id });
 }
 
-function registerImage(world: AwsWorld, call: AwsCall): AwsResponse {
+function registerImage(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const name = requireUnusedImageName(world, call);
   const mapping = structListParam(call.params, 'BlockDeviceMapping').find((each) =>
     each.has('Ebs.SnapshotId'),
@@ -92,17 +92,17 @@ function registerImage(world: AwsWorld, call: AwsCall): AwsResponse {
       `Snapshot "${snapshotId}" is not a snapshot of an instance's root volume`,
     );
   }
-  const image = newImage(world, call, snapshot, { id: newId('ami-'), name });
+  const image = newImage(world, call, snapshot, { id: newEc2Id('ami-'), name });
   const rootDeviceName = call.params.get('RootDeviceName') ?? ROOT_DEVICE;
   const imdsSupport = call.params.get('ImdsSupport');
   world.images.addImage({ ...image, rootDeviceName, ...(imdsSupport === null ? {} : { imdsSupport }) });
   return ec2Response(call, { imageId: image.id });
 }
 
-function copyImage(world: AwsWorld, call: AwsCall): AwsResponse {
+function copyImage(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const source = requireImage(world, call.params.get('SourceImageId') ?? '');
   const name = requireUnusedImageName(world, call);
-  const id = newId('ami-');
+  const id = newEc2Id('ami-');
   const kmsKeyId = call.params.get('KmsKeyId');
   const snapshot = newSnapshot(world, call, {
     layers: source.layers,
@@ -125,7 +125,7 @@ function copyImage(world: AwsWorld, call: AwsCall): AwsResponse {
   return ec2Response(call, { imageId: id });
 }
 
-async function deregisterImage(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+async function deregisterImage(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
   const image = requireOwnedImage(world, call.params.get('ImageId') ?? '');
   world.images.removeImage(image.id);
   if (call.params.get('DeleteAssociatedSnapshots') === 'true') world.images.removeSnapshot(image.snapshotId);
@@ -133,7 +133,7 @@ async function deregisterImage(world: AwsWorld, call: AwsCall): Promise<AwsRespo
   return ec2Response(call, { return: 'true' });
 }
 
-function modifyImageAttribute(world: AwsWorld, call: AwsCall): AwsResponse {
+function modifyImageAttribute(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const image = requireOwnedImage(world, call.params.get('ImageId') ?? '');
   if (imageState(image) === 'pending') {
     const message = `The AMI ID '${image.id}' is currently pending and may not be used for this operation`;

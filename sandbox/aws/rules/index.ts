@@ -1,6 +1,6 @@
 /** Lists the AWS API proxy's rules (middleware), outermost first. Responses pass through them in reverse. */
 import type { ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 import { clientTokensRule } from './client-tokens.ts';
 import { consoleOutputRule } from './console-output.ts';
 import { defaultVolumeKeyRule } from './default-volume-key.ts';
@@ -28,7 +28,7 @@ import { subnetsRule } from './subnets.ts';
 import { volumesRule } from './volumes.ts';
 import { vpcEndpointsRule } from './vpc-endpoints.ts';
 
-export const createRules = (world: AwsWorld): ProxyRule[] => [
+export const createProxyRules = (world: SimulatedAccount): ProxyRule[] => [
   requestRatesRule(world),
   stsRule(world),
   detachedRolesRule(world),

@@ -3,11 +3,11 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyInstanceAttribute.html
  */
 import { AwsError, ec2Response, listParam, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-export function instanceAttributesRule(world: AwsWorld): ProxyRule {
+export function instanceAttributesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'instance-attributes',
     actions: ['ec2:ModifyInstanceAttribute', 'ec2:DescribeInstanceAttribute'],
@@ -48,11 +48,14 @@ export function instanceAttributesRule(world: AwsWorld): ProxyRule {
 }
 
 /** The raw user data of an instance, decoded. */
-export async function userDataOf(world: AwsWorld, instanceId: string): Promise<Uint8Array | undefined> {
+export async function userDataOf(
+  world: SimulatedAccount,
+  instanceId: string,
+): Promise<Uint8Array | undefined> {
   const found = await world.emulator.ec2('DescribeInstanceAttribute', {
     InstanceId: instanceId,
     Attribute: 'userData',
   });
-  const text = textOf(found, 'userData', 'value');
+  const text = xmlText(found, 'userData', 'value');
   return text === undefined ? undefined : Buffer.from(text, 'base64');
 }

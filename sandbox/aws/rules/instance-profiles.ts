@@ -3,10 +3,10 @@
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_general.html#troubleshoot_general_eventual-consistency
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, objectOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlChild } from '../proxy/xml.ts';
 
-export function instanceProfilesRule(world: AwsWorld): ProxyRule {
+export function instanceProfilesRule(world: SimulatedAccount): ProxyRule {
   const changedAt = new Map<string, number>();
   return {
     name: 'instance-profiles',
@@ -27,10 +27,10 @@ export function instanceProfilesRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function hasRole(world: AwsWorld, name: string): Promise<boolean> {
+async function hasRole(world: SimulatedAccount, name: string): Promise<boolean> {
   try {
     const found = await world.emulator.query('iam', 'GetInstanceProfile', { InstanceProfileName: name });
-    return itemsOf(objectOf(found, 'InstanceProfile'), 'Roles').length > 0;
+    return xmlItems(xmlChild(found, 'InstanceProfile'), 'Roles').length > 0;
   } catch (error) {
     if (error instanceof AwsError && error.code === 'NoSuchEntity') return false;
     throw error;

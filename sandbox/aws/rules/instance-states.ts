@@ -3,10 +3,10 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
 import type { InstanceRecord, InstanceState } from '../ec2/instance-record.ts';
-import { stateXml } from '../ec2/instance-view.ts';
+import { instanceStateXml } from '../ec2/instance-view.ts';
 import { AwsError, ec2Response, listParam, type AwsCall, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlText } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 interface Transition {
@@ -14,7 +14,7 @@ interface Transition {
   /** States in which the call is a no-op. */
   readonly idle: readonly InstanceState[];
   readonly verb: string;
-  readonly run: (world: AwsWorld, record: InstanceRecord, call: AwsCall) => Promise<void> | void;
+  readonly run: (world: SimulatedAccount, record: InstanceRecord, call: AwsCall) => Promise<void> | void;
 }
 
 const TRANSITIONS: Readonly<Record<string, Transition>> = {
@@ -50,7 +50,7 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
   },
 };
 
-export function instanceStatesRule(world: AwsWorld): ProxyRule {
+export function instanceStatesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'instance-states',
     actions: Object.keys(TRANSITIONS).map((action) => `ec2:${action}`),
@@ -62,9 +62,9 @@ export function instanceStatesRule(world: AwsWorld): ProxyRule {
       for (const record of records) await checkTransition(world, call, transition, record);
       const items = [];
       for (const record of records) {
-        const previousState = stateXml(record);
+        const previousState = instanceStateXml(record);
         if (transition.from.includes(record.state)) await transition.run(world, record, call);
-        items.push({ instanceId: record.id, currentState: stateXml(record), previousState });
+        items.push({ instanceId: record.id, currentState: instanceStateXml(record), previousState });
       }
       return ec2Response(
         call,
@@ -75,7 +75,7 @@ export function instanceStatesRule(world: AwsWorld): ProxyRule {
 }
 
 async function checkTransition(
-  world: AwsWorld,
+  world: SimulatedAccount,
   call: AwsCall,
   transition: Transition,
   record: InstanceRecord,
@@ -88,7 +88,7 @@ async function checkTransition(
   if (call.action !== 'TerminateInstances' || !transition.from.includes(state)) return;
   const Attribute = 'disableApiTermination';
   const found = await world.emulator.ec2('DescribeInstanceAttribute', { InstanceId: id, Attribute });
-  if (textOf(found, Attribute, 'value') !== 'true') return;
+  if (xmlText(found, Attribute, 'value') !== 'true') return;
   const message = `The instance '${id}' may not be terminated. Modify its 'disableApiTermination' instance attribute and try again.`;
   throw new AwsError('OperationNotPermitted', message);
 }

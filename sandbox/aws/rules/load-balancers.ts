@@ -13,11 +13,11 @@ import {
   type NextHandler,
   type ProxyRule,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOrEmpty, objectOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlTextOrEmpty, xmlChild } from '../proxy/xml.ts';
 import { missingInternetGatewayFailure } from './nat-gateways.ts';
 
-export function loadBalancersRule(world: AwsWorld): ProxyRule {
+export function loadBalancersRule(world: SimulatedAccount): ProxyRule {
   const balancers = new Balancers(world, world.startBalancer);
   return {
     name: 'load-balancers',
@@ -28,8 +28,8 @@ export function loadBalancersRule(world: AwsWorld): ProxyRule {
         ? await next(call)
         : await world.ec2Lock(() => change(world, balancers, call, next));
       const result = resultOf(call, answer);
-      for (const one of itemsOf(result, 'LoadBalancers'))
-        one['State'] = { Code: balancers.stateOf(textOrEmpty(one, 'LoadBalancerArn')) };
+      for (const one of xmlItems(result, 'LoadBalancers'))
+        one['State'] = { Code: balancers.stateOf(xmlTextOrEmpty(one, 'LoadBalancerArn')) };
       if (call.action === 'DescribeTargetHealth') {
         const member = balancers
           .healthOf(call.params.get('TargetGroupArn') ?? '')
@@ -56,15 +56,15 @@ function withManagedAddresses(
   if (isFiltered || identity.arn === 'internal' || answer.document === undefined) return answer;
   const { fields } = answer.document;
   const managed = balancers.addresses.map((publicIp) => ({ publicIp, domain: 'vpc', serviceManaged: 'nlb' }));
-  fields['addressesSet'] = { item: [...itemsOf(fields, 'addressesSet'), ...managed] };
+  fields['addressesSet'] = { item: [...xmlItems(fields, 'addressesSet'), ...managed] };
   return answer;
 }
 
 const resultOf = ({ action }: AwsCall, { document }: AwsResponse) =>
-  objectOf(document?.fields, `${action}Result`);
+  xmlChild(document?.fields, `${action}Result`);
 
 async function change(
-  world: AwsWorld,
+  world: SimulatedAccount,
   balancers: Balancers,
   call: AwsCall,
   next: NextHandler,
@@ -85,7 +85,7 @@ async function change(
 }
 
 async function create(
-  world: AwsWorld,
+  world: SimulatedAccount,
   balancers: Balancers,
   call: AwsCall,
   next: NextHandler,
@@ -102,7 +102,7 @@ async function create(
   if (failure !== undefined) throw new AwsError('InvalidSubnet', failure.message);
   const answer = await next(call);
   await balancers.add(
-    itemsOf(resultOf(call, answer), 'LoadBalancers')[0]!,
+    xmlItems(resultOf(call, answer), 'LoadBalancers')[0]!,
     subnetId,
     listParam(params, 'SecurityGroups.member'),
   );

@@ -3,43 +3,43 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNatGateway.html
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
-import { autoAssignAddress, claimAddress } from '../ec2/addresses.ts';
+import { autoAssignAddress, claimPrivateAddress } from '../ec2/addresses.ts';
 import type { NatRecord } from '../ec2/nat-gateways.ts';
 import {
   AwsError,
-  filtersOf,
+  parseDescribeFilters,
   matchesPattern,
-  setFilters,
+  setDescribeFilters,
   type AwsResponse,
   type AwsCall,
   type NextHandler,
   type ProxyRule,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 /** AWS shows a deleted gateway for about an hour. */
 const DELETED_SEEN_MS = 60 * 60_000;
 
-export function natGatewaysRule(world: AwsWorld): ProxyRule {
+export function natGatewaysRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'nat-gateways',
     actions: ['ec2:CreateNatGateway', 'ec2:DeleteNatGateway', 'ec2:DescribeNatGateways'],
     async apply(call, next) {
       if (call.action === 'CreateNatGateway') return create(world, call, next);
       if (call.action === 'DeleteNatGateway') return remove(world, call);
-      const filters = filtersOf(call.params);
+      const filters = parseDescribeFilters(call.params);
       const states = filters.filter(({ name }) => name === 'state').flatMap(({ values }) => values);
       // The emulator cannot filter by state or by tag, so the proxy does.
       const tagged = filters.filter(({ name }) => name.startsWith('tag:'));
       if (states.length + tagged.length > 0)
-        setFilters(
+        setDescribeFilters(
           call.params,
           filters.filter((filter) => filter.name !== 'state' && !tagged.includes(filter)),
         );
       const answer = await next(call);
       const fields = answer.document?.fields ?? {};
-      const listed = itemsOf(fields, 'natGatewaySet').filter((nat) => {
+      const listed = xmlItems(fields, 'natGatewaySet').filter((nat) => {
         const record = world.natGateways.get(String(nat['natGatewayId']));
         if (record === undefined || Date.now() - (record.deletedAt ?? Date.now()) > DELETED_SEEN_MS)
           return false;
@@ -59,8 +59,8 @@ function matchesTagFilter(
   { name, values }: { name: string; values: readonly string[] },
 ): boolean {
   const key = name.slice('tag:'.length);
-  const tag = itemsOf(nat, 'tagSet').find((each) => textOf(each, 'key') === key);
-  return tag !== undefined && values.some((value) => matchesPattern(value, textOf(tag, 'value') ?? ''));
+  const tag = xmlItems(nat, 'tagSet').find((each) => xmlText(each, 'key') === key);
+  return tag !== undefined && values.some((value) => matchesPattern(value, xmlText(tag, 'value') ?? ''));
 }
 
 function rejectMissingIds(call: AwsCall, listed: readonly XmlObject[]): void {
@@ -71,7 +71,7 @@ function rejectMissingIds(call: AwsCall, listed: readonly XmlObject[]): void {
   }
 }
 
-function correctDescription(world: AwsWorld, nat: XmlObject): void {
+function correctDescription(world: SimulatedAccount, nat: XmlObject): void {
   const record = world.natGateways.get(String(nat['natGatewayId']));
   if (record === undefined) return;
   nat['state'] = record.state;
@@ -80,16 +80,16 @@ function correctDescription(world: AwsWorld, nat: XmlObject): void {
   nat['failureMessage'] = record.failure.message;
 }
 
-async function create(world: AwsWorld, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
+async function create(world: SimulatedAccount, call: AwsCall, next: NextHandler): Promise<AwsResponse> {
   const subnetId = call.params.get('SubnetId') ?? '';
   const allocationId = call.params.get('AllocationId') ?? '';
-  const privateIp = await claimAddress(
+  const privateIp = await claimPrivateAddress(
     world,
     subnetId,
     call.params.get('PrivateIpAddress') ?? (await autoAssignAddress(world, subnetId)),
   );
   const addresses = await world.read('DescribeAddresses', { 'AllocationId.1': allocationId });
-  if (textOf(itemsOf(addresses, 'addressesSet')[0], 'associationId') !== undefined) {
+  if (xmlText(xmlItems(addresses, 'addressesSet')[0], 'associationId') !== undefined) {
     throw new AwsError(
       'Resource.AlreadyAssociated',
       `Elastic IP address [${allocationId}] is already associated`,
@@ -97,13 +97,13 @@ async function create(world: AwsWorld, call: AwsCall, next: NextHandler): Promis
   }
   const failure = await missingInternetGatewayFailure(world, subnetId);
   const answer = await next(call);
-  const nat = objectOf(answer.document?.fields, 'natGateway');
-  const [address] = itemsOf(nat, 'natGatewayAddressSet');
+  const nat = xmlChild(answer.document?.fields, 'natGateway');
+  const [address] = xmlItems(nat, 'natGatewayAddressSet');
   const record: NatRecord = {
     id: String(nat['natGatewayId']),
-    interfaceId: textOf(address, 'networkInterfaceId') ?? '',
+    interfaceId: xmlText(address, 'networkInterfaceId') ?? '',
     privateIp,
-    emulatorIp: textOf(address, 'privateIp') ?? '',
+    emulatorIp: xmlText(address, 'privateIp') ?? '',
     ...(failure === undefined ? {} : { failure }),
     state: 'pending',
   };
@@ -118,20 +118,20 @@ async function create(world: AwsWorld, call: AwsCall, next: NextHandler): Promis
 }
 
 export async function missingInternetGatewayFailure(
-  world: AwsWorld,
+  world: SimulatedAccount,
   subnetId: string,
 ): Promise<NatRecord['failure']> {
-  const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
-  const vpcId = textOf(subnet, 'vpcId') ?? '';
+  const [subnet] = xmlItems(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
+  const vpcId = xmlText(subnet, 'vpcId') ?? '';
   const gateways = await world.read('DescribeInternetGateways', {
     'Filter.1.Name': 'attachment.vpc-id',
     'Filter.1.Value.1': vpcId,
   });
-  if (itemsOf(gateways, 'internetGatewaySet').length > 0) return undefined;
+  if (xmlItems(gateways, 'internetGatewaySet').length > 0) return undefined;
   return { code: 'Gateway.NotAttached', message: `Network ${vpcId} has no Internet gateway attached` };
 }
 
-async function remove(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+async function remove(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
   const id = call.params.get('NatGatewayId') ?? '';
   const record = world.natGateways.get(id);
   if (record === undefined) throw new AwsError('NatGatewayNotFound', `NAT gateway ${id} was not found`);
@@ -153,13 +153,13 @@ async function remove(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
 }
 
 /** Disassociates the gateway's Elastic IP and deletes its network interface. */
-async function release(world: AwsWorld, record: NatRecord): Promise<void> {
+async function release(world: SimulatedAccount, record: NatRecord): Promise<void> {
   const found = await world.emulator.ec2('DescribeAddresses', {
     'Filter.1.Name': 'network-interface-id',
     'Filter.1.Value.1': record.interfaceId,
   });
-  for (const address of itemsOf(found, 'addressesSet')) {
-    const AssociationId = textOf(address, 'associationId');
+  for (const address of xmlItems(found, 'addressesSet')) {
+    const AssociationId = xmlText(address, 'associationId');
     if (AssociationId !== undefined) await world.emulator.ec2('DisassociateAddress', { AssociationId });
   }
   await world.emulator
@@ -169,7 +169,7 @@ async function release(world: AwsWorld, record: NatRecord): Promise<void> {
     });
 }
 
-function afterDelay(world: AwsWorld, change: () => Promise<void>): void {
+function afterDelay(world: SimulatedAccount, change: () => Promise<void>): void {
   const timer = setTimeout(() => {
     const changing = world.ec2Lock(async () => {
       await change();

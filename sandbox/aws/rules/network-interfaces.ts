@@ -3,12 +3,12 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNetworkInterface.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteNetworkInterface.html
  */
-import { claimAddress } from '../ec2/addresses.ts';
+import { claimPrivateAddress } from '../ec2/addresses.ts';
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
-export function networkInterfacesRule(world: AwsWorld): ProxyRule {
+export function networkInterfacesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'network-interfaces',
     actions: ['ec2:CreateNetworkInterface', 'ec2:DeleteNetworkInterface', 'ec2:DescribeNetworkInterfaces'],
@@ -16,27 +16,30 @@ export function networkInterfacesRule(world: AwsWorld): ProxyRule {
       const { params } = call;
       if (call.action === 'CreateNetworkInterface') {
         const wanted = params.get('PrivateIpAddress') ?? undefined;
-        params.set('PrivateIpAddress', await claimAddress(world, params.get('SubnetId') ?? '', wanted));
+        params.set(
+          'PrivateIpAddress',
+          await claimPrivateAddress(world, params.get('SubnetId') ?? '', wanted),
+        );
         return next(call);
       }
       if (call.action === 'DeleteNetworkInterface') {
         const id = params.get('NetworkInterfaceId') ?? '';
         const found = await world.read('DescribeNetworkInterfaces', { 'NetworkInterfaceId.1': id });
-        if (textOf(itemsOf(found, 'networkInterfaceSet')[0], 'status') === 'in-use') {
+        if (xmlText(xmlItems(found, 'networkInterfaceSet')[0], 'status') === 'in-use') {
           throw new AwsError('InvalidParameterValue', `Network interface '${id}' is currently in use.`);
         }
         return next(call);
       }
       const answer = await next(call);
       const document = answer.document!;
-      for (const each of itemsOf(document.fields, 'networkInterfaceSet')) correctDescription(world, each);
+      for (const each of xmlItems(document.fields, 'networkInterfaceSet')) correctDescription(world, each);
       return { ...answer, document: { ...document, fields: world.natGateways.correct(document.fields) } };
     },
   };
 }
 
-function correctDescription(world: AwsWorld, each: XmlObject): void {
-  const id = textOf(each, 'networkInterfaceId') ?? '';
+function correctDescription(world: SimulatedAccount, each: XmlObject): void {
+  const id = xmlText(each, 'networkInterfaceId') ?? '';
   const nat = world.natGateways.all.find(({ interfaceId }) => interfaceId === id);
   if (nat !== undefined) {
     Object.assign(each, { status: 'in-use', interfaceType: 'natGateway', requesterManaged: 'true' });
@@ -59,7 +62,7 @@ function correctDescription(world: AwsWorld, each: XmlObject): void {
     });
     each['association'] = { publicIp };
   }
-  const instanceId = textOf(each, 'attachment', 'instanceId');
+  const instanceId = xmlText(each, 'attachment', 'instanceId');
   if (instanceId === undefined) return;
   const record = world.instances.get(instanceId);
   if (record?.state === 'terminated') {
@@ -68,5 +71,5 @@ function correctDescription(world: AwsWorld, each: XmlObject): void {
     return;
   }
   const own = record?.ownInterfaceIds.includes(id) === true;
-  each['attachment'] = { ...objectOf(each, 'attachment'), deleteOnTermination: String(own) };
+  each['attachment'] = { ...xmlChild(each, 'attachment'), deleteOnTermination: String(own) };
 }

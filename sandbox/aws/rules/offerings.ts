@@ -3,10 +3,10 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceTypeOfferings.html
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
 
-export function offeringsRule({ profile, region }: AwsWorld): ProxyRule {
+export function offeringsRule({ profile, region }: SimulatedAccount): ProxyRule {
   const isClosed = (zone: string): boolean =>
     zone.startsWith(region) && profile.closedZones.includes(zone.at(-1) ?? '-');
   return {
@@ -26,9 +26,9 @@ export function offeringsRule({ profile, region }: AwsWorld): ProxyRule {
       const fields = answer.document?.fields ?? {};
       const set =
         call.action === 'DescribeAvailabilityZones' ? 'availabilityZoneInfo' : 'instanceTypeOfferingSet';
-      const available = itemsOf(fields, set).filter((each) => {
-        const zone = textOf(each, 'zoneName') ?? textOf(each, 'location') ?? '';
-        const type = textOf(each, 'instanceType') ?? '';
+      const available = xmlItems(fields, set).filter((each) => {
+        const zone = xmlText(each, 'zoneName') ?? xmlText(each, 'location') ?? '';
+        const type = xmlText(each, 'instanceType') ?? '';
         return !isClosed(zone) && profile.notOffered[zone.at(-1) ?? '']?.test(type) !== true;
       });
       fields[set] = { item: available };

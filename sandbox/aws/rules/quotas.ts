@@ -4,12 +4,12 @@
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
 import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems } from '../proxy/xml.ts';
 
 interface Counted {
   readonly quota: keyof Quotas;
-  readonly listExisting: (world: AwsWorld, params: URLSearchParams) => Promise<readonly unknown[]>;
+  readonly listExisting: (world: SimulatedAccount, params: URLSearchParams) => Promise<readonly unknown[]>;
   readonly code: string;
   readonly things: string;
 }
@@ -19,13 +19,13 @@ const COUNTED: Readonly<Record<string, Counted>> = {
     quota: 'vpcs',
     code: 'VpcLimitExceeded',
     things: 'VPCs',
-    listExisting: async ({ read }) => itemsOf(await read('DescribeVpcs'), 'vpcSet'),
+    listExisting: async ({ read }) => xmlItems(await read('DescribeVpcs'), 'vpcSet'),
   },
   AllocateAddress: {
     quota: 'addresses',
     code: 'AddressLimitExceeded',
     things: 'addresses',
-    listExisting: async ({ read }) => itemsOf(await read('DescribeAddresses'), 'addressesSet'),
+    listExisting: async ({ read }) => xmlItems(await read('DescribeAddresses'), 'addressesSet'),
   },
   CreateRoute: {
     quota: 'routes',
@@ -33,14 +33,14 @@ const COUNTED: Readonly<Record<string, Counted>> = {
     things: 'routes',
     listExisting: async ({ read }, params) => {
       const found = await read('DescribeRouteTables', { 'RouteTableId.1': params.get('RouteTableId') ?? '' });
-      return itemsOf(itemsOf(found, 'routeTableSet')[0], 'routeSet').filter(
+      return xmlItems(xmlItems(found, 'routeTableSet')[0], 'routeSet').filter(
         (one) => one['gatewayId'] !== 'local',
       );
     },
   },
 };
 
-export function quotasRule(world: AwsWorld): ProxyRule {
+export function quotasRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'quotas',
     actions: Object.keys(COUNTED).map((action) => `ec2:${action}`),

@@ -6,14 +6,14 @@
 import { AwsError, isReadOnlyAction, type ProxyRule } from '../proxy/call.ts';
 import { throttleError } from '../proxy/faults.ts';
 import { TokenBuckets, type TokenBucketLimits } from '../proxy/token-buckets.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 
 const ROUTE53: TokenBucketLimits = { capacity: 5, perSecond: 5 };
 const READS: TokenBucketLimits = { capacity: 100, perSecond: 20 };
 const MUTATIONS: TokenBucketLimits = { capacity: 50, perSecond: 5 };
 const LAUNCHES: TokenBucketLimits = { capacity: 5, perSecond: 2 };
 
-export function requestRatesRule({ profile: { requestRates: rates } }: AwsWorld): ProxyRule {
+export function requestRatesRule({ profile: { requestRates: rates } }: SimulatedAccount): ProxyRule {
   const budgets = new TokenBuckets();
   return {
     name: 'request-rates',

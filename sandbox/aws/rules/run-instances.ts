@@ -2,7 +2,7 @@
  * Implements RunInstances: validates the request as AWS does, creates the emulator's record, then boots a machine.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
-import { claimAddress, freeElasticAddress } from '../ec2/addresses.ts';
+import { claimPrivateAddress, freeElasticAddress } from '../ec2/addresses.ts';
 import {
   AwsError,
   deleteParams,
@@ -14,15 +14,15 @@ import {
   type NextHandler,
   type ProxyRule,
 } from '../proxy/call.ts';
-import { ROOT_GIB, type StoredImage } from '../ec2/images.ts';
+import { ROOT_VOLUME_GIB, type StoredImage } from '../ec2/images.ts';
 import { correctInstanceDescription } from '../ec2/instance-view.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 /** EC2's limit on user data before base64: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html */
 const MAX_USER_DATA_BYTES = 16 * 1024;
 
-export function runInstancesRule(world: AwsWorld): ProxyRule {
+export function runInstancesRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'run-instances',
     actions: ['ec2:RunInstances'],
@@ -33,13 +33,13 @@ export function runInstancesRule(world: AwsWorld): ProxyRule {
       const reservations: XmlObject[] = [];
       for (let i = 0; i < count; i++) reservations.push(await launchOne(world, call, next, image));
       const [first, ...others] = reservations;
-      const instances = [first!, ...others].flatMap((each) => itemsOf(each, 'instancesSet'));
+      const instances = [first!, ...others].flatMap((each) => xmlItems(each, 'instancesSet'));
       return ec2Response(call, { ...first, requestId: call.id, instancesSet: { item: instances } });
     },
   };
 }
 
-async function launchableImage(world: AwsWorld, call: AwsCall): Promise<StoredImage> {
+async function launchableImage(world: SimulatedAccount, call: AwsCall): Promise<StoredImage> {
   const id = call.params.get('ImageId') ?? (await templateImage(world, call));
   if (id === undefined)
     throw new AwsError('MissingParameter', 'The request must contain the parameter ImageId');
@@ -52,7 +52,7 @@ async function launchableImage(world: AwsWorld, call: AwsCall): Promise<StoredIm
   return image;
 }
 
-async function templateImage(world: AwsWorld, call: AwsCall): Promise<string | undefined> {
+async function templateImage(world: SimulatedAccount, call: AwsCall): Promise<string | undefined> {
   const id = call.params.get('LaunchTemplate.LaunchTemplateId');
   const name = call.params.get('LaunchTemplate.LaunchTemplateName');
   if (id === null && name === null) return undefined;
@@ -60,7 +60,7 @@ async function templateImage(world: AwsWorld, call: AwsCall): Promise<string | u
     ...(id === null ? { LaunchTemplateName: name ?? '' } : { LaunchTemplateId: id }),
     'LaunchTemplateVersion.1': call.params.get('LaunchTemplate.Version') ?? '$Default',
   });
-  return textOf(itemsOf(found, 'launchTemplateVersionSet')[0], 'launchTemplateData', 'imageId');
+  return xmlText(xmlItems(found, 'launchTemplateVersionSet')[0], 'launchTemplateData', 'imageId');
 }
 
 function refuseLongUserData(call: AwsCall): void {
@@ -70,7 +70,7 @@ function refuseLongUserData(call: AwsCall): void {
 }
 
 async function launchOne(
-  world: AwsWorld,
+  world: SimulatedAccount,
   original: AwsCall,
   next: NextHandler,
   image: StoredImage,
@@ -89,12 +89,12 @@ async function launchOne(
   if (image.imdsSupport === 'v2.0') applyImds(params);
   const answer = await next({ ...original, params });
   const reservation = answer.document?.fields ?? {};
-  const [instance] = itemsOf(reservation, 'instancesSet');
-  const [nic] = itemsOf(instance, 'networkInterfaceSet');
-  const interfaceId = textOf(nic, 'networkInterfaceId') ?? '';
+  const [instance] = xmlItems(reservation, 'instancesSet');
+  const [nic] = xmlItems(instance, 'networkInterfaceSet');
+  const interfaceId = xmlText(nic, 'networkInterfaceId') ?? '';
   const kept = params.get('NetworkInterface.1.DeleteOnTermination') === 'false';
   const token = params.get('ClientToken');
-  const id = textOf(instance, 'instanceId') ?? '';
+  const id = xmlText(instance, 'instanceId') ?? '';
   const diskIds = Array.from({ length: disks }, (_, at) => `${id}-${at}`);
   for (const disk of diskIds)
     await world.machines.volumes.attach(id, { id: disk, gib: 1, isEphemeral: true });
@@ -110,7 +110,7 @@ async function launchOne(
     tenancy: params.get('Placement.Tenancy') ?? 'default',
     rootDeviceName: image.rootDeviceName,
     ownInterfaceIds: nicGiven || kept ? [] : [interfaceId],
-    privateIp: textOf(nic, 'privateIpAddress') ?? textOf(instance, 'privateIpAddress') ?? '',
+    privateIp: xmlText(nic, 'privateIpAddress') ?? xmlText(instance, 'privateIpAddress') ?? '',
     shutdownBehavior: params.get('InstanceInitiatedShutdownBehavior') === 'terminate' ? 'terminate' : 'stop',
     state: 'pending',
     ...(token === null ? {} : { clientToken: token }),
@@ -128,7 +128,11 @@ function applyImds(params: URLSearchParams): void {
     params.set('MetadataOptions.HttpPutResponseHopLimit', '2');
 }
 
-async function tagInterface(world: AwsWorld, params: URLSearchParams, interfaceId: string): Promise<void> {
+async function tagInterface(
+  world: SimulatedAccount,
+  params: URLSearchParams,
+  interfaceId: string,
+): Promise<void> {
   const tags = Object.entries(tagSpecification(params, 'network-interface'));
   if (tags.length === 0) return;
   const named = tags.flatMap(([key, value], i) => [
@@ -158,8 +162,8 @@ function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
   deleteParams(params, 'BlockDeviceMapping');
   mappings.forEach((mapping, i) => {
     if (mapping.get('DeviceName') === image.rootDeviceName) {
-      if (Number(mapping.get('Ebs.VolumeSize') ?? ROOT_GIB) < Number(ROOT_GIB)) {
-        const message = `Volume is smaller than snapshot '${image.snapshotId}', expect size >= ${ROOT_GIB}GB`;
+      if (Number(mapping.get('Ebs.VolumeSize') ?? ROOT_VOLUME_GIB) < Number(ROOT_VOLUME_GIB)) {
+        const message = `Volume is smaller than snapshot '${image.snapshotId}', expect size >= ${ROOT_VOLUME_GIB}GB`;
         throw new AwsError('InvalidBlockDeviceMapping', message);
       }
       encrypted ||= mapping.get('Ebs.Encrypted') === 'true';
@@ -170,7 +174,7 @@ function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
     // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/preserving-volumes-on-termination.html
     const deleteOnTermination = String(mapping.get('DeviceName') === image.rootDeviceName);
     const values = new Map([
-      ['Ebs.VolumeSize', ROOT_GIB],
+      ['Ebs.VolumeSize', ROOT_VOLUME_GIB],
       ['Ebs.DeleteOnTermination', deleteOnTermination],
       ...mapping,
     ]);
@@ -185,7 +189,7 @@ function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
  * Rewrites the request to use an explicit network interface, with an address that the proxy picks or validates. The
  * emulator tracks only some of the addresses in use, and would otherwise never release this one.
  */
-async function placeInSubnet(world: AwsWorld, params: URLSearchParams): Promise<void> {
+async function placeInSubnet(world: SimulatedAccount, params: URLSearchParams): Promise<void> {
   const nic = 'NetworkInterface.1.';
   for (const name of ['SubnetId', 'PrivateIpAddress']) {
     const value = params.get(name);
@@ -199,35 +203,35 @@ async function placeInSubnet(world: AwsWorld, params: URLSearchParams): Promise<
   if (subnetId === null)
     throw new AwsError('VPCIdNotSpecified', 'No default VPC for this user. Name a subnet.');
   const wanted = params.get(`${nic}PrivateIpAddress`) ?? undefined;
-  params.set(`${nic}PrivateIpAddress`, await claimAddress(world, subnetId, wanted));
+  params.set(`${nic}PrivateIpAddress`, await claimPrivateAddress(world, subnetId, wanted));
   params.set(`${nic}DeviceIndex`, '0');
   params.set(`${nic}AssociatePublicIpAddress`, 'false');
   if (!params.has(`${nic}DeleteOnTermination`)) params.set(`${nic}DeleteOnTermination`, 'true');
 }
 
 /** Places the instance in the availability zone of its existing network interface. Throws if that is in use. */
-async function placeByInterface(world: AwsWorld, params: URLSearchParams): Promise<void> {
+async function placeByInterface(world: SimulatedAccount, params: URLSearchParams): Promise<void> {
   const id = params.get('NetworkInterface.1.NetworkInterfaceId') ?? '';
   const found = await world.read('DescribeNetworkInterfaces', { 'NetworkInterfaceId.1': id });
-  const [nic] = itemsOf(found, 'networkInterfaceSet');
-  if (textOf(nic, 'status') === 'in-use') {
+  const [nic] = xmlItems(found, 'networkInterfaceSet');
+  if (xmlText(nic, 'status') === 'in-use') {
     throw new AwsError('InvalidNetworkInterface.InUse', `Interface: [${id}] in use.`);
   }
-  params.set('Placement.AvailabilityZone', textOf(nic, 'availabilityZone') ?? '');
+  params.set('Placement.AvailabilityZone', xmlText(nic, 'availabilityZone') ?? '');
 }
 
-async function refuseForeignGroups(world: AwsWorld, params: URLSearchParams): Promise<void> {
+async function refuseForeignGroups(world: SimulatedAccount, params: URLSearchParams): Promise<void> {
   const subnetId = params.get('NetworkInterface.1.SubnetId');
   const groups = [...params]
     .filter(([name]) => /(^|\.)SecurityGroupId\.\d+$/.test(name))
     .map(([, value]) => value);
   if (groups.length === 0 || subnetId === null) return;
   const ids = Object.fromEntries(groups.map((id, i) => [`GroupId.${i + 1}`, id]));
-  const found = itemsOf(await world.read('DescribeSecurityGroups', ids), 'securityGroupInfo');
-  const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
+  const found = xmlItems(await world.read('DescribeSecurityGroups', ids), 'securityGroupInfo');
+  const [subnet] = xmlItems(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
   const foreign = found.find((group) => group['vpcId'] !== subnet?.['vpcId']);
   if (foreign === undefined) return;
-  const message = `Security group ${textOf(foreign, 'groupId')} and subnet ${subnetId} belong to different networks.`;
+  const message = `Security group ${xmlText(foreign, 'groupId')} and subnet ${subnetId} belong to different networks.`;
   throw new AwsError('InvalidParameter', message);
 }
 
@@ -238,47 +242,47 @@ async function refuseForeignGroups(world: AwsWorld, params: URLSearchParams): Pr
  * @returns the type's number of vCPUs and instance store volumes
  * @throws {AwsError} if the type cannot be launched
  */
-async function checkInstanceType(world: AwsWorld, params: URLSearchParams, image: StoredImage) {
+async function checkInstanceType(world: SimulatedAccount, params: URLSearchParams, image: StoredImage) {
   const type = params.get('InstanceType') ?? 'm1.small';
-  const [known] = itemsOf(
+  const [known] = xmlItems(
     await world.read('DescribeInstanceTypes', { 'InstanceType.1': type }),
     'instanceTypeSet',
   );
   if (known === undefined)
     throw new AwsError('InvalidParameterValue', `Invalid value '${type}' for InstanceType.`);
-  const architectures = objectOf(objectOf(known, 'processorInfo'), 'supportedArchitectures')['item'];
+  const architectures = xmlChild(xmlChild(known, 'processorInfo'), 'supportedArchitectures')['item'];
   if (![architectures].flat().includes(image.architecture)) {
     const message = `The architecture '${String(architectures)}' of the specified instance type does not match the architecture '${image.architecture}' of the specified AMI.`;
     throw new AwsError('InvalidParameterValue', message);
   }
   await checkOffered(world, type, await zoneOf(world, params));
-  const vCpus = Number(textOf(known, 'vCpuInfo', 'defaultVCpus') ?? '1');
+  const vCpus = Number(xmlText(known, 'vCpuInfo', 'defaultVCpus') ?? '1');
   const running = world.instances.all.filter(({ state }) => state === 'pending' || state === 'running');
   const used = running.reduce((sum, record) => sum + record.vCpus, 0);
   if (used + vCpus > world.quotas.vCpus) {
     const message = `You have requested more vCPU capacity than your current vCPU limit of ${world.quotas.vCpus} allows for the instance bucket that the specified instance type belongs to.`;
     throw new AwsError('VcpuLimitExceeded', message);
   }
-  const [disks] = itemsOf(objectOf(known, 'instanceStorageInfo'), 'disks');
-  return { vCpus, disks: Number(textOf(disks, 'count') ?? 0) };
+  const [disks] = xmlItems(xmlChild(known, 'instanceStorageInfo'), 'disks');
+  return { vCpus, disks: Number(xmlText(disks, 'count') ?? 0) };
 }
 
 /** The launch's availability zone: from the placement (set for an existing interface), or else from the subnet. */
-async function zoneOf(world: AwsWorld, params: URLSearchParams): Promise<string> {
+async function zoneOf(world: SimulatedAccount, params: URLSearchParams): Promise<string> {
   const zone = params.get('Placement.AvailabilityZone');
   if (zone !== null) return zone;
   const subnetId = params.get('NetworkInterface.1.SubnetId') ?? '';
   const found = await world.read('DescribeSubnets', { 'SubnetId.1': subnetId });
-  return textOf(itemsOf(found, 'subnetSet')[0], 'availabilityZone') ?? '';
+  return xmlText(xmlItems(found, 'subnetSet')[0], 'availabilityZone') ?? '';
 }
 
-async function checkOffered(world: AwsWorld, type: string, zone: string): Promise<void> {
+async function checkOffered(world: SimulatedAccount, type: string, zone: string): Promise<void> {
   const found = await world.read('DescribeInstanceTypeOfferings', {
     LocationType: 'availability-zone',
     'Filter.1.Name': 'instance-type',
     'Filter.1.Value.1': type,
   });
-  const zones = itemsOf(found, 'instanceTypeOfferingSet').map((each) => textOf(each, 'location') ?? '');
+  const zones = xmlItems(found, 'instanceTypeOfferingSet').map((each) => xmlText(each, 'location') ?? '');
   if (zones.includes(zone)) return;
   const message = `Your requested instance type (${type}) is not supported in your requested Availability Zone (${zone}). Please retry your request by not specifying an Availability Zone or choosing ${zones.join(', ')}.`;
   throw new AwsError('Unsupported', message);

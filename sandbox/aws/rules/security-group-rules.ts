@@ -5,8 +5,8 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RevokeSecurityGroupEgress.html
  */
 import type { ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 
 const SHARED_FIELDS = [
   'securityGroupRuleId',
@@ -21,10 +21,10 @@ const SHARED_FIELDS = [
   'description',
 ];
 
-export function securityGroupsRule(world: AwsWorld): ProxyRule {
+export function securityGroupsRule(world: SimulatedAccount): ProxyRule {
   const rulesOf = async (groupId: string): Promise<XmlObject[]> => {
     const ofGroup = { 'Filter.1.Name': 'group-id', 'Filter.1.Value.1': groupId };
-    return itemsOf(await world.emulator.ec2('DescribeSecurityGroupRules', ofGroup), 'securityGroupRuleSet');
+    return xmlItems(await world.emulator.ec2('DescribeSecurityGroupRules', ofGroup), 'securityGroupRuleSet');
   };
   return {
     name: 'security-group-rules',
@@ -56,7 +56,7 @@ function without(rules: readonly XmlObject[], others: readonly XmlObject[]): Xml
 
 /** Converts a rule to the revoked-rule format, which has `referencedGroupId` instead of `referencedGroupInfo`. */
 function revoked(rule: XmlObject): XmlObject {
-  const referencedGroupId = textOf(rule, 'referencedGroupInfo', 'groupId');
+  const referencedGroupId = xmlText(rule, 'referencedGroupInfo', 'groupId');
   const same = Object.entries(rule).filter(([name]) => SHARED_FIELDS.includes(name));
   return { ...Object.fromEntries(same), ...(referencedGroupId === undefined ? {} : { referencedGroupId }) };
 }

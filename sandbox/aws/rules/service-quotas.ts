@@ -4,7 +4,7 @@
  */
 import { AwsError, type ProxyRule } from '../proxy/call.ts';
 import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
-import type { AwsWorld } from '../proxy/world.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
 
 const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-1216C47A': 'vCpus',
@@ -13,7 +13,7 @@ const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-93826ACB': 'routes',
 };
 
-export function serviceQuotasRule({ quotas }: AwsWorld): ProxyRule {
+export function serviceQuotasRule({ quotas }: SimulatedAccount): ProxyRule {
   return {
     name: 'service-quotas',
     actions: ['servicequotas:GetServiceQuota'],

@@ -12,11 +12,11 @@ import {
   listParam,
   matchesPattern,
   structListParam,
-  type Identity,
+  type CallerIdentity,
   type ProxyRule,
 } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlText } from '../proxy/xml.ts';
 
 const DECISIONS: Readonly<Record<PolicyDecision, string>> = {
   allowed: 'allowed',
@@ -24,7 +24,7 @@ const DECISIONS: Readonly<Record<PolicyDecision, string>> = {
   'not allowed': 'implicitDeny',
 };
 
-export function policySimulationRule(world: AwsWorld, access: Authorizer): ProxyRule {
+export function policySimulationRule(world: SimulatedAccount, access: Authorizer): ProxyRule {
   return {
     name: 'simulations',
     actions: ['iam:SimulatePrincipalPolicy'],
@@ -64,13 +64,13 @@ const supportsResource = (action: string, resource: string): boolean =>
   resource === '*' || (ACTIONS[action]?.resources.some((type) => matchesPattern(type, resource)) ?? true);
 
 /** Resolves the ARN of the user or role to simulate. As on AWS, the ARN of a role session is rejected. */
-async function principal({ accountId, emulator }: AwsWorld, arn: string): Promise<Identity> {
+async function principal({ accountId, emulator }: SimulatedAccount, arn: string): Promise<CallerIdentity> {
   const [, type, path = ''] = /^arn:aws:iam::\d{12}:(user|role)\/(.+)$/.exec(arn) ?? [];
   const name = path.split('/').at(-1) ?? '';
   if (type === undefined) throw new AwsError('InvalidInput', `Invalid Entity Arn: ${arn}`);
   if (arn === adminArn(accountId)) return { kind: 'admin', arn, userId: name };
   const role = await emulator.query('iam', 'GetRole', { RoleName: name });
-  const userId = `${textOf(role, 'Role', 'RoleId')}:simulated`;
+  const userId = `${xmlText(role, 'Role', 'RoleId')}:simulated`;
   const session = `arn:aws:sts::${accountId}:assumed-role/${name}/simulated`;
   return { kind: 'role', arn: session, userId, roleName: name, sessionName: 'simulated' };
 }

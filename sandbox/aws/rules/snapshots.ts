@@ -6,18 +6,18 @@
 import { newSnapshot } from '../ec2/new-image.ts';
 import { describeSnapshots, snapshotXml } from '../ec2/snapshot-view.ts';
 import { AwsError, ec2Response, type AwsResponse, type AwsCall, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
 
 const HANDLERS: Readonly<
-  Record<string, (world: AwsWorld, call: AwsCall) => Promise<AwsResponse> | AwsResponse>
+  Record<string, (world: SimulatedAccount, call: AwsCall) => Promise<AwsResponse> | AwsResponse>
 > = {
   CreateSnapshot: createSnapshot,
   DeleteSnapshot: deleteSnapshot,
   DescribeSnapshots: describeSnapshots,
 };
 
-export function snapshotsRule(world: AwsWorld): ProxyRule {
+export function snapshotsRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'snapshots',
     actions: Object.keys(HANDLERS).map((action) => `ec2:${action}`),
@@ -25,12 +25,12 @@ export function snapshotsRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function createSnapshot(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+async function createSnapshot(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
   const volumeId = call.params.get('VolumeId') ?? '';
-  const [volume] = itemsOf(await world.read('DescribeVolumes', { 'VolumeId.1': volumeId }), 'volumeSet');
-  const [attachment] = itemsOf(volume, 'attachmentSet');
-  const record = world.instances.get(textOf(attachment, 'instanceId') ?? '');
-  const isRoot = record !== undefined && textOf(attachment, 'device') === record.rootDeviceName;
+  const [volume] = xmlItems(await world.read('DescribeVolumes', { 'VolumeId.1': volumeId }), 'volumeSet');
+  const [attachment] = xmlItems(volume, 'attachmentSet');
+  const record = world.instances.get(xmlText(attachment, 'instanceId') ?? '');
+  const isRoot = record !== undefined && xmlText(attachment, 'device') === record.rootDeviceName;
   if (isRoot && record.state !== 'stopped') {
     throw new AwsError(
       'UnsupportedOperation',
@@ -40,13 +40,13 @@ async function createSnapshot(world: AwsWorld, call: AwsCall): Promise<AwsRespon
   const snapshot = newSnapshot(world, call, {
     volumeId,
     description: call.params.get('Description') ?? '',
-    encrypted: textOf(volume, 'encrypted') === 'true',
+    encrypted: xmlText(volume, 'encrypted') === 'true',
     layers: isRoot ? await world.instances.capture(record) : [],
   });
   return ec2Response(call, snapshotXml(snapshot));
 }
 
-async function deleteSnapshot(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+async function deleteSnapshot(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
   const id = call.params.get('SnapshotId') ?? '';
   const snapshot = world.images.snapshot(id);
   if (snapshot === undefined)

@@ -4,10 +4,10 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
 import type { AwsResponse, AwsCall, ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlText, type XmlObject } from '../proxy/xml.ts';
 
-export function stsRule(world: AwsWorld): ProxyRule {
+export function stsRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'identities',
     actions: ['sts:GetCallerIdentity', 'sts:AssumeRole'],
@@ -21,12 +21,12 @@ export function stsRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function assumeRole(world: AwsWorld, call: AwsCall): Promise<AwsResponse> {
+async function assumeRole(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
   const roleArn = call.params.get('RoleArn') ?? '';
   const sessionName = call.params.get('RoleSessionName') ?? '';
   const roleName = roleArn.split('/').at(-1) ?? '';
   const found = await world.emulator.query('iam', 'GetRole', { RoleName: roleName });
-  const id = textOf(found, 'Role', 'RoleId') ?? '';
+  const id = xmlText(found, 'Role', 'RoleId') ?? '';
   const seconds = Number(call.params.get('DurationSeconds') ?? '3600');
   const { accessKeyId, secretAccessKey, token, expiration } = world.identities.openSession(
     { name: roleName, id },

@@ -3,10 +3,10 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSubnet.html
  */
 import type { ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
 
-export function subnetsRule(world: AwsWorld): ProxyRule {
+export function subnetsRule(world: SimulatedAccount): ProxyRule {
   return {
     name: 'subnets',
     actions: ['ec2:DeleteSubnet'],
@@ -17,11 +17,11 @@ export function subnetsRule(world: AwsWorld): ProxyRule {
         'Filter.1.Name': 'association.subnet-id',
         'Filter.1.Value.1': id,
       });
-      const associations = itemsOf(found, 'routeTableSet').flatMap((table) =>
-        itemsOf(table, 'associationSet'),
+      const associations = xmlItems(found, 'routeTableSet').flatMap((table) =>
+        xmlItems(table, 'associationSet'),
       );
       for (const each of associations.filter((one) => one['subnetId'] === id)) {
-        const AssociationId = textOf(each, 'routeTableAssociationId') ?? '';
+        const AssociationId = xmlText(each, 'routeTableAssociationId') ?? '';
         await world.emulator.ec2('DisassociateRouteTable', { AssociationId });
       }
       return answer;

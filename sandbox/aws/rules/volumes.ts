@@ -5,23 +5,28 @@
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
  */
 import { AwsError, type AwsResponse, type AwsCall, type NextHandler, type ProxyRule } from '../proxy/call.ts';
-import type { AwsWorld } from '../proxy/world.ts';
-import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
+import type { SimulatedAccount } from '../proxy/world.ts';
+import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 /** Volume id → time (epoch milliseconds) at which its creation or attachment completes. */
 type Busy = Map<string, number>;
-type Handler = (world: AwsWorld, busy: Busy, call: AwsCall, next: NextHandler) => Promise<AwsResponse>;
+type Handler = (
+  world: SimulatedAccount,
+  busy: Busy,
+  call: AwsCall,
+  next: NextHandler,
+) => Promise<AwsResponse>;
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
   CreateVolume: async (world, busy, call, next) => {
     const name = call.params.get('AvailabilityZone') ?? '';
-    const zones = itemsOf(await world.read('DescribeAvailabilityZones'), 'availabilityZoneInfo');
+    const zones = xmlItems(await world.read('DescribeAvailabilityZones'), 'availabilityZoneInfo');
     if (!zones.some((zone) => zone['zoneName'] === name))
       throw new AwsError('InvalidZone.NotFound', `The zone '${name}' does not exist.`);
     const answer = await next(call);
     const created = answer.document!.fields;
-    busy.set(textOf(created, 'volumeId') ?? '', Date.now() + world.delays.volumeMs);
+    busy.set(xmlText(created, 'volumeId') ?? '', Date.now() + world.delays.volumeMs);
     created['status'] = 'creating';
     return answer;
   },
@@ -30,7 +35,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const [id, instanceId] = [call.params.get('VolumeId') ?? '', call.params.get('InstanceId') ?? ''];
     const record = requireInstance(world, instanceId);
     const found = await world.read('DescribeVolumes', { 'VolumeId.1': id });
-    const volume = itemsOf(found, 'volumeSet')[0]!;
+    const volume = xmlItems(found, 'volumeSet')[0]!;
     await checkAttachable(world, volume, instanceId);
     const answer = await next(call);
     busy.set(id, Date.now() + world.delays.volumeMs);
@@ -59,13 +64,13 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 
   DescribeVolumes: async (world, busy, call, next) => {
     const answer = await next(call);
-    for (const volume of itemsOf(answer.document!.fields, 'volumeSet'))
+    for (const volume of xmlItems(answer.document!.fields, 'volumeSet'))
       correctDescription(world, busy, volume);
     return answer;
   },
 };
 
-export function volumesRule(world: AwsWorld): ProxyRule {
+export function volumesRule(world: SimulatedAccount): ProxyRule {
   const busy: Busy = new Map();
   return {
     name: 'volumes',
@@ -74,8 +79,12 @@ export function volumesRule(world: AwsWorld): ProxyRule {
   };
 }
 
-async function checkAttachable(world: AwsWorld, volume: XmlObject, instanceId: string): Promise<void> {
-  const id = textOf(volume, 'volumeId');
+async function checkAttachable(
+  world: SimulatedAccount,
+  volume: XmlObject,
+  instanceId: string,
+): Promise<void> {
+  const id = xmlText(volume, 'volumeId');
   const state = world.instances.get(instanceId)?.state;
   if (state !== 'running' && state !== 'stopped')
     throw new AwsError('IncorrectState', `Instance '${instanceId}' is not 'running'.`);
@@ -84,19 +93,19 @@ async function checkAttachable(world: AwsWorld, volume: XmlObject, instanceId: s
   if (volume['status'] !== 'available')
     throw new AwsError('IncorrectState', `Volume '${id}' is not 'available'.`);
   const found = await world.read('DescribeInstances', { 'InstanceId.1': instanceId });
-  const [instance] = itemsOf(itemsOf(found, 'reservationSet')[0], 'instancesSet');
-  if (textOf(instance, 'placement', 'availabilityZone') === volume['availabilityZone']) return;
+  const [instance] = xmlItems(xmlItems(found, 'reservationSet')[0], 'instancesSet');
+  if (xmlText(instance, 'placement', 'availabilityZone') === volume['availabilityZone']) return;
   throw new AwsError(
     'InvalidVolume.ZoneMismatch',
     `The volume '${id}' is not in the same availability zone as instance '${instanceId}'`,
   );
 }
 
-function correctDescription(world: AwsWorld, busy: Busy, volume: XmlObject): void {
-  const isBusy = Date.now() < (busy.get(textOf(volume, 'volumeId') ?? '') ?? 0);
+function correctDescription(world: SimulatedAccount, busy: Busy, volume: XmlObject): void {
+  const isBusy = Date.now() < (busy.get(xmlText(volume, 'volumeId') ?? '') ?? 0);
   if (isBusy && volume['status'] === 'available') volume['status'] = 'creating';
-  for (const attachment of itemsOf(volume, 'attachmentSet')) {
-    const root = world.instances.get(textOf(attachment, 'instanceId') ?? '')?.rootDeviceName;
+  for (const attachment of xmlItems(volume, 'attachmentSet')) {
+    const root = world.instances.get(xmlText(attachment, 'instanceId') ?? '')?.rootDeviceName;
     attachment['deleteOnTermination'] = String(attachment['device'] === root);
     if (isBusy) attachment['status'] = 'attaching';
   }

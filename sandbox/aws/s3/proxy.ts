@@ -2,15 +2,15 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import type { Authorizer } from '../iam/access.ts';
-import { AwsError, type Identity } from '../proxy/call.ts';
+import { AwsError, type CallerIdentity } from '../proxy/call.ts';
 import type { Faults } from '../proxy/faults.ts';
 import type { Identities } from '../iam/identity.ts';
-import { readAll, type RequestState } from '../proxy/forwarding.ts';
+import { readMessageBody, type RequestState } from '../proxy/forwarding.ts';
 import { errorCodeOf } from '../proxy/errors.ts';
 import { deleteObjectsPermissions, listConditionKeys, s3Operation, type S3Operation } from './operations.ts';
 import type { S3Server } from './server.ts';
 import { bucketSettingName, type BucketSettings } from './settings.ts';
-import { UNSIGNED_PAYLOAD, type SignatureClaim } from '../iam/signature.ts';
+import { UNSIGNED_PAYLOAD, type ParsedSignature } from '../iam/signature.ts';
 import { runWithFaults } from '../proxy/fault-injection.ts';
 
 export interface S3ProxyDependencies {
@@ -27,7 +27,7 @@ export interface S3ProxyDependencies {
 export async function handleS3Request(
   parts: S3ProxyDependencies,
   state: RequestState,
-  claim: SignatureClaim,
+  claim: ParsedSignature,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
@@ -44,7 +44,7 @@ export async function handleS3Request(
   );
   state.fault = effects[0]?.kind;
   let body: IncomingMessage | Buffer = request;
-  if (operation.name === 'DeleteObjects') body = await readAll(request);
+  if (operation.name === 'DeleteObjects') body = await readMessageBody(request);
   const needs = Buffer.isBuffer(body) ? deleteObjectsPermissions(operation, body) : operation.needs;
   await parts.access.require('s3', identity, needs, listConditionKeys(query));
   await requireKey(parts, identity, operation, claim);
@@ -52,11 +52,11 @@ export async function handleS3Request(
     service: 's3',
     effects,
     socket: request.socket,
-    detach: async () => void (body = Buffer.isBuffer(body) ? body : await readAll(request)),
+    detach: async () => void (body = Buffer.isBuffer(body) ? body : await readMessageBody(request)),
     work: async () => {
       const setting = bucketSettingName(operation.key, query);
       if (setting !== undefined)
-        return handleSettingRequest(parts, operation, method, setting, await readAll(request));
+        return handleSettingRequest(parts, operation, method, setting, await readMessageBody(request));
       await checkCopy(parts.server, operation, path, request.headers, parts.copyBytes);
       return parts.server.send({ method, path, query, headers: request.headers, body });
     },
@@ -104,7 +104,7 @@ function handleForeignBucket(
  * this itself, because the S3 server behind it has a different owner id.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html
  */
-function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {
+function requireOwner({ arn }: CallerIdentity, { headers }: IncomingMessage): void {
   const expected = headers['x-amz-expected-bucket-owner'];
   if (expected === undefined || expected === arn.split(':')[4]) return;
   throw new AwsError('AccessDenied', 'Access Denied', 403);
@@ -113,9 +113,9 @@ function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {
 function verify(
   identities: Identities,
   state: RequestState,
-  claim: SignatureClaim,
+  claim: ParsedSignature,
   request: IncomingMessage,
-): Identity {
+): CallerIdentity {
   const payloadHash = String(request.headers['x-amz-content-sha256'] ?? UNSIGNED_PAYLOAD);
   const identity = identities.verify(claim, {
     method: request.method ?? 'GET',
@@ -213,9 +213,9 @@ interface Parts {
 /** @throws {AwsError} `AccessDenied` if the caller is not allowed to use the bucket's KMS key */
 async function requireKey(
   { access, settings }: Parts,
-  identity: Identity,
+  identity: CallerIdentity,
   { name, bucket, key }: S3Operation,
-  { region }: SignatureClaim,
+  { region }: ParsedSignature,
 ): Promise<void> {
   const uses = USES[name] ?? [];
   const resource = settings.keyOf(bucket);
@@ -254,7 +254,7 @@ async function reply(
   state.status = result.statusCode ?? 502;
   response.writeHead(state.status, responseHeaders(result, state.id));
   if (state.status < 400) return pipeline(result, response);
-  const errorBody = await readAll(result);
+  const errorBody = await readMessageBody(result);
   const code = errorCodeOf(errorBody.toString());
   if (code !== undefined) state.code = code;
   response.end(errorBody);
@@ -263,7 +263,7 @@ async function reply(
 /** S3 hides missing objects from callers that cannot list the bucket: they get 403 instead of 404. */
 async function hideMissingObject(
   access: Authorizer,
-  identity: Identity | undefined,
+  identity: CallerIdentity | undefined,
   operation: S3Operation,
   result: IncomingMessage,
 ): Promise<void> {

@@ -2,7 +2,7 @@
 import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { amzTime, sha256, computeSignature, UNSIGNED_PAYLOAD } from '../iam/signature.ts';
+import { formatAmzTime, sha256, computeSignature, UNSIGNED_PAYLOAD } from '../iam/signature.ts';
 
 export interface S3Request {
   readonly method: string;
@@ -88,7 +88,7 @@ export class S3Server {
   #signed(incoming: S3Request): { query: URLSearchParams; headers: Record<string, string> } {
     const { query, headers } = withoutPresigning(incoming);
     headers['host'] = this.#url.host;
-    headers['x-amz-date'] = amzTime(new Date());
+    headers['x-amz-date'] = formatAmzTime(new Date());
     const payloadHash = headers['x-amz-content-sha256'] ?? bodyHash(incoming.body);
     headers['x-amz-content-sha256'] = payloadHash;
     const signedHeaders = Object.keys(headers)

@@ -1,9 +1,9 @@
 /** Handles instance metadata requests, independently of the HTTP server. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { InstanceMetadata, MetadataSource } from '../model.ts';
-import { MAX_TTL_SECONDS } from './tokens.ts';
+import { MAX_TOKEN_TTL_SECONDS } from './tokens.ts';
 import type { SessionTokens } from './tokens.ts';
-import { instanceTree, resolveMetadataPath } from './tree.ts';
+import { buildMetadataTree, resolveMetadataPath } from './tree.ts';
 import type { MetadataLeaf } from './tree.ts';
 
 /** The API versions that clients request. All serve the same data. */
@@ -67,7 +67,7 @@ function grantToken(
   const requestedTtl = request.headers[TTL];
   const seconds =
     typeof requestedTtl === 'string' && /^\d{1,6}$/.test(requestedTtl) ? Number(requestedTtl) : 0;
-  if (seconds < 1 || seconds > MAX_TTL_SECONDS) return errorResponse(400, 'Bad Request');
+  if (seconds < 1 || seconds > MAX_TOKEN_TTL_SECONDS) return errorResponse(400, 'Bad Request');
   return { status: 200, body: tokens.issue(facts.instanceId, seconds), headers: { [TTL]: String(seconds) } };
 }
 
@@ -79,7 +79,7 @@ async function find(
   const [, version = '', ...rest] = path.split('/');
   if (version === '') return VERSIONS.join('\n');
   if (!VERSIONS.includes(version)) return undefined;
-  const tree = instanceTree(facts, () => source.credentials(facts.instanceId));
+  const tree = buildMetadataTree(facts, () => source.credentials(facts.instanceId));
   return resolveMetadataPath(tree, rest.map(decodeName).join('/'));
 }
 

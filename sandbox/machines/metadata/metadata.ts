@@ -17,7 +17,7 @@ export interface MetadataService {
  * Starts the instance metadata service in all current and future VPCs. It is reachable in a VPC as soon as
  * `network.apply` returns. Callers are identified by VPC and source address, which a machine cannot forge.
  */
-export async function openMetadata(options: {
+export async function startMetadataService(options: {
   readonly network: ObservableNetwork;
   readonly source: MetadataSource;
 }): Promise<MetadataService> {

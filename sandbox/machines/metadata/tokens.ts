@@ -2,7 +2,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 
 /** The longest lifetime of an IMDSv2 token: six hours, as on EC2. */
-export const MAX_TTL_SECONDS = 21_600;
+export const MAX_TOKEN_TTL_SECONDS = 21_600;
 
 export class SessionTokens {
   /** The signing key, random per process. After a restart, clients request a new token as they do on expiry. */

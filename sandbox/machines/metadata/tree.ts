@@ -3,17 +3,20 @@ import type { InstanceMetadata, RoleCredentials } from '../model.ts';
 
 export type MetadataLeaf = string | Uint8Array;
 /** A node of the metadata tree. A function computes its content on request, or returns undefined for a 404. */
-export type Entry = MetadataLeaf | (() => Promise<MetadataLeaf | undefined>) | Folder;
-export interface Folder {
-  readonly [name: string]: Entry | undefined;
+export type MetadataEntry = MetadataLeaf | (() => Promise<MetadataLeaf | undefined>) | MetadataFolder;
+export interface MetadataFolder {
+  readonly [name: string]: MetadataEntry | undefined;
 }
 
-const isFolder = (entry: Entry): entry is Folder =>
+const isFolder = (entry: MetadataEntry): entry is MetadataFolder =>
   typeof entry === 'object' && !(entry instanceof Uint8Array);
 
 /** Returns a leaf's content, or a folder's entries one per line. A trailing slash is ignored. */
-export async function resolveMetadataPath(root: Folder, path: string): Promise<MetadataLeaf | undefined> {
-  let entry: Entry | undefined = root;
+export async function resolveMetadataPath(
+  root: MetadataFolder,
+  path: string,
+): Promise<MetadataLeaf | undefined> {
+  let entry: MetadataEntry | undefined = root;
   for (const name of path.split('/').filter((part) => part !== '')) {
     // Own properties only, so that names like `constructor` do not resolve.
     entry = entry !== undefined && isFolder(entry) && Object.hasOwn(entry, name) ? entry[name] : undefined;
@@ -23,16 +26,18 @@ export async function resolveMetadataPath(root: Folder, path: string): Promise<M
   return typeof entry === 'function' ? entry() : entry;
 }
 
-function list(folder: Folder): string {
-  const entries = Object.entries(folder).filter((each): each is [string, Entry] => each[1] !== undefined);
+function list(folder: MetadataFolder): string {
+  const entries = Object.entries(folder).filter(
+    (each): each is [string, MetadataEntry] => each[1] !== undefined,
+  );
   return entries.map(([name, entry]) => (isFolder(entry) ? `${name}/` : name)).join('\n');
 }
 
 /** Builds the instance metadata that is served under each API version, such as `latest/`. */
-export function instanceTree(
+export function buildMetadataTree(
   facts: InstanceMetadata,
   credentials: () => Promise<RoleCredentials | undefined>,
-): Folder {
+): MetadataFolder {
   return {
     dynamic: { 'instance-identity': { document: identityDocument(facts) } },
     'meta-data': metaData(facts, credentials),
@@ -40,7 +45,10 @@ export function instanceTree(
   };
 }
 
-function metaData(facts: InstanceMetadata, credentials: () => Promise<RoleCredentials | undefined>): Folder {
+function metaData(
+  facts: InstanceMetadata,
+  credentials: () => Promise<RoleCredentials | undefined>,
+): MetadataFolder {
   return {
     'ami-id': facts.imageId,
     'ami-launch-index': '0',
@@ -62,7 +70,7 @@ function metaData(facts: InstanceMetadata, credentials: () => Promise<RoleCreden
   };
 }
 
-function networkInterface(facts: InstanceMetadata): Folder {
+function networkInterface(facts: InstanceMetadata): MetadataFolder {
   return {
     'device-number': '0',
     'interface-id': facts.interfaceId,
@@ -84,7 +92,7 @@ function networkInterface(facts: InstanceMetadata): Folder {
 function iam(
   profile: NonNullable<InstanceMetadata['instanceProfile']>,
   credentials: () => Promise<RoleCredentials | undefined>,
-): Folder {
+): MetadataFolder {
   return {
     info: () =>
       Promise.resolve(

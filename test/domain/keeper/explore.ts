@@ -1,7 +1,7 @@
 /** Explores the state space of the lock model, exhaustively or at random. */
 import type { Step, World } from './model.ts';
 
-export interface Explored {
+export interface ExplorationResult {
   readonly states: number;
   /** The length of the longest path that was explored. */
   readonly depth: number;
@@ -26,7 +26,7 @@ export function exploreAll(
   steps: Steps,
   findViolation: ViolationCheck,
   depth: number,
-): Explored {
+): ExplorationResult {
   const seen = new Set([keyOf(begin)]);
   let frontier: Path[] = [{ world: begin, what: '', before: undefined }];
   let level = 0;
@@ -51,7 +51,7 @@ export function exploreAll(
 }
 
 /** Follows long random paths. `draw` returns a number in [0, 1). */
-export function exploreSome(
+export function exploreRandomly(
   begin: World,
   steps: Steps,
   findViolation: ViolationCheck,
@@ -60,7 +60,7 @@ export function exploreSome(
     length,
     draw,
   }: { readonly courses: number; readonly length: number; readonly draw: () => number },
-): Explored {
+): ExplorationResult {
   let states = 0;
   for (let n = 0; n < courses; n++) {
     let path: Path = { world: begin, what: '', before: undefined };

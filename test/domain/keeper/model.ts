@@ -5,16 +5,16 @@
 import type { Fence } from '../../../domain/lock/fence.ts';
 import {
   fenceOf,
-  isHeld,
-  isHolder,
-  isTurnOver,
+  isLockHeld,
+  holdsLock,
+  isServiceLockRevoked,
   initialLockState,
-  type AdmissionRequest,
+  type LockRequest,
   type LockObservations,
   type LockState,
   type Liveness,
 } from '../../../domain/lock/leases.ts';
-import { scopesConflict, type Scope } from '../../../domain/lock/scope.ts';
+import { scopesConflict, type LockScope } from '../../../domain/lock/scope.ts';
 
 export interface Operation {
   /** `asks`: queued for the lock. `works`: assumes that it holds a lease. In the other states it has closed. */
@@ -61,7 +61,7 @@ export interface World {
 export interface Rules {
   readonly next: (
     lock: LockState,
-    requests: readonly AdmissionRequest[],
+    requests: readonly LockRequest[],
     observations: LockObservations,
   ) => LockState;
   readonly isOpen: (lock: LockState, fence: Fence) => boolean;
@@ -80,7 +80,7 @@ export const nameOf = (operation: number): string => NAMES[operation] ?? '';
  *
  * @param scopes the scopes of A, B and C; default: the whole zone
  */
-export const requestsOf = (isFamily: boolean, scopes: readonly Scope[] = []): AdmissionRequest[] =>
+export const requestsOf = (isFamily: boolean, scopes: readonly LockScope[] = []): LockRequest[] =>
   NAMES.map((name, n) => ({
     operation: name,
     workflowId: name,
@@ -93,7 +93,7 @@ export const requestsOf = (isFamily: boolean, scopes: readonly Scope[] = []): Ad
     ...scopes[n],
   }));
 
-export const beginning = (faults: number): World => ({
+export const initialWorld = (faults: number): World => ({
   store: initialLockState('z'),
   operations: NAMES.map(() => ({ state: 'asks', unsure: false })),
   attempts: [],
@@ -107,8 +107,8 @@ const leaseOf = ({ fence: { operation, number, turn } }: Attempt): string =>
   turn ? `${turn.operation} (${number}, turn ${turn.number})` : `${operation} (${number})`;
 
 /** Describes two conflicting leases that both have a request in flight; `undefined` if there are none. */
-export const twoAtWork =
-  (requests: readonly AdmissionRequest[]) =>
+export const findConcurrentMutations =
+  (requests: readonly LockRequest[]) =>
   ({ attempts }: World): string | undefined => {
     const acting = attempts.filter(({ has }) => has === 'request');
     for (const one of acting)
@@ -173,9 +173,9 @@ export function* operationSteps(world: World, { isOpen }: Rules): Generator<Step
 }
 
 /** The possible next steps of the lock managers. */
-export function* keeperSteps(
+export function* lockManagerSteps(
   world: World,
-  requests: readonly AdmissionRequest[],
+  requests: readonly LockRequest[],
   rules: Rules,
 ): Generator<Step> {
   for (const [k, manager] of world.keepers.entries()) {
@@ -208,7 +208,7 @@ export function* keeperSteps(
 /** A lock manager reads the store and the state of the operations, and decides what to do. */
 function decisionStep(
   world: World,
-  all: readonly AdmissionRequest[],
+  all: readonly LockRequest[],
   { next, lifeOf, waits }: Rules,
   k: number,
   withManager: (then: LockManager, more?: Partial<World>) => World,
@@ -218,7 +218,7 @@ function decisionStep(
   const requests = all.filter((_, n) => operations[n]?.state === 'asks');
   const lives = new Map(operations.map((one, n) => [nameOf(n), lifeOf(one)]));
   const isQuiet = letGo?.isQuiet === true || !waits;
-  const over = isHeld(store) ? store.holders.find(isTurnOver)?.over : store.since;
+  const over = isLockHeld(store) ? store.holders.find(isServiceLockRevoked)?.over : store.since;
   const at = `${restored}.${store.number}.${store.turns}`;
   const quiet = isQuiet ? (letGo?.since ?? over) : undefined;
   const then = next(store, requests, { lives, at, quiet });
@@ -228,7 +228,7 @@ function decisionStep(
     return [`${actor} reads the lock and decides: ${stateOf(then)}`, withManager(seen)];
   }
   const granted = requests
-    .filter((request) => isHolder(store, request))
+    .filter((request) => holdsLock(store, request))
     .map((request) => {
       const holder = store.holders.find(({ operation }) => operation === request.operation);
       return { to: all.indexOf(request), fence: fenceOf(store, holder?.turn) };
@@ -254,6 +254,6 @@ const stateOf = (lock: LockState): string => {
         `${operation}${turn ? ` (turn ${turn.number}${over ? ', over' : ''})` : ''}`,
     )
     .join(', ');
-  if (isHeld(lock)) return `held by ${holders} (${lock.number})`;
+  if (isLockHeld(lock)) return `held by ${holders} (${lock.number})`;
   return holders === '' ? `free (${lock.number})` : `released by ${holders} (${lock.number})`;
 };

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Laboratory } from '../harness/laboratory.ts';
-import { QUEUES } from '../../../domain/queues.ts';
+import { TASK_QUEUES } from '../../../domain/queues.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import { KillableWorker } from '../harness/worker.ts';
 
@@ -19,7 +19,7 @@ const TIMEOUTS = {
   ZONEWRIGHT_LONGEST_REQUEST_MS: '2000',
 };
 
-export interface Act {
+export interface LoggedMutation {
   readonly number: number;
   readonly operation: string;
   /** Process id of the Temporal worker. */
@@ -27,7 +27,7 @@ export interface Act {
 }
 
 /** Temporal worker processes that share a log of the toy operations' mutations. */
-export class Stage {
+export class ToyWorkers {
   readonly workers: readonly KillableWorker[];
   readonly #log: string;
 
@@ -36,7 +36,7 @@ export class Stage {
     this.#log = log;
   }
 
-  static async open(count: number): Promise<Stage> {
+  static async open(count: number): Promise<ToyWorkers> {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-admission-'));
     const [code, log] = [join(folder, 'workflows.js'), join(folder, 'acts')];
     const workflowsPath = join(import.meta.dirname, 'workflows.ts');
@@ -49,7 +49,7 @@ export class Stage {
     const command = [join(import.meta.dirname, 'worker-process.ts'), code, log];
     const workers = Array.from({ length: count }, () => new KillableWorker('plain', command, TIMEOUTS));
     await Promise.all(workers.map((worker) => worker.start()));
-    return new Stage(workers, log);
+    return new ToyWorkers(workers, log);
   }
 
   async close(): Promise<void> {
@@ -57,21 +57,21 @@ export class Stage {
   }
 
   /** Returns the logged mutations in the order in which they happened. */
-  acts(): Act[] {
+  mutations(): LoggedMutation[] {
     const lines = readFileSync(this.#log, 'utf8').split('\n');
-    return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Act);
+    return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as LoggedMutation);
   }
 }
 
 /** Starts a toy operation. */
-export const begin = (
+export const startToyOperation = (
   { temporal, context }: Laboratory,
   zone: string,
   name: string,
   { type = 'NodeJoin', ...input }: { readonly type?: OperationType; readonly [key: string]: unknown } = {},
 ): Promise<WorkflowHandle> =>
   temporal.workflow.start(type, {
-    taskQueue: QUEUES.workflows,
+    taskQueue: TASK_QUEUES.workflows,
     workflowId: `${zone}-${name}`,
     workflowTaskTimeout: '3 seconds',
     args: [

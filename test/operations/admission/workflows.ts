@@ -6,7 +6,7 @@ import type { PlannedStep } from '../../../domain/plan.ts';
 import type { Operation } from '../../../workflows/runtime/operation.ts';
 import { runOperation } from '../../../workflows/runtime/run-operation.ts';
 import { applyPlan } from '../../../workflows/runtime/steps.ts';
-import { toyRowOf } from '../../workflows/toys-row.ts';
+import { toyDefinitionOf } from '../../workflows/toys-row.ts';
 
 export { zoneKeeper as ZoneKeeper } from '../../../workflows/lock/zone-keeper.ts';
 
@@ -18,7 +18,7 @@ const input = operationInput.extend({
 });
 type Input = z.output<typeof input>;
 /** They lock the whole zone. */
-const row = { ...toyRowOf(input), conflicts: 'zone' as const };
+const row = { ...toyDefinitionOf(input), conflicts: 'zone' as const };
 
 /** Runs the logged mutations, then creates one resource. */
 export const NodeJoin = (raw: unknown): Promise<number> =>

@@ -7,7 +7,7 @@ import { runPhase, type Ended } from './run.ts';
 import { nextRun, withWorker } from './scenario.ts';
 import type { Variant } from './variants.ts';
 import type { ZoneRow } from './zone-rows.ts';
-import { oldDirectorBack, zoneState } from './zone-state.ts';
+import { waitForOldDirector, zoneState } from './zone-state.ts';
 
 export interface Aborted {
   readonly type: string;
@@ -42,7 +42,7 @@ export function runAborted(
         const [one] = ended as readonly [Ended];
         const outcome = one.record?.outcome ?? 'without a record';
         if (outcome !== 'done') {
-          await oldDirectorBack(zone, ended);
+          await waitForOldDirector(zone, ended);
           const after = await zoneState(lab, zone, start.own);
           const left = endState.filter((line) => !MAY_STAY.test(line));
           const problems = [...left, ...differences(before, after)];

@@ -6,7 +6,7 @@ import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 type Effect = FaultInput['effect'];
 
 /** Ways to fail a call. The caller cannot tell whether the call took effect. */
-export const LOST = {
+export const FAILURE_MODES = {
   dropped: {
     before: { kind: 'timeout-before', holdMs: 300 },
     after: { kind: 'timeout-after', holdMs: 300 },
@@ -22,7 +22,7 @@ export const LOST = {
   },
 } as const satisfies Record<string, { readonly before: Effect; readonly after: Effect }>;
 
-export type Lost = keyof typeof LOST;
+export type FailureMode = keyof typeof FAILURE_MODES;
 
 /** Of three calls of an action, the first fails before it takes effect, the second fails after, and the third succeeds. */
 const CYCLE = 3;
@@ -34,7 +34,7 @@ const MAX_CYCLES = 2;
  *
  * @param shift how many calls of each action pass before the first that fails
  */
-export function faultsOf(calls: readonly LoggedCall[], lost: Lost, shift = 0): FaultInput[] {
+export function faultsOf(calls: readonly LoggedCall[], lost: FailureMode, shift = 0): FaultInput[] {
   const counts = new Map<string, { readonly service: string; readonly action: string; count: number }>();
   for (const { service, action, status } of calls) {
     if (isReadOnlyAction(action) || status >= 400) continue;
@@ -45,8 +45,8 @@ export function faultsOf(calls: readonly LoggedCall[], lost: Lost, shift = 0): F
     Array.from({ length: Math.min(count, MAX_CYCLES) }, (_, n): FaultInput[] => {
       const nth = shift + 1 + n * CYCLE;
       return [
-        { match: { service, action, nth, times: 1 }, effect: LOST[lost].before },
-        { match: { service, action, nth: nth + 1, times: 1 }, effect: LOST[lost].after },
+        { match: { service, action, nth, times: 1 }, effect: FAILURE_MODES[lost].before },
+        { match: { service, action, nth: nth + 1, times: 1 }, effect: FAILURE_MODES[lost].after },
       ];
     }).flat(),
   );

@@ -1,12 +1,12 @@
 /** CreateZone, BakeAmi and DestroyZone, run once undisturbed; disturbed runs must end in the same state. */
 import assert from 'node:assert/strict';
-import { kills } from './killed-runs.ts';
+import { planKills } from './killed-runs.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './laboratory.ts';
 import { zoneImage } from './recipes.ts';
 import type { Ended, Phase } from './run.ts';
 import { problems, runScenario, withWorker, type Mode } from './scenario.ts';
 
-export class Chain {
+export class ReferenceRun {
   readonly lab: Laboratory;
   /** The phases of an undisturbed run. */
   readonly reference: readonly Phase[];
@@ -16,10 +16,10 @@ export class Chain {
     this.reference = reference;
   }
 
-  static async open(): Promise<Chain> {
+  static async open(): Promise<ReferenceRun> {
     const lab = await openLaboratory();
     await withWorker('plain', () => zoneImage(lab));
-    return new Chain(lab, await runScenario(lab));
+    return new ReferenceRun(lab, await runScenario(lab));
   }
 
   close(): Promise<void> {
@@ -31,7 +31,7 @@ export class Chain {
     return this.reference[phase]?.calls ?? [];
   }
 
-  async comesToTheSame(mode: Mode): Promise<readonly Phase[]> {
+  async assertSameEndState(mode: Mode): Promise<readonly Phase[]> {
     const phases = await runScenario(this.lab, mode);
     assert.deepEqual(problems(this.reference, phases), []);
     return phases;
@@ -43,7 +43,7 @@ export class Chain {
     pointsOf: (ended: Ended) => readonly number[],
     mode: Mode = {},
   ): Promise<readonly Phase[]> {
-    const { disturb, report } = kills(this.lab.temporal, this.reference, pointsOf);
+    const { disturb, report } = planKills(this.lab.temporal, this.reference, pointsOf);
     const phases = await runScenario(this.lab, { ...mode, disturb });
     const { lines, tooFew } = report(phases);
     for (const line of lines) log(line);

@@ -26,7 +26,7 @@ const IGNORED_TAGS = new Set(['zonewright:attempt', 'zonewright:recipe-digest'])
 const NOT_COUNTED = /\/(bakes|zones|machines)\//;
 
 /** Replaces run-specific values with placeholders. `own` lists this run's names, such as its workflow id. */
-export function withoutDrawn(text: string, own: readonly string[] = []): string {
+export function maskRunSpecific(text: string, own: readonly string[] = []): string {
   const named = own.reduce((all, word) => all.replaceAll(word, '<own>'), text);
   return RUN_SPECIFIC.reduce((all, [pattern, word]) => all.replaceAll(pattern, word), named);
 }
@@ -93,7 +93,7 @@ function lineOf(item: InventoryItem, steps: ReadonlyMap<string, string>, own: re
         .toSorted(([a], [b]) => a.localeCompare(b)),
     ),
   });
-  return withoutDrawn(text, own);
+  return maskRunSpecific(text, own);
 }
 
 export const SURPLUS = 'too much: ';

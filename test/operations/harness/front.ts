@@ -6,7 +6,7 @@ import type { SandboxState } from '../../../sandbox/state.ts';
 import type { HollowInstance } from '../../../sandbox/aws/ec2/hollow.ts';
 
 /** Client for the control API of the sandbox's AWS API proxy: inventory, call log and fault injection. */
-export class Front {
+export class AwsProxyControl {
   readonly #base: string;
 
   constructor(state: Pick<SandboxState, 'awsEndpoint'>) {
@@ -27,7 +27,7 @@ export class Front {
   }
 
   /** Returns whether a fault for this action has fired. */
-  async struck(action: string): Promise<boolean> {
+  async hasFaultFired(action: string): Promise<boolean> {
     const armed = (await this.#get('faults')) as ReturnType<Faults['list']>;
     return armed.some(({ match, struck }) => match.action === action && struck > 0);
   }

@@ -25,7 +25,7 @@ export interface Kills {
 }
 
 /** @param reference an undisturbed run, which gives each operation's number of events */
-export function kills(
+export function planKills(
   temporal: Client,
   reference: readonly Phase[],
   pointsOf: (ended: Ended) => readonly number[] = drawnPoints,

@@ -3,16 +3,16 @@ import type { Client } from '@temporalio/client';
 import { connectTemporal } from '../../../connections/temporal.ts';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
 import { terminateProcesses, isAlive } from '../../../sandbox/processes.ts';
-import { readState, type SandboxState } from '../../../sandbox/state.ts';
-import { up } from '../../../sandbox/up.ts';
+import { readSandboxState, type SandboxState } from '../../../sandbox/state.ts';
+import { bringSandboxUp } from '../../../sandbox/up.ts';
 import '../../aws-environment.ts';
-import { Front } from './front.ts';
+import { AwsProxyControl } from './front.ts';
 
 export interface Laboratory {
   readonly state: SandboxState;
   readonly context: ZonewrightContext;
   readonly temporal: Client;
-  readonly front: Front;
+  readonly front: AwsProxyControl;
 }
 
 const GRACE_MS = 5_000;
@@ -23,14 +23,14 @@ const GRACE_MS = 5_000;
  */
 export async function openLaboratory(): Promise<Laboratory> {
   process.env['ZONEWRIGHT_CONTEXT'] = 'sandbox';
-  const existing = readState();
-  const state = existing?.processes.some(isAlive) ? existing : await up({ workers: [] });
+  const existing = readSandboxState();
+  const state = existing?.processes.some(isAlive) ? existing : await bringSandboxUp({ workers: [] });
   await terminateProcesses(
     state.processes.filter((one) => one.name === 'workers' && isAlive(one)),
     GRACE_MS,
   );
   const context = loadContext();
-  return { state, context, temporal: await connectTemporal(context), front: new Front(state) };
+  return { state, context, temporal: await connectTemporal(context), front: new AwsProxyControl(state) };
 }
 
 export async function closeLaboratory({ temporal, front }: Laboratory): Promise<void> {

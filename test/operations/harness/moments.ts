@@ -4,7 +4,7 @@ import type { Client } from '@temporalio/client';
 const KILL_MS = 100;
 
 /** Returns the ids of the events that are followed by a pause, which are the possible kill points. */
-export async function momentsOf(temporal: Client, workflowId: string): Promise<readonly number[]> {
+export async function possibleKillPoints(temporal: Client, workflowId: string): Promise<readonly number[]> {
   const { events } = await temporal.workflow.getHandle(workflowId).fetchHistory();
   const times = (events ?? []).map(
     ({ eventTime }) => Number(eventTime?.seconds ?? 0) * 1_000 + (eventTime?.nanos ?? 0) / 1_000_000,

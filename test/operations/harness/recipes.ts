@@ -4,7 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
 import { findVerifiedImage } from '../../../clients/images/catalog.ts';
-import { requestBake, sendRecipe, type BakeRequest } from '../../../clients/images/request-bake.ts';
+import {
+  prepareBakeRequest,
+  uploadBakeRecipe,
+  type BakeRequest,
+} from '../../../clients/images/request-bake.ts';
 import { toolResolver } from '../../../clients/cli/shared/tools.ts';
 import { bakeId } from '../../../domain/image/bake.ts';
 import { SANDBOX_KUBERNETES } from '../../../toolchain/index.ts';
@@ -57,14 +61,14 @@ export async function zoneImage(lab: Laboratory): Promise<string> {
 const ignore = (): void => undefined;
 
 async function requestOf({ context }: Laboratory, folder: string): Promise<BakeRequest> {
-  const request = await requestBake(context, {
+  const request = await prepareBakeRequest(context, {
     folder,
     kubernetes: SANDBOX_KUBERNETES,
     // Use the same tools as the CLI, so that both find the same baked image.
     resolveTool: toolResolver({ json: false, result: ignore, line: ignore, progress: ignore }),
     defaultSource: context.sourceImage ?? '',
   });
-  await sendRecipe(context, request);
+  await uploadBakeRecipe(context, request);
   return request;
 }
 

@@ -7,16 +7,16 @@ import { withAws } from '../../../connections/aws.ts';
 import { listManifests } from '../../../clients/zones/manifests.ts';
 import type { Laboratory } from './laboratory.ts';
 import { runPhase } from './run.ts';
-import { clearImages, destruction } from './scenarios.ts';
+import { clearImages, prepareDestroy } from './scenarios.ts';
 
 /** Needs a running Temporal worker. */
-export async function restore(lab: Laboratory): Promise<void> {
+export async function resetAccount(lab: Laboratory): Promise<void> {
   await lab.front.clearFaults();
   await terminateAll(lab);
   const { bucket } = lab.context.store;
   const manifests = await withAws(lab.context, (aws) => listManifests(aws, bucket));
   const remaining = manifests.filter(({ state }) => state !== 'destroyed');
-  const ends = remaining.map(({ zone }) => destruction(lab, zone, `restore-${zone}-${Date.now()}`));
+  const ends = remaining.map(({ zone }) => prepareDestroy(lab, zone, `restore-${zone}-${Date.now()}`));
   await runPhase(lab, await Promise.all(ends), []);
   await clearImages(lab);
   await sweepAll(lab);

@@ -2,13 +2,13 @@
 import type { WorkflowHandle } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
-import { findRecord, type OperationRecord } from '../../../clients/operations/records.ts';
-import { QUEUES } from '../../../domain/queues.ts';
+import { findOperationRecord, type OperationRecord } from '../../../clients/operations/records.ts';
+import { TASK_QUEUES } from '../../../domain/queues.ts';
 import type { OperationType } from '../../../domain/operations.ts';
-import type { Explanation, Progress } from '../../../domain/explain.ts';
+import type { Explanation, OperationProgress } from '../../../domain/explain.ts';
 import type { LoggedCall } from '../../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../../sandbox/aws/proxy/inventory.ts';
-import { endState, withoutDrawn, type EndState } from './end-state.ts';
+import { endState, maskRunSpecific, type EndState } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
 
 /** How to start an operation once. */
@@ -90,7 +90,7 @@ const begin = (
   { type, workflowId, input, startDelayMs }: Start,
 ): Promise<WorkflowHandle> =>
   temporal.workflow.start(type, {
-    taskQueue: QUEUES.workflows,
+    taskQueue: TASK_QUEUES.workflows,
     workflowId,
     workflowTaskTimeout: TASK_TIMEOUT,
     ...(startDelayMs === undefined ? {} : { startDelay: startDelayMs }),
@@ -109,7 +109,7 @@ async function waitForEnd(
     type,
     workflowId: handle.workflowId,
     ...(failure === undefined ? {} : { failure }),
-    result: withoutDrawn(JSON.stringify(result ?? null, counts && [...counts]), own),
+    result: maskRunSpecific(JSON.stringify(result ?? null, counts && [...counts]), own),
     record: await recordOf(lab, handle.workflowId),
     events: (await handle.describe()).historyLength,
     ms: performance.now() - began,
@@ -138,13 +138,13 @@ async function rejectIfHung(handle: WorkflowHandle, ended: AbortSignal): Promise
   } catch {
     return new Promise<never>(() => undefined);
   }
-  throw new Error(`"${handle.workflowId}" does not end: ${await standing(handle)}`);
+  throw new Error(`"${handle.workflowId}" does not end: ${await describeProgress(handle)}`);
 }
 
 /** Describes an operation's state and unfinished steps in a few lines. */
-export async function standing(handle: WorkflowHandle): Promise<string> {
+export async function describeProgress(handle: WorkflowHandle): Promise<string> {
   const { headline, state } = await handle.query<Explanation>('explain');
-  const { steps } = await handle.query<Progress>('progress');
+  const { steps } = await handle.query<OperationProgress>('progress');
   const open = steps
     .filter((step) => step.state !== 'done')
     .map(({ step, state, error = '' }) => `${step} ${state} ${error}`);
@@ -154,6 +154,6 @@ export async function standing(handle: WorkflowHandle): Promise<string> {
 /** The record is the last thing that an operation writes. */
 function recordOf({ context }: Laboratory, workflowId: string): Promise<OperationRecord | undefined> {
   return withAws(context, async (aws) => {
-    return await findRecord(aws, context.store.bucket, workflowId);
+    return await findOperationRecord(aws, context.store.bucket, workflowId);
   });
 }

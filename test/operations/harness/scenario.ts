@@ -1,13 +1,13 @@
 /** Runs a scenario's phases under one kind of disturbance, and compares the outcome with an undisturbed run. */
 import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
-import { differences, SURPLUS, withoutDrawn } from './end-state.ts';
+import { differences, SURPLUS, maskRunSpecific } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
-import { restore } from './restore.ts';
+import { resetAccount } from './restore.ts';
 import { runPhase, type Disturb, type Ended, type Phase } from './run.ts';
 import { SCENARIO, type Prepare } from './scenarios.ts';
 import type { Variant } from './variants.ts';
 import { Workers } from './workers.ts';
-import { oldDirectorBack, zoneState } from './zone-state.ts';
+import { waitForOldDirector, zoneState } from './zone-state.ts';
 
 export interface Mode {
   readonly variant?: Variant;
@@ -26,7 +26,7 @@ export const nextRun = (): string => `${process.pid}-${++runs}`;
 /** Stops after the first phase in which an operation fails. */
 export async function runScenario(lab: Laboratory, mode: Mode = {}): Promise<readonly Phase[]> {
   const { variant, faults, disturb, phases = SCENARIO, zone } = mode;
-  if (zone === undefined) await withWorker('plain', () => restore(lab));
+  if (zone === undefined) await withWorker('plain', () => resetAccount(lab));
   return withWorker(variant, async (worker) => {
     const baseline = await lab.front.inventory();
     const initialZoneState = zone === undefined ? [] : await zoneState(lab, zone);
@@ -38,7 +38,7 @@ export async function runScenario(lab: Laboratory, mode: Mode = {}): Promise<rea
       const phase = await runPhase(lab, starts, baseline, disturb?.(n, worker));
       await lab.front.clearFaults();
       const own = starts.flatMap((start) => start.own);
-      if (zone !== undefined) await oldDirectorBack(zone, phase.ended);
+      if (zone !== undefined) await waitForOldDirector(zone, phase.ended);
       const changed =
         zone === undefined ? [] : differences(initialZoneState, await zoneState(lab, zone, own));
       done.push({ ...phase, endState: [...phase.endState, ...changed] });
@@ -88,6 +88,6 @@ function problemsOf(expected: Ended | undefined, { type, failure, result, record
 /** Lists steps and their states, sorted because they finish in a different order in each run. */
 const stepsOf = (ended: Pick<Ended, 'record'> | undefined): string =>
   (ended?.record?.steps ?? [])
-    .map(({ step, state }) => withoutDrawn(`${step} ${state}`))
+    .map(({ step, state }) => maskRunSpecific(`${step} ${state}`))
     .toSorted()
     .join(', ');

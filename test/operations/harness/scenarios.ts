@@ -80,11 +80,11 @@ async function prepareCreate(lab: Laboratory, run: string, other: Partial<ZoneSp
 
 export async function destroyZone(lab: Laboratory, run: string): Promise<Start> {
   const { spec } = await readZoneSpec(ZONE_FILE);
-  return destruction(lab, zoneName(spec.zone), run);
+  return prepareDestroy(lab, zoneName(spec.zone), run);
 }
 
 /** @param zone name of any zone that has a manifest */
-export async function destruction({ context }: Laboratory, zone: string, run: string): Promise<Start> {
+export async function prepareDestroy({ context }: Laboratory, zone: string, run: string): Promise<Start> {
   const { bucket } = context.store;
   const manifest = await withAws(context, (aws) => readManifest(aws, bucket, zone));
   if (manifest === undefined) throw new Error(`Cannot destroy zone "${zone}": it has no manifest`);

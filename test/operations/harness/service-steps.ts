@@ -1,6 +1,6 @@
 /** Steps that apply, roll and remove a service. */
 import { readZoneState } from '../../../clients/services/zone-state.ts';
-import { sendServices } from '../../../clients/services/send-services.ts';
+import { uploadServicesSpec } from '../../../clients/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
 import { planApply } from '../../../domain/services/plan/apply.ts';
 import { planRoll, rollOptionsSchema } from '../../../domain/services/plan/roll.ts';
@@ -86,7 +86,7 @@ async function apply(
   const request = { ground: state, services, running: state.recorded, options: OPTIONS, prune: true };
   const { hash } = planApply(request);
   const { bucket } = lab.context.store;
-  await withAws(lab.context, (aws) => sendServices(aws, bucket, services));
+  await withAws(lab.context, (aws) => uploadServicesSpec(aws, bucket, services));
   return startOn(state, run, verb, {
     bucket,
     services: servicesText(services).digest,

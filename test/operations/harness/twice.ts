@@ -14,7 +14,7 @@ const NOT_COMPARED = new Set(['sweep', 'instance.state', 'etcd.answers', 'etcd.r
 
 /** Runs every activity twice, and fails it if the results differ. */
 export const twice = (activities: AnyActivities): AnyActivities =>
-  mapped(activities, (name, run) => async (...args) => {
+  mapActivities(activities, (name, run) => async (...args) => {
     const first = await run(...args);
     const second = await run(...args);
     if (!NOT_COMPARED.has(name) && !isDeepStrictEqual(compared(first), compared(second)))
@@ -28,7 +28,7 @@ const notIdempotent = (name: string, first: unknown, second: unknown): Applicati
     'GateFailed',
   );
 
-export const mapped = (
+export const mapActivities = (
   activities: AnyActivities,
   change: (name: string, run: AnyActivities[string]) => AnyActivities[string],
 ): AnyActivities =>

@@ -5,7 +5,7 @@ import { handlerActivities } from '../../../activities/runtime/handler-activitie
 import { vpcHandler } from '../../../activities/network/vpc-handlers.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
 import { workerSettings, type AnyActivities } from '../../../workers/host.ts';
-import { mapped, twice } from './twice.ts';
+import { mapActivities, twice } from './twice.ts';
 
 export type Wrap = (activities: AnyActivities, context: ZonewrightContext) => AnyActivities;
 
@@ -18,7 +18,7 @@ const blind: Wrap = (activities, context) => {
     ...handlerActivities('vpc', seesNothing, { ...workerSettings, permits: cachedLeaseChecks(readFence) }),
     sweep: () => Promise.resolve({ left: [], againAfterMs: 1 }),
   };
-  return mapped(activities, (name, run) => broken[name] ?? run);
+  return mapActivities(activities, (name, run) => broken[name] ?? run);
 };
 
 export const VARIANTS = {

@@ -4,7 +4,10 @@ import { zoneQueue } from '../../../domain/queues.ts';
 const ZONES = zoneQueue('');
 
 /** Returns the distinct identities of the workers that ran these operations' activities on zone task queues. */
-export async function zoneHosts(temporal: Client, workflowIds: readonly string[]): Promise<string[]> {
+export async function zoneWorkerIdentities(
+  temporal: Client,
+  workflowIds: readonly string[],
+): Promise<string[]> {
   const histories = await Promise.all(
     workflowIds.map((id) => temporal.workflow.getHandle(id).fetchHistory()),
   );

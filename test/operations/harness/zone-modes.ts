@@ -2,16 +2,16 @@
 import assert from 'node:assert/strict';
 import { updateZoneRetention } from '../../../clients/etcd/backups.ts';
 import { withRules } from '../../../domain/etcd/retention-record.ts';
-import { up } from '../../../sandbox/up.ts';
+import { bringSandboxUp } from '../../../sandbox/up.ts';
 import { sharedZone, ZONE } from '../../zone/shared-zone.ts';
 import { runAborted } from './abort.ts';
 import { faultsOf } from './call-faults.ts';
-import { kills } from './killed-runs.ts';
+import { planKills } from './killed-runs.ts';
 import { drawPoints } from '../../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './laboratory.ts';
 import type { Phase } from './run.ts';
 import { problems, runScenario, type Mode } from './scenario.ts';
-import { zoneHosts } from './zone-hosts.ts';
+import { zoneWorkerIdentities } from './zone-hosts.ts';
 import { zoneIdentity } from './zone-identity.ts';
 import type { ZoneRow } from './zone-rows.ts';
 
@@ -48,7 +48,7 @@ export class DisturbedZone {
   async close(): Promise<void> {
     await closeLaboratory(this.lab);
     // Restart the sandbox's own workers, which `openLaboratory` stopped, for other tests.
-    await up();
+    await bringSandboxUp();
   }
 
   run({ steps }: ZoneRow, mode: Mode = {}): Promise<readonly Phase[]> {
@@ -79,7 +79,7 @@ export class DisturbedZone {
 
   async killed(row: ZoneRow, log: Log, mode: Mode = {}): Promise<readonly Phase[]> {
     const reference = await this.#referenceOf(row);
-    const { disturb, report } = kills(this.lab.temporal, reference);
+    const { disturb, report } = planKills(this.lab.temporal, reference);
     const phases = await this.run(row, { ...mode, disturb });
     const { lines, tooFew } = report(phases);
     for (const line of lines) log(line);
@@ -109,7 +109,7 @@ export class DisturbedZone {
   /** Checks that the border's worker also ran each activity twice, if the row uses it. */
   async #borderRanTwice(reference: readonly Phase[], phases: readonly Phase[]): Promise<void> {
     const hosts = (of: readonly Phase[]) =>
-      zoneHosts(
+      zoneWorkerIdentities(
         this.lab.temporal,
         of.flatMap(({ ended }) => ended.map(({ workflowId }) => workflowId)),
       );

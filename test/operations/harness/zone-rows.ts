@@ -1,7 +1,7 @@
 /** Sequences of operations on an existing zone. Each sequence returns the zone to its initial state. */
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../clients/etcd/backups.ts';
-import { readZoneStateIn } from '../../../clients/services/zone-state.ts';
+import { readZoneStateForManifest } from '../../../clients/services/zone-state.ts';
 import { listRecordSets } from '../../../clients/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../clients/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
@@ -11,17 +11,17 @@ import { planJoin, type JoiningRole } from '../../../domain/zone/operations/join
 import { machineSelector } from '../../../domain/zone/layout/machine-names.ts';
 import { planLabels } from '../../../domain/zone/operations/label.ts';
 import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
-import { zoneOverview, selectEntries, refsOf } from '../../../domain/zone/state/manifest.ts';
-import { hostedZoneOf, planPromotion } from '../../../domain/zone/operations/promote.ts';
-import { planRemove } from '../../../domain/zone/operations/remove.ts';
-import { planReplace } from '../../../domain/zone/operations/replace.ts';
+import { zoneOverview, selectEntries, resourceRefsByStep } from '../../../domain/zone/state/manifest.ts';
+import { requireEnvironmentHostedZoneId, planPromotion } from '../../../domain/zone/operations/promote.ts';
+import { planMachineRemoval } from '../../../domain/zone/operations/remove.ts';
+import { planMachineReplacement } from '../../../domain/zone/operations/replace.ts';
 import { planRestore } from '../../../domain/zone/operations/restore.ts';
 import { planUpdate } from '../../../domain/zone/operations/update.ts';
 import { planWipe } from '../../../domain/zone/operations/wipe.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { LOST_ZONE } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
-import { plantNetwork } from '../../system/planted.ts';
+import { createStrayVpc } from '../../system/planted.ts';
 import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
 
@@ -52,9 +52,9 @@ const remove = (machine: string): ZoneStep => ({
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
     const entries = selectEntries(manifest, machineSelector(machine));
-    const instanceId = refsOf(entries).get(instanceStep(machine))?.id;
+    const instanceId = resourceRefsByStep(entries).get(instanceStep(machine))?.id;
     const request = { machine, instanceId, force: false, last: false };
-    const { hash } = planRemove(zoneOverview(manifest), entries, request);
+    const { hash } = planMachineRemoval(zoneOverview(manifest), entries, request);
     return startOn(manifest, run, 'remove', { ...request, bucket, approvedPlan: hash });
   },
 });
@@ -107,7 +107,7 @@ const label = (verb: string, value: string | null): ZoneStep => ({
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
     const request = { machine: 'worker-0', labels: { 'example.com/harness': value } };
-    const state = await withAws(lab.context, (aws) => readZoneStateIn(aws, bucket, manifest));
+    const state = await withAws(lab.context, (aws) => readZoneStateForManifest(aws, bucket, manifest));
     const { hash } = planLabels(manifest, state, request);
     return startOn(manifest, run, verb, { ...request, bucket, approvedPlan: hash });
   },
@@ -118,9 +118,9 @@ const replace = (machine: string, joining: string): ZoneStep => ({
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
-    const instanceId = refsOf(manifest.made).get(instanceStep(machine))?.id;
+    const instanceId = resourceRefsByStep(manifest.made).get(instanceStep(machine))?.id;
     const request = { machine, instanceId, joining, force: false };
-    const { hash } = planReplace(manifest, request, nodeUserData);
+    const { hash } = planMachineReplacement(manifest, request, nodeUserData);
     return startOn(manifest, run, `replace-${machine}`, { ...request, bucket, approvedPlan: hash });
   },
 });
@@ -147,7 +147,7 @@ const wipe: ZoneStep = {
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const lost = { ...(await manifestOf(lab, zone)), zone: LOST_ZONE };
-    const { id, kind } = await withAws(lab.context, (aws) => plantNetwork(aws, lost));
+    const { id, kind } = await withAws(lab.context, (aws) => createStrayVpc(aws, lost));
     const { hash } = planWipe(lost.zone, [{ kind, id }]);
     return startOn(lost, run, 'wipe', { bucket, approvedPlan: hash });
   },
@@ -198,7 +198,7 @@ const promote = (withdraw: boolean): ZoneStep => ({
     const manifest = await manifestOf(lab, zone);
     const request = { names: [], withdraw };
     const { hash } = await withAws(lab.context, async (aws) =>
-      planPromotion(manifest, request, await listRecordSets(aws, hostedZoneOf(manifest))),
+      planPromotion(manifest, request, await listRecordSets(aws, requireEnvironmentHostedZoneId(manifest))),
     );
     const verb = withdraw ? 'withdraw' : 'promote';
     return startOn(manifest, run, verb, { ...request, bucket, approvedPlan: hash });

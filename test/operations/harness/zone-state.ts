@@ -6,7 +6,7 @@ import { readManifest } from '../../../clients/zones/manifests.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/state/record.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../../system/machines.ts';
 import { until } from '../../system/until.ts';
-import { withoutDrawn, type EndState } from './end-state.ts';
+import { maskRunSpecific, type EndState } from './end-state.ts';
 import { discoveryKeys, ETCDCTL } from './discovery-keys.ts';
 import type { Laboratory } from './laboratory.ts';
 import type { Ended } from './run.ts';
@@ -72,12 +72,12 @@ export async function zoneState(
   ]);
   return lines
     .flat()
-    .map((line) => withoutDrawn(line, own))
+    .map((line) => maskRunSpecific(line, own))
     .toSorted();
 }
 
 /** Waits for the old director after an undone restore. The undo starts it without waiting, as it may be broken. */
-export async function oldDirectorBack(zone: string, ended: readonly Ended[]): Promise<void> {
+export async function waitForOldDirector(zone: string, ended: readonly Ended[]): Promise<void> {
   if (!ended.some(({ type, record }) => type === 'EtcdRestore' && record?.outcome !== 'done')) return;
   await until('the old director answers again', 180, async () => {
     const border = (await machinesOf(zone)).get('border-0');

@@ -4,9 +4,9 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
 import { MACHINE_CONFIG_PATH, type MachineConfig } from '../../../domain/machine-config.ts';
-import { diskOf, machinesFolder } from '../../../sandbox/machines/disk.ts';
+import { machineDiskPaths, machinesFolder } from '../../../sandbox/machines/disk.ts';
 import { containerInitPid } from '../../../sandbox/machines/processes.ts';
-import { run } from '../../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { sandboxHome } from '../../../sandbox/state.ts';
 import type { Variant } from './variants.ts';
 
@@ -102,7 +102,9 @@ function borders(): Init[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder).flatMap((id) => {
     try {
-      const { pid } = JSON.parse(readFileSync(diskOf(sandboxHome(), id).record, 'utf8')) as { pid: number };
+      const { pid } = JSON.parse(readFileSync(machineDiskPaths(sandboxHome(), id).record, 'utf8')) as {
+        pid: number;
+      };
       const init = containerInitPid(pid);
       if (init === undefined) return [];
       const text = readFileSync(join(`/proc/${init}/root`, MACHINE_CONFIG_PATH), 'utf8');
@@ -116,7 +118,16 @@ function borders(): Init[] {
 /** Runs a command in a machine. Ignores the failure if the machine has stopped in the meantime. */
 async function inside(init: Init, ...command: string[]): Promise<void> {
   try {
-    await run('nsenter', ['-t', String(init), '--mount', '--uts', '--ipc', '--net', '--pid', ...command]);
+    await runHostCommand('nsenter', [
+      '-t',
+      String(init),
+      '--mount',
+      '--uts',
+      '--ipc',
+      '--net',
+      '--pid',
+      ...command,
+    ]);
   } catch (error) {
     if (existsSync(`/proc/${init}`)) throw error;
   }

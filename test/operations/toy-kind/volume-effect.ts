@@ -4,12 +4,12 @@ import type { z } from 'zod';
 import { ignoreNotFound } from '../../../activities/cloud/aws/errors.ts';
 import type { Clients } from '../../../activities/cloud/aws/clients.ts';
 import {
-  foundByTags,
+  toFoundResource,
   requiredField,
-  leftoverOf,
-  ownerFilters,
-  scopeFilters,
-  tagAtCreation,
+  toLeftoverResource,
+  ownerTagFilters,
+  sweepScopeFilters,
+  tagSpecificationsFor,
   tagsOf,
 } from '../../../activities/cloud/aws/tags.ts';
 import type { ResourceHandler } from '../../../activities/runtime/handler-types.ts';
@@ -18,12 +18,12 @@ import type { volume } from './volume.ts';
 type Plan = z.output<typeof volume.plan>;
 type Ref = z.output<typeof volume.ref>;
 
-export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
+export const volumeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal: abortSignal }) {
-    const command = new DescribeVolumesCommand({ Filters: ownerFilters(owner) });
+    const command = new DescribeVolumesCommand({ Filters: ownerTagFilters(owner) });
     const { Volumes = [] } = await ec2.send(command, { abortSignal });
     return Volumes.map(({ VolumeId, Size, AvailabilityZone, Tags }) =>
-      foundByTags(
+      toFoundResource(
         owner,
         Tags,
         { id: requiredField(VolumeId, 'VolumeId') },
@@ -40,7 +40,7 @@ export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
       Size: sizeGiB,
       AvailabilityZone: availabilityZone,
       ClientToken: token,
-      TagSpecifications: tagAtCreation(tags, 'volume'),
+      TagSpecifications: tagSpecificationsFor(tags, 'volume'),
     });
     return { id: requiredField((await ec2.send(command, { abortSignal })).VolumeId, 'VolumeId') };
   },
@@ -50,10 +50,10 @@ export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
   },
 
   async leftovers(scope, { signal: abortSignal }) {
-    const command = new DescribeVolumesCommand({ Filters: scopeFilters(scope) });
+    const command = new DescribeVolumesCommand({ Filters: sweepScopeFilters(scope) });
     const { Volumes = [] } = await ec2.send(command, { abortSignal });
     return Volumes.map(({ VolumeId, Tags }) =>
-      leftoverOf({ id: requiredField(VolumeId, 'VolumeId') }, tagsOf(Tags)),
+      toLeftoverResource({ id: requiredField(VolumeId, 'VolumeId') }, tagsOf(Tags)),
     );
   },
 });

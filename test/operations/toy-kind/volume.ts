@@ -1,9 +1,9 @@
 /** Defines and registers a resource kind that the product does not have. */
 import { z } from 'zod';
 import { kinds, resources, type Kind } from '../../../domain/resources/index.ts';
-import { resource } from '../../../domain/resources/resource.ts';
+import { defineResourceKind } from '../../../domain/resources/resource.ts';
 
-export const volume = resource({
+export const volume = defineResourceKind({
   kind: 'volume',
   noun: 'volume',
   plan: z.strictObject({ sizeGiB: z.number().int().positive(), availabilityZone: z.string() }),

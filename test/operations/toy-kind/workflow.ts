@@ -4,13 +4,13 @@ import { operationInput } from '../../../domain/operations/definition.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import { runOperation } from '../../../workflows/runtime/run-operation.ts';
 import { applyPlan } from '../../../workflows/runtime/steps.ts';
-import { toyRowOf } from '../../workflows/toys-row.ts';
+import { toyDefinitionOf } from '../../workflows/toys-row.ts';
 import { VOLUME } from './volume.ts';
 
 const input = operationInput.extend({ sizes: z.array(z.number().int()).length(2) });
 
 export const MakeVolumes = (raw: unknown): Promise<readonly string[]> =>
-  runOperation(toyRowOf(input), raw, async (operation, { sizes }) => {
+  runOperation(toyDefinitionOf(input), raw, async (operation, { sizes }) => {
     const steps = sizes.map((sizeGiB, n) => ({
       step: `volume-${n}`,
       kind: VOLUME,

@@ -8,31 +8,33 @@ import { bakeResultKey } from '../../../domain/image/archive.ts';
 import { bakeResultSchema } from '../../../domain/image/bake.ts';
 import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
-import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
+import { obtainToolByName, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
 import { BUCKET, REGION } from '../../machine/stand-ins.ts';
 import { until } from '../until.ts';
-import { switchOn } from './computer.ts';
+import { startVm } from './computer.ts';
 import type { Disk } from './disk.ts';
-import { BUILDER_INSTANCE, type Surroundings } from './surroundings.ts';
+import { BUILDER_INSTANCE, type SimulatedVpc } from './surroundings.ts';
 
 const BAKE_ID = 'a'.repeat(32);
 /** Left empty: only a worker boots from this image, and unpacking is slow without acceleration. */
 const DIRECTOR_PROGRAMS = /^(etcd.*|kube-(apiserver|controller-manager|scheduler))$/;
 
 /** @throws {Error} with the end of the builder's console, if the bake fails or takes more than `seconds` */
-export async function bake(folder: string, disk: Disk, vpc: Surroundings, seconds: number): Promise<void> {
+export async function bake(folder: string, disk: Disk, vpc: SimulatedVpc, seconds: number): Promise<void> {
   const { store } = vpc;
   const empty = join(folder, 'empty');
   writeFileSync(empty, '');
   const resolveTool = async (name: string): Promise<string> => {
     if (DIRECTOR_PROGRAMS.test(name)) return empty;
-    return name === 'zonewright-agents' ? bundleAgents() : obtain(name as ToolName, { pinned: true });
+    return name === 'zonewright-agents'
+      ? bundleAgents()
+      : obtainToolByName(name as ToolName, { pinned: true });
   };
   const packed = await packRecipe(BUILTIN_RECIPE, { resolveTool, kubernetes: SANDBOX_KUBERNETES });
   await uploadRecipe(store.client, BUCKET, packed);
   const userData = bakeUserData({ ...packed, bakeId: BAKE_ID, region: REGION, bucket: BUCKET });
   vpc.serveMetadata(BUILDER_INSTANCE, userData);
-  const builder = await switchOn(folder, disk, BUILDER_INSTANCE);
+  const builder = await startVm(folder, disk, BUILDER_INSTANCE);
   try {
     await until('the builder to power off', seconds, async () => builder.isOff());
     const text = await store.get(bakeResultKey(BAKE_ID, BUILDER_INSTANCE.instanceId));

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { obtain } from '../../../toolchain/index.ts';
+import { obtainToolByName } from '../../../toolchain/index.ts';
 import { SERIALS, type Disk } from './disk.ts';
 import type { Instance } from './surroundings.ts';
 
@@ -23,7 +23,7 @@ const ACCELERATION = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', '
   ? ['-accel', 'kvm', '-accel', 'tcg']
   : ['-accel', 'tcg,thread=multi'];
 
-export interface Computer {
+export interface VirtualMachine {
   /** Returns the serial console output since power-on. */
   console(): string;
   isOff(): boolean;
@@ -36,15 +36,15 @@ export interface Computer {
 
 const VOLUME = `nvme,drive=d1,serial=${SERIALS.data},addr=7`;
 
-export async function switchOn(
+export async function startVm(
   folder: string,
   { image, volume, kernel, initrd }: Disk,
   { macAddress }: Instance,
   { withVolume = false } = {},
-): Promise<Computer> {
+): Promise<VirtualMachine> {
   const [log, monitor] = [join(folder, 'console'), join(folder, 'monitor')];
   const child: ChildProcess = spawn(
-    await obtain('qemu'),
+    await obtainToolByName('qemu'),
     [
       '-machine',
       'pc',

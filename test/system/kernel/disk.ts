@@ -10,9 +10,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { run } from '../../../sandbox/network/commands.ts';
-import { obtain } from '../../../toolchain/index.ts';
-import type { Surroundings } from './surroundings.ts';
+import { runHostCommand } from '../../../sandbox/network/commands.ts';
+import { obtainToolByName } from '../../../toolchain/index.ts';
+import type { SimulatedVpc } from './surroundings.ts';
 
 export const GIB = 2 ** 30;
 export const SERIALS = { root: 'vol0123456789abcdef0', data: 'vol0da7ada7ada7ada7a' } as const;
@@ -36,12 +36,12 @@ export interface Disk {
   readonly initrd: string;
 }
 
-export async function makeDisk(folder: string, surroundings: Surroundings): Promise<Disk> {
+export async function createDisk(folder: string, surroundings: SimulatedVpc): Promise<Disk> {
   const root = join(folder, 'root');
   mkdirSync(root);
-  await run('tar', [
+  await runHostCommand('tar', [
     '-xf',
-    await obtain('kernel-root'),
+    await obtainToolByName('kernel-root'),
     '-C',
     root,
     '--numeric-owner',
@@ -49,7 +49,7 @@ export async function makeDisk(folder: string, surroundings: Surroundings): Prom
     '--xattrs-include=*',
   ]);
   imitateEbs(root);
-  await run('chroot', [root, 'systemctl', 'enable', 'systemd-networkd.service']);
+  await runHostCommand('chroot', [root, 'systemctl', 'enable', 'systemd-networkd.service']);
   await installContainerRuntime(root);
   const environment = Object.entries(surroundings.environment).map(([name, value]) => `${name}=${value}\n`);
   const files = {
@@ -82,11 +82,11 @@ async function createPartitionedImage(folder: string, root: string): Promise<str
   truncateSync(image, 4 * GIB);
   const size = 3 * GIB;
   const type = '4F68BCE3-E8CD-4DB1-96E7-FBCAF984B709';
-  await run('sfdisk', ['-q', image], {
+  await runHostCommand('sfdisk', ['-q', image], {
     input: `label: gpt\nstart=2048, size=${size / 512}, type=${type}, name=root\n`,
   });
   const options = ['-q', '-F', '-L', 'root', '-E', 'offset=1048576,lazy_itable_init=1'];
-  await run('mkfs.ext4', [...options, '-d', root, image, `${size / 1024}k`]);
+  await runHostCommand('mkfs.ext4', [...options, '-d', root, image, `${size / 1024}k`]);
   return image;
 }
 
@@ -95,7 +95,7 @@ async function installContainerRuntime(root: string): Promise<void> {
   const profile = join(root, 'etc/zonewright/profile.d');
   mkdirSync(profile, { recursive: true });
   writeFileSync(join(profile, 'container-runtime'), 'debian\n');
-  const folder = dirname(await obtain('official-containerd'));
+  const folder = dirname(await obtainToolByName('official-containerd'));
   for (const name of ['containerd', 'containerd-shim-runc-v2', 'ctr'])
     copyFileSync(join(folder, name), join(root, 'usr/bin', name));
 }

@@ -10,15 +10,15 @@ import { inActivity } from '../../activities/run-effect.ts';
 import type { Director } from '../../agents/director-fixture.ts';
 import { nodeFacts, profileIds, signRequests } from '../../agents/machine-fixture.ts';
 import { until } from '../until.ts';
-import { DIRECTOR, USER_ID, WORKER, WORLD, type Surroundings } from './surroundings.ts';
+import { DIRECTOR, USER_ID, WORKER, INTERNET_HOST, type SimulatedVpc } from './surroundings.ts';
 
 export const NODE = 'i-0123456789abcdef0.worker.zone.local';
 const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';
 
-export type ZoneNode = ReturnType<typeof nodeOf>;
+export type ZoneNode = ReturnType<typeof observeNode>;
 
 /** @param podTimeoutSeconds how long to wait for a pod */
-export function nodeOf({ store }: Surroundings, director: Director, podTimeoutSeconds: number) {
+export function observeNode({ store }: SimulatedVpc, director: Director, podTimeoutSeconds: number) {
   const keys = machineKeys(USER_ID);
   const pki = (file: string): string => director.at(`/etc/kubernetes/pki/${file}`);
 
@@ -57,7 +57,7 @@ export function nodeOf({ store }: Surroundings, director: Director, podTimeoutSe
     );
     assert.match(answered.address, /^10\.64\.3\./);
     // This process is the simulated internet, so the call must not block. BusyBox's wget crashes on its own timeout option.
-    const request = ['timeout', '30', 'wget', '-q', '-O', '-', `http://${WORLD}/`];
+    const request = ['timeout', '30', 'wget', '-q', '-O', '-', `http://${INTERNET_HOST}/`];
     const exec = ['--kubeconfig', director.at(ADMIN), 'exec', name, '--', ...request];
     const { stdout } = await promisify(execFile)(director.tools['kubectl'] ?? '', exec);
     assert.equal(stdout.trim(), WORKER, "outbound traffic has the node's address");

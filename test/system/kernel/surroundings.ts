@@ -6,14 +6,14 @@ import { VPC_RESOLVER } from '../../../agents/configs/resolvers.ts';
 import { handleMetadataRequest } from '../../../sandbox/machines/metadata/handler.ts';
 import { SessionTokens } from '../../../sandbox/machines/metadata/tokens.ts';
 import type { InstanceMetadata, MetadataSource } from '../../../sandbox/machines/model.ts';
-import { run } from '../../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { CREDENTIALS, openSts, openTestStore, REGION, type TestStore } from '../../machine/stand-ins.ts';
 
 export const DIRECTOR = '172.16.0.70';
 export const WORKER = '172.16.0.90';
 export const USER_ID = 'AROAEXAMPLE:i-0123456789abcdef0';
 /** A simulated internet host, which responds with the client's address. */
-export const WORLD = '198.51.100.7';
+export const INTERNET_HOST = '198.51.100.7';
 const GATEWAY = '172.16.0.1';
 /** The VPC's resolver, at both of its addresses. */
 const RESOLVERS = ['172.16.0.2', VPC_RESOLVER];
@@ -36,7 +36,7 @@ export const NETWORK = [
   'ip tuntap add tap0 mode tap',
   'ip link set tap0 up',
   `ip addr add ${GATEWAY}/24 dev tap0`,
-  ...[...RESOLVERS, DIRECTOR, METADATA, WORLD].map((address) => `ip addr add ${address}/32 dev tap0`),
+  ...[...RESOLVERS, DIRECTOR, METADATA, INTERNET_HOST].map((address) => `ip addr add ${address}/32 dev tap0`),
   `ip route add 10.64.3.0/24 via ${WORKER} dev tap0`,
 ];
 
@@ -59,7 +59,7 @@ const FACTS: Omit<InstanceMetadata, 'userData' | keyof Instance> = {
   instanceProfile: { arn: 'arn:aws:iam::123456789012:instance-profile/w', id: 'AIPAEXAMPLE', roleName: 'w' },
 };
 
-export interface Surroundings extends AsyncDisposable {
+export interface SimulatedVpc extends AsyncDisposable {
   readonly store: TestStore;
   /** Variables for the machine's `/etc/environment`. */
   readonly environment: Readonly<Record<string, string>>;
@@ -69,7 +69,7 @@ export interface Surroundings extends AsyncDisposable {
   serveMetadata(instance: Instance, userData: string): void;
 }
 
-export async function openSurroundings(): Promise<Surroundings> {
+export async function openSimulatedVpc(): Promise<SimulatedVpc> {
   const store = await openTestStore(GATEWAY);
   const sts = await openSts(USER_ID, GATEWAY);
   let facts: InstanceMetadata | undefined;
@@ -83,7 +83,10 @@ export async function openSurroundings(): Promise<Surroundings> {
     const found = await handleMetadataRequest(request, source, tokens);
     response.writeHead(found.status, { server: 'EC2ws', ...found.headers }).end(found.body);
   }).listen(80, METADATA);
-  const world = createServer(({ socket }, response) => response.end(socket.remoteAddress)).listen(80, WORLD);
+  const world = createServer(({ socket }, response) => response.end(socket.remoteAddress)).listen(
+    80,
+    INTERNET_HOST,
+  );
   await Promise.all([metadata, world].map((server) => server.listening || once(server, 'listening')));
   const children: ChildProcess[] = [];
   return {
@@ -118,10 +121,10 @@ function dnsmasq(root: string): ChildProcess {
     `--dhcp-option=6,${RESOLVERS[0]}`,
     '--no-resolv',
     '--user=root',
-    `--address=/example.com/${WORLD}`,
+    `--address=/example.com/${INTERNET_HOST}`,
   ];
   const args = [root, '/usr/sbin/dnsmasq', '--keep-in-foreground', '--conf-file=/dev/null', ...options];
   return spawn('chroot', args, { stdio: 'inherit' });
 }
 
-export const makeNetwork = (): Promise<string> => run('sh', ['-ec', NETWORK.join('\n')]);
+export const createNetwork = (): Promise<string> => runHostCommand('sh', ['-ec', NETWORK.join('\n')]);

@@ -7,18 +7,18 @@ import { generateKeyPairSync } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
-import { signingRequest } from '../../../agents/host/key-pairs.ts';
+import { createSigningRequest } from '../../../agents/host/key-pairs.ts';
 import {
   machineCertificatesSchema,
   machineKeys,
   parseMachineConfig,
 } from '../../../domain/machine-config.ts';
 import { certificateProfiles } from '../../../domain/machines/certificates.ts';
-import { monitoringFact } from '../../../domain/machines/monitoring.ts';
+import { monitoringSetting } from '../../../domain/machines/monitoring.ts';
 import { nodeName } from '../../../domain/pki/facts.ts';
-import { machineName, namespacePath } from '../../../sandbox/network/names.ts';
+import { machineNamespaceName, namespacePath } from '../../../sandbox/network/names.ts';
 import type { Machine } from '../../system/machines.ts';
-import { front, sandbox, until } from '../../system/person.ts';
+import { awsProxy, sandbox, until } from '../../system/person.ts';
 import type { HollowNode } from './kubelet.ts';
 import type { Order } from './nodes-process.ts';
 
@@ -30,7 +30,7 @@ const { privateKey: key } = generateKeyPairSync('rsa', {
 });
 
 export async function runFleet(border: Machine, signal: AbortSignal): Promise<void> {
-  const network = namespacePath(machineName(sandbox().addresses.index, border.interfaceId));
+  const network = namespacePath(machineNamespaceName(sandbox().addresses.index, border.interfaceId));
   const program = [process.execPath, join(import.meta.dirname, 'nodes-process.ts')];
   const nodes = spawn('nsenter', [`--net=${network}`, ...program], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -46,7 +46,7 @@ async function follow(nodes: ChildProcess, signal: AbortSignal): Promise<void> {
   };
   for (let before = new Set<string>(); !signal.aborted; await sleep(300)) {
     // Retried because the AWS API proxy may close a connection that it considers idle.
-    const now = new Set(await until('the AWS API proxy to respond', 60, () => front().runningHollow()));
+    const now = new Set(await until('the AWS API proxy to respond', 60, () => awsProxy().runningHollow()));
     for (const id of before) if (!now.has(id)) order(id, () => ({ stop: id }));
     for (const id of now) if (!before.has(id)) order(id, (start) => ({ start }));
     before = now;
@@ -58,7 +58,7 @@ async function boot(instanceId: string): Promise<HollowNode> {
     privateIp,
     userData,
     credentials = assert.fail(),
-  } = await until('metadata', 60, () => front().hollowInstance(instanceId));
+  } = await until('metadata', 60, () => awsProxy().hollowInstance(instanceId));
   const config = parseMachineConfig(parse(userData).write_files[0].content);
   const { domain, role, slot, region, bucket: Bucket, cluster } = config;
   const { accessKeyId, secretAccessKey, token: sessionToken } = credentials;
@@ -71,8 +71,10 @@ async function boot(instanceId: string): Promise<HollowNode> {
   const { UserId = '' } = await sts.send(new GetCallerIdentityCommand({}));
   const keys = machineKeys(UserId, config.storePrefix);
   const facts = { domain, role, slot, instanceId, privateIp, serviceCidr: cluster.serviceCidr };
-  for (const { id } of certificateProfiles({ ...facts, ...monitoringFact(config) }))
-    await s3.send(new PutObjectCommand({ Bucket, Key: keys.request(id), Body: signingRequest(key, id) }));
+  for (const { id } of certificateProfiles({ ...facts, ...monitoringSetting(config) }))
+    await s3.send(
+      new PutObjectCommand({ Bucket, Key: keys.request(id), Body: createSigningRequest(key, id) }),
+    );
   const read = () => s3.send(new GetObjectCommand({ Bucket, Key: keys.certificates }));
   const { Body = assert.fail() } = await until(`certificates of ${instanceId}`, 600, read, 1_000);
   const { authorities, certificates } = machineCertificatesSchema.parse(

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
-import { LOCAL_API } from '../../../domain/zone/layout/machine-config.ts';
+import { LOCAL_API_SERVER_URL } from '../../../domain/zone/layout/machine-config.ts';
 
 export interface HollowNode {
   readonly name: string;
@@ -36,7 +36,7 @@ export class HollowKubelet {
   /** Runs until `signal` aborts, and reconnects after any failure. */
   async run(signal: AbortSignal): Promise<void> {
     for (let isRegistered = false; !signal.aborted; await sleep(2_000 + Math.random() * 8_000)) {
-      const api = connect(LOCAL_API, this.#node.tls).on('error', () => undefined);
+      const api = connect(LOCAL_API_SERVER_URL, this.#node.tls).on('error', () => undefined);
       const end = () => api.destroy();
       signal.addEventListener('abort', end);
       try {

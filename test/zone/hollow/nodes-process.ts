@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:tls';
-import { run } from '../../../sandbox/network/commands.ts';
+import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { HollowKubelet, type HollowNode } from './kubelet.ts';
 
 export type Order = { readonly start: HollowNode } | { readonly stop: string };
@@ -21,7 +21,7 @@ process.on('message', (order: Order) => {
 async function runNode(node: HollowNode, signal: AbortSignal): Promise<void> {
   const { privateIp, podIp, tls } = node;
   for (const address of [privateIp, podIp])
-    await run('ip', ['route', 'replace', 'local', address, 'dev', 'lo']);
+    await runHostCommand('ip', ['route', 'replace', 'local', address, 'dev', 'lo']);
   if (signal.aborted) return;
   const kubelet = new HollowKubelet(node);
   const serve = (host: string, port: number) =>
