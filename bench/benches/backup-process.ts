@@ -5,7 +5,7 @@ import { retentionMutations } from '../../activities/etcd/retention-mutations.ts
 import { createAwsClients, type ConnectionOptions } from '../../activities/cloud/aws/clients.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchEtcdSettings } from '../../activities/etcd/scratch.ts';
-import { inActivity } from '../../test/activities/run-effect.ts';
+import { inActivity } from '../../test/activities/run-handler.ts';
 
 export interface BackupTask {
   readonly access: EtcdAccess;

@@ -7,7 +7,7 @@ import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../../test/activities/etcd-fixture.ts';
-import { REGION, startS3 } from '../../test/sandbox/aws-front.ts';
+import { REGION, startS3 } from '../../test/sandbox/aws-proxy-fixture.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import { type Measurement, Measurements } from '../measurement.ts';
 import type { BackupCost, BackupTask } from './backup-process.ts';

@@ -5,7 +5,7 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';
-import { ServiceHarness } from '../../test/services/laboratory.ts';
+import { ServiceHarness } from '../../test/services/harness.ts';
 import { measureRegistrations } from '../registrations.ts';
 import { readOperationFigures } from '../history.ts';
 import { DEPLOYMENT, KubernetesUpdates, ROLLOUT } from '../kubernetes-updates.ts';

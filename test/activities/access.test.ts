@@ -15,9 +15,9 @@ import {
   type AccessPass,
   type AccessUsers,
 } from '../../domain/access.ts';
-import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, inActivity, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, inActivity, uniqueOwner } from './run-handler.ts';
 
 const ACCOUNT = '123456789012';
 const ADMIN_ARN = `arn:aws:iam::${ACCOUNT}:user/sandbox-admin`;

@@ -24,7 +24,7 @@ import { failedChecksText, skippedChecksText } from '../../domain/etcd/proof.ts'
 import { changeRetention, withoutPin, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
-import { handlerRunner, inActivity, uniqueOwner, type Attempt } from './run-effect.ts';
+import { handlerRunner, inActivity, uniqueOwner, type Attempt } from './run-handler.ts';
 
 const bucket = 'backup-tests';
 const signal = new AbortController().signal;

@@ -17,10 +17,10 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../workflows/environment/clean-up.ts';
-import { ACCOUNT, REGION } from '../sandbox/aws-front.ts';
-import { eventually, explain, silenceSdkLogs } from '../workflows/frame.ts';
+import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { eventually, explain, silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, SETTINGS, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner } from './run-handler.ts';
 
 const TIMEOUT_MS = 60_000;
 

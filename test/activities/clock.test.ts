@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { activityAgeMs } from '../../activities/runtime/clock.ts';
 import { createResourceOnce, deleteStepResources } from '../../activities/runtime/handler-activities.ts';
-import { uniqueOwner } from './run-effect.ts';
+import { uniqueOwner } from './run-handler.ts';
 
 const settings = { consistencyWindowMs: 60_000, pollMs: 1 };
 const input = { owner: uniqueOwner(), plan: { cidr: '10.0.0.0/16' } };

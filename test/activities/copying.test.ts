@@ -5,9 +5,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { snapshotCopyHandler } from '../../activities/etcd/backup-handlers.ts';
 import { REVISION_BUMP_METADATA_KEY } from '../../domain/machine-config.ts';
-import { QUICK } from '../sandbox/aws-front.ts';
+import { QUICK } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, uniqueOwner } from './run-handler.ts';
 
 const MIB = 1024 ** 2;
 let cloud: Cloud;

@@ -12,7 +12,7 @@ import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { dnsRecordValues } from '../../domain/network/dns.ts';
 import { delegationPlanLines } from '../../domain/zone/dns/delegation.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { inActivity, retryActivity } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-handler.ts';
 
 const SERVERS = ['ns-1.zonewright.test', 'ns-2.zonewright.test'];
 

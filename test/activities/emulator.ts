@@ -2,7 +2,7 @@ import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client
 import { createAwsClients, type Clients } from '../../activities/cloud/aws/clients.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import type { AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
-import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 
 export interface Cloud {
   readonly clients: Clients;

@@ -18,7 +18,7 @@ import {
   SETTINGS,
   uniqueOwner,
   retryActivity,
-} from './run-effect.ts';
+} from './run-handler.ts';
 
 suite('etcd membership', { timeout: 180_000 }, () => {
   let etcd: EtcdCluster;

@@ -7,7 +7,7 @@ import { suite, test } from 'node:test';
 import { isAlreadyExists, isNotFound, isRejectedByAws } from '../../activities/cloud/aws/errors.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { inActivity } from './run-effect.ts';
+import { inActivity } from './run-handler.ts';
 
 const aws = (name: string, status: number, message = name) =>
   Object.assign(new Error(message), { name, $metadata: { httpStatusCode: status } });

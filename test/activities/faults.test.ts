@@ -7,7 +7,7 @@ import type { ResourceHandler, HandlerInput } from '../../activities/runtime/han
 import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import type { FaultEffect } from '../../sandbox/aws/proxy/faults.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   deleteUntilGone,
@@ -17,7 +17,7 @@ import {
   uniqueOwner,
   retryActivity,
   type HandlerRunner,
-} from './run-effect.ts';
+} from './run-handler.ts';
 
 const REQUEST_TIMEOUT_MS = 700;
 /** How long a delayed or invisible change takes to appear. */

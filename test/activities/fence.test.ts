@@ -6,7 +6,7 @@ import { readObject, listObjectVersions } from '../../activities/cloud/store/obj
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, SETTINGS, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner } from './run-handler.ts';
 
 const signal = new AbortController().signal;
 const fenceOf = (zone: string, number: number): Fence => ({

@@ -7,7 +7,7 @@ import { environmentNamesHandler, healthCheckHandler } from '../../activities/dn
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
 import { pickWeightedRecord } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;

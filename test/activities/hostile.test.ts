@@ -8,7 +8,7 @@ import { createAwsHandlers } from '../../activities/index.ts';
 import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { speedUpProfile, SIMULATED_AWS_PROFILES, type AwsProfile } from '../../sandbox/aws/proxy/profiles.ts';
-import { clientSettings, errorCodeOf, until, instanceCredentials } from '../sandbox/aws-front.ts';
+import { clientSettings, errorCodeOf, until, instanceCredentials } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   handlerRunner,
@@ -16,7 +16,7 @@ import {
   uniqueOwner,
   retryActivity,
   type HandlerRunner,
-} from './run-effect.ts';
+} from './run-handler.ts';
 
 /** Scales AWS's delays and our timeouts alike, so a timeout that is too short in production is too short here. */
 const SPEED = 30;

@@ -16,7 +16,7 @@ import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-
 import { manifestKey, withEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
-import { handlerRunner, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, uniqueOwner, retryActivity } from './run-handler.ts';
 
 /** Creates machines of one role in a new zone. Returns the input of each one's certificate step, by slot. */
 export async function createRecordedMachines(

@@ -10,7 +10,7 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { reservedBorderCidrs } from '../../domain/zone/layout/addresses.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-effect.ts';
+import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const { signal } = new AbortController();
 

@@ -34,9 +34,9 @@ import { imageQueries } from '../../activities/image/image-queries.ts';
 import { instanceQueries } from '../../activities/machine/machine-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
-import { until } from '../sandbox/aws-front.ts';
+import { until } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-effect.ts';
+import { deleteUntilGone, handlerRunner, inActivity, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({

@@ -6,7 +6,7 @@ import { putObject } from '../../activities/cloud/store/objects.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone, withWorkers } from '../decisions/zones.ts';
 import { startCloud } from './emulator.ts';
-import { inActivity, SETTINGS } from './run-effect.ts';
+import { inActivity, SETTINGS } from './run-handler.ts';
 
 const { signal } = new AbortController();
 

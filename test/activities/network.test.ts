@@ -35,7 +35,7 @@ import {
 import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
-import { REGION } from '../sandbox/aws-front.ts';
+import { REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   deleteUntilGone,
@@ -45,7 +45,7 @@ import {
   uniqueOwner,
   retryActivity,
   type HandlerRunner,
-} from './run-effect.ts';
+} from './run-handler.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({

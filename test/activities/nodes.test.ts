@@ -26,11 +26,11 @@ import {
 } from '../../domain/discovery/values.ts';
 import { OUT_OF_SERVICE_TAINT } from '../../domain/resources/node-out-of-service.ts';
 import { blockedPodsKey } from '../../domain/zone/kubernetes/drain.ts';
-import { createEvictionRules } from './cluster-rules.ts';
+import { createEvictionRules } from './eviction-rules.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { DRAIN_CASES } from './drain-cases.ts';
 import { addPod, createDrainCase } from './drained-node.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;

@@ -9,7 +9,7 @@ import { groupLabels, placementLabel } from '../../domain/zone/spec/node-labels.
 import { placeService, placeOnRemainingWorkers } from '../../domain/services/plan/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { handlerRunner, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const workers = someWorkers(5).map((worker, slot) => ({
   ...worker,

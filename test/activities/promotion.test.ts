@@ -20,7 +20,7 @@ import type { DnsRecord } from '../../domain/resources/dns-records.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;

@@ -19,7 +19,7 @@ import {
 } from '@aws-sdk/client-iam';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { withRequestRecording } from '../../activities/cloud/aws/recording.ts';
-import { ACCOUNT } from '../sandbox/aws-front.ts';
+import { ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { readCalls, replayCalls } from './replayed-calls.ts';
 

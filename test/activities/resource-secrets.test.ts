@@ -39,11 +39,11 @@ import { GateSecrets } from '../../workers/gate-secrets.ts';
 import { signRenewalRequests } from '../../workers/renewals.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createRecordedMachines, recordCertificates } from './known-machine.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-handler.ts';
 
 const PASSWORD = 'correct-horse-battery';
 const PIN = '918273645';

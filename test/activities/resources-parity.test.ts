@@ -31,7 +31,7 @@ import {
 import { BUILT_IN_APIS } from '../../domain/zone/kubernetes/apis.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { inActivity, retryActivity } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-handler.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-parity-'));
 const kubeconfig = join(folder, 'kubeconfig');

@@ -7,7 +7,7 @@ import { etcdHealthMutations } from '../../activities/etcd/member-mutations.ts';
 import { restoreMutations } from '../../activities/etcd/restore-mutations.ts';
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
-import { inActivity, retryActivity } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-handler.ts';
 
 const NONCE_KEY = '/zonewright/nonce';
 const SERVERS = '/registry/masterleases/';

@@ -15,7 +15,7 @@ import { dependencyLayers, resolveOutputs, type StepOutputs } from '../../domain
 import type { Kind } from '../../domain/resources/index.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-front.ts';
+import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-proxy-fixture.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { startCloud } from './emulator.ts';
 import { readCalls, replayCalls } from './replayed-calls.ts';
@@ -25,8 +25,8 @@ import {
   uniqueOwner,
   retryActivity,
   type HandlerRunner,
-} from './run-effect.ts';
-import { KNOWN_EMULATOR_DIFFERENCES } from './settled-differences.ts';
+} from './run-handler.ts';
+import { KNOWN_EMULATOR_DIFFERENCES } from './known-differences.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-opinion-'));
 const file = join(folder, 'calls.jsonl');

@@ -10,7 +10,7 @@ import { metricGateQueries } from '../../activities/service/metric-gate-queries.
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
-import { inActivity, retryActivity } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-handler.ts';
 
 suite('a metric gate', () => {
   let prometheus: TestPrometheus;

@@ -39,10 +39,10 @@ import { signRenewalRequests } from '../../workers/renewals.ts';
 import { machineConfig, makeRoot, profileIds } from '../agents/machine-fixture.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runWithEnv } from '../cli/in-process.ts';
-import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { createRecordedMachines, recordCertificates, recordServices } from './known-machine.ts';
-import { handlerRunner, SETTINGS, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, SETTINGS, uniqueOwner } from './run-handler.ts';
 
 const VALUE = 'correct horse battery staple';
 const ZONE = 'zone06';

@@ -27,7 +27,7 @@ import {
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const BORDER = 'i-0b0';
 const signal = new AbortController().signal;

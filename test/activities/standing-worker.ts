@@ -4,9 +4,9 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { createAwsClients } from '../../activities/cloud/aws/clients.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { changeWithin, everyActivity } from './every-activity.ts';
-import { SETTINGS } from './run-effect.ts';
+import { SETTINGS } from './run-handler.ts';
 
 export interface ActivityCall {
   readonly activity: string;

@@ -9,7 +9,13 @@ import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, clientSettings, REGION, errorCodeOf, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
+import {
+  ACCOUNT,
+  clientSettings,
+  REGION,
+  errorCodeOf,
+  TRUSTS_ACCOUNT,
+} from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 
 const BUCKET = 'sealed';

@@ -24,7 +24,7 @@ import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { profileIds } from '../agents/machine-fixture.ts';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { signRenewalRequests } from '../../workers/renewals.ts';
 import {
@@ -34,7 +34,7 @@ import {
   recordCertificates,
   recordServices,
 } from './known-machine.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner } from './run-handler.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({

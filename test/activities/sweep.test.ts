@@ -9,9 +9,9 @@ import { createAwsHandlers, createPkiHandlers } from '../../activities/index.ts'
 import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { REGION } from '../sandbox/aws-front.ts';
+import { REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
 suite('sweeps for leftover resources, and the account identity', () => {
   let cloud: Cloud;

@@ -23,7 +23,7 @@ import { fenceKey, type Fence } from '../../domain/lock/fence.ts';
 import { initialLockState, type LockState } from '../../domain/lock/leases.ts';
 import { writeCertificates } from './control-plane.ts';
 import { changeWithin, everyActivity, type Activity } from './every-activity.ts';
-import { SETTINGS } from './run-effect.ts';
+import { SETTINGS } from './run-handler.ts';
 
 const lease: Fence = { zone: 'zone03', epoch: 1, number: 3, operation: 'roll.1' };
 const taken: LockState = { ...initialLockState(lease.zone), number: 4, operation: 'join.1' };

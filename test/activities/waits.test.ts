@@ -14,7 +14,7 @@ import { AwsError } from '../../sandbox/aws/proxy/call.ts';
 import { renderAwsError } from '../../sandbox/aws/proxy/errors.ts';
 import { renderXml, type XmlObject } from '../../sandbox/aws/proxy/xml.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { handlerRunner, uniqueOwner } from './run-effect.ts';
+import { handlerRunner, uniqueOwner } from './run-handler.ts';
 
 interface Waiters {
   readonly waiters: Readonly<

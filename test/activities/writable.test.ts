@@ -8,7 +8,7 @@ import { planZone } from '../../domain/zone/operations/create.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { inActivity, SETTINGS } from './run-effect.ts';
+import { inActivity, SETTINGS } from './run-handler.ts';
 
 let cloud: Cloud;
 before(async () => {

@@ -14,7 +14,7 @@ import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { nodeAdmissionHandler } from '../../activities/node/node-handlers.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const INSTANCE = 'i-0123456789abcdef0';
 const NODE = `${INSTANCE}.worker.zone.local`;

@@ -26,9 +26,9 @@ import { certificateProfilesOfService } from '../../domain/services/spec/credent
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { handlerRunner, inActivity, uniqueOwner } from '../activities/run-effect.ts';
+import { handlerRunner, inActivity, uniqueOwner } from '../activities/run-handler.ts';
 import { recordedService } from '../domain/recorded-service.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { BORDER, TestDiscovery, WORKERS } from './discovery-fixture.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/services/leader.yml');

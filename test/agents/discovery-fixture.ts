@@ -19,7 +19,7 @@ import { nodeName, type MachineRole } from '../../domain/pki/facts.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { handlerRunner, uniqueOwner } from '../activities/run-effect.ts';
+import { handlerRunner, uniqueOwner } from '../activities/run-handler.ts';
 import { DOMAIN, makeRoot, machineConfig, SERVICE_CIDR } from './machine-fixture.ts';
 
 export const BORDER = 'i-0b00000000000000a';

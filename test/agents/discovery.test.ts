@@ -27,7 +27,7 @@ import {
   type RoutingDefinition,
   type RouterReport,
 } from '../../domain/discovery/values.ts';
-import { inActivity, retryActivity } from '../activities/run-effect.ts';
+import { inActivity, retryActivity } from '../activities/run-handler.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { BORDER, nodeOf, TestDiscovery, type WorkerName } from './discovery-fixture.ts';

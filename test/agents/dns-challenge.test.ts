@@ -14,7 +14,7 @@ import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { renderNameServerFiles } from '../../sandbox/dns/zone-file.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { ADMIN, REGION, startAwsProxy } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION, startAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 import { createServerKeyPair, TestAcme } from './acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';
 

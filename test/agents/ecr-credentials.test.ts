@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { ACCOUNT, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
+import { ACCOUNT, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
 
 const HOST = `${ACCOUNT}.dkr.ecr.${REGION}.amazonaws.com`;
 const PROGRAM = join(import.meta.dirname, '../../agents/ecr-credentials.ts');

@@ -32,7 +32,7 @@ import { CERTIFICATE_LATE_METRIC, renewalLateAt } from '../../domain/machines/mo
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { inActivity, uniqueOwner } from '../activities/run-effect.ts';
+import { inActivity, uniqueOwner } from '../activities/run-handler.ts';
 import {
   BUCKET,
   CREDENTIALS,

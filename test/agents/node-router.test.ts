@@ -14,7 +14,7 @@ import {
 } from '../../domain/discovery/keys.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
-import { inActivity } from '../activities/run-effect.ts';
+import { inActivity } from '../activities/run-handler.ts';
 import { BORDER, nodeOf, TestDiscovery } from './discovery-fixture.ts';
 import { eventually, TestBorder, TestInstance } from './router-fixture.ts';
 

@@ -7,8 +7,8 @@ import { openMachineStore, type MachineStore } from '../../agents/host/store.ts'
 import { handleRelayRequest, type RelayRequest } from '../../agents/relay/relay.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { handlerRunner, uniqueOwner } from '../activities/run-effect.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { handlerRunner, uniqueOwner } from '../activities/run-handler.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
 const PLACE = { zone: 'zone03', region: REGION, bucket: 'store', storePrefix: '' };
 const ADDRESS = '192.168.10.5';

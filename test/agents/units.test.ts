@@ -14,7 +14,7 @@ import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicePodSettingsOf } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
 
 const TEMPLATE = join(import.meta.dirname, '../../examples/images/zone/units/hello@.service');

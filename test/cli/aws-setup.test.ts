@@ -22,7 +22,7 @@ import { accountStackTemplate } from '../../domain/iam/account-stack.ts';
 import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { skipWithout } from '../optional-tools.ts';
-import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-front.ts';
+import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-proxy-fixture.ts';
 import { runWithEnv } from './in-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-setup-'));

@@ -48,7 +48,7 @@ import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
-import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { createTestUser, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 

@@ -10,10 +10,10 @@ import { serveDashboard } from '../../clients/dashboard/serve.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { openBrowser } from '../../docs/pictures/browser.ts';
-import { waitForExplanation } from '../workflows/frame.ts';
+import { waitForExplanation } from '../workflows/toy-runtime.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
-import { RunningZone } from './living-zone.ts';
+import { RunningZone } from './running-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 const skip = await skipWithout('chromium');

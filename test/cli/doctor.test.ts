@@ -16,7 +16,14 @@ import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { ACCOUNT, ADMIN, instanceCredentials, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
+import {
+  ACCOUNT,
+  ADMIN,
+  instanceCredentials,
+  QUICK,
+  REGION,
+  TRUSTS_ACCOUNT,
+} from '../sandbox/aws-proxy-fixture.ts';
 import { createTestUser } from './cli.ts';
 import { runInProcess } from './in-process.ts';
 

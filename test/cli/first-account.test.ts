@@ -23,7 +23,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { STACK_NAME } from '../../domain/iam/account-stack.ts';
 import { FOREIGN_BUCKETS } from '../../sandbox/aws/s3/proxy.ts';
-import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION, startAwsProxy, type TestAwsProxy } from '../sandbox/aws-proxy-fixture.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 

@@ -15,7 +15,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { waitForQuestion, eventually } from '../workflows/frame.ts';
+import { waitForQuestion, eventually } from '../workflows/toy-runtime.ts';
 import { startPrometheus } from '../workers/prometheus.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { skipWithout } from '../optional-tools.ts';

@@ -11,7 +11,7 @@ import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/s
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { refOf, zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { createTestUser, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 

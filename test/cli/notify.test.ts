@@ -21,7 +21,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { waitForQuestion, control, eventually } from '../workflows/frame.ts';
+import { waitForQuestion, control, eventually } from '../workflows/toy-runtime.ts';
 import { runWithEnv } from './in-process.ts';
 import { ToyOperations, type ToyRun } from './toy-operations.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';

@@ -26,10 +26,10 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { inActivity } from '../activities/run-effect.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { inActivity } from '../activities/run-handler.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { issueProxyCertificate } from '../workers/zone-proxy-certificate.ts';
-import { realServer } from '../workflows/frame.ts';
+import { realServer } from '../workflows/toy-runtime.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 

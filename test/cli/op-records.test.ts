@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict';
-import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { after, before, test } from 'node:test';
-import { startCloud } from '../activities/emulator.ts';
-import type { Cloud } from '../activities/emulator.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { waitForQuestion } from '../workflows/frame.ts';
-import { zonewright } from './cli.ts';
-import type { CliResult } from './cli.ts';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { startCloud, type Cloud } from '../activities/emulator.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { waitForQuestion } from '../workflows/toy-runtime.ts';
+import { zonewright, type CliResult } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 const BUCKET = 'cli-op-records';

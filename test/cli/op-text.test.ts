@@ -5,7 +5,7 @@ import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { withTemporal } from '../../connections/session.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 import { ToyOperations } from './toy-operations.ts';

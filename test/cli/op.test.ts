@@ -6,7 +6,7 @@ import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
 import { queryDiscovery } from '../../clients/zones/inspect.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
 import { ToyOperations, type ToyRun } from './toy-operations.ts';

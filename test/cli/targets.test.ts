@@ -26,7 +26,7 @@ import { makeAuthorities, nodeFacts, type Authorities } from '../agents/machine-
 import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { runPrometheus } from '../workers/run-prometheus.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { openBrowser } from '../../docs/pictures/browser.ts';
-import { waitForExplanation } from '../workflows/frame.ts';
+import { waitForExplanation } from '../workflows/toy-runtime.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { ToyOperations } from './toy-operations.ts';
 

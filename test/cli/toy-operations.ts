@@ -1,12 +1,11 @@
 /** Runs toy operations on a real Temporal server, and provides a CLI context that points at it. */
-import type { Client } from '@temporalio/client';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Client } from '@temporalio/client';
 import { stringify } from 'yaml';
-import { ToyRuntime } from '../workflows/frame.ts';
-import type { Run } from '../workflows/frame.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
+import { ToyRuntime, type Run } from '../workflows/toy-runtime.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
 
 export interface ToyRun extends Run {

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Documents } from '../../clients/terminal/documents.ts';
-import { waitForExplanation } from '../workflows/frame.ts';
+import { waitForExplanation } from '../workflows/toy-runtime.ts';
 import { runWithEnv } from './in-process.ts';
-import { RunningZone } from './living-zone.ts';
+import { RunningZone } from './running-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 let toys: ToyOperations;

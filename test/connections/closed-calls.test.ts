@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { skippingServer } from '../workflows/frame.ts';
+import { skippingServer } from '../workflows/toy-runtime.ts';
 
 test('closing a connection cancels a call that is waiting to be retried', { timeout: 10_000 }, async (t) => {
   const server = new Server();

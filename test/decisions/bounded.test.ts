@@ -7,7 +7,7 @@ import type { OperationType } from '../../domain/operations.ts';
 import { servicesText } from '../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { servicesOf, withSent, withServices } from './running-services.ts';
 import { Server } from './server.ts';

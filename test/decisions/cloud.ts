@@ -3,8 +3,8 @@ import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
-import { defaultResponses } from './answers.ts';
-import type { Responses } from './asked.ts';
+import { defaultResponses } from './responses.ts';
+import type { Responses } from './response-types.ts';
 import { World } from './world.ts';
 
 /** The polling interval of a wait, in skipped time. */

@@ -8,7 +8,7 @@ import protos from '@temporalio/proto';
 import assert from 'node:assert/strict';
 import type { Explanation, Question } from '../../domain/explain.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { Cloud, type Script } from './cloud.ts';
 import { questionName } from './questions.ts';
 import type { World } from './world.ts';

@@ -14,7 +14,7 @@ import {
 import type { OperationType } from '../../domain/operations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
-import { eventually, skippingServer } from '../workflows/frame.ts';
+import { eventually, skippingServer } from '../workflows/toy-runtime.ts';
 import { Cloud } from './cloud.ts';
 import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';

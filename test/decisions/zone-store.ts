@@ -17,7 +17,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/state/manifest.ts';
 import type { ZonePlan } from '../../domain/zone/operations/create.ts';
-import type { Responses } from './asked.ts';
+import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 import { workerInstances } from '../../domain/zone/layout/pools.ts';
 

@@ -10,7 +10,7 @@ import type { Explanation } from '../../domain/explain.ts';
 import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
 import { LOCK_MANAGER_WORKFLOW_TYPE } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { startToyOperation, ToyWorkers, type LoggedMutation } from './admission/storm.ts';
+import { startToyOperation, ToyWorkers, type LoggedMutation } from './admission/toy-workers.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 
 const TIMEOUT_MS = 120_000;

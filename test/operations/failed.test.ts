@@ -20,7 +20,7 @@ import { drawPoints, seed } from '../sampling.ts';
 import { MAY_STAY } from './harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { failingBake, smallBake, zoneImage } from './harness/recipes.ts';
-import { resetAccount } from './harness/restore.ts';
+import { resetAccount } from './harness/reset-account.ts';
 import { runPhase, type Ended, type Phase, type Start } from './harness/run.ts';
 import { withWorker } from './harness/scenario.ts';
 import { createOtherZone, createZone, type Prepare } from './harness/scenarios.ts';

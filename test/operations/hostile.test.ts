@@ -11,9 +11,9 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
-import { awsProxy, good, USER_ENV, root, run } from '../system/person.ts';
+import { awsProxy, good, USER_ENV, root, run } from '../system/cli.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
-import { answerQuestions } from './harness/asked.ts';
+import { answerQuestions } from './harness/answer-questions.ts';
 import { MAY_STAY } from './harness/end-state.ts';
 
 /** AWS delays and the product's waits are 30 times shorter. Machines boot at normal speed. */

@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { differences, endState } from './harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { smallBake } from './harness/recipes.ts';
-import { resetAccount } from './harness/restore.ts';
+import { resetAccount } from './harness/reset-account.ts';
 import type { Phase } from './harness/run.ts';
 import { problems, runScenario, withWorker } from './harness/scenario.ts';
 

@@ -10,7 +10,7 @@ import { MAY_STAY } from './harness/end-state.ts';
 import { drawPoints, seed } from '../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { zoneImage } from './harness/recipes.ts';
-import { resetAccount } from './harness/restore.ts';
+import { resetAccount } from './harness/reset-account.ts';
 import { runPhase, type Phase } from './harness/run.ts';
 import { nextRun, withWorker } from './harness/scenario.ts';
 import { createOtherZone, createZone, prepareDestroy } from './harness/scenarios.ts';

@@ -12,7 +12,7 @@ import { handlerActivities } from '../../activities/runtime/handler-activities.t
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { VOLUME } from './toy-kind/volume.ts';
-import { volumeHandler } from './toy-kind/volume-effect.ts';
+import { volumeHandler } from './toy-kind/volume-handler.ts';
 
 /** A separate task queue, because the product's queue routes to the current version of the product's workers. */
 const QUEUE = 'toy-kind';

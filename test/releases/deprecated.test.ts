@@ -40,7 +40,7 @@ import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { withImpliedKeeper } from '../../workers/deprecated-hosts.ts';
-import { inActivity } from '../activities/run-effect.ts';
+import { inActivity } from '../activities/run-handler.ts';
 import { createTestUser } from '../cli/cli.ts';
 import { runInProcess } from '../cli/in-process.ts';
 import { activeZone } from '../decisions/zones.ts';

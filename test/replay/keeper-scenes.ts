@@ -2,7 +2,7 @@
 import { WorkflowContinuedAsNewError } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { lockManagerWorkflowId } from '../../domain/lock/leases.ts';
-import { LockHarness } from '../workflows/keeper-stage.ts';
+import { LockHarness } from '../workflows/lock-harness.ts';
 import { recordHistory } from './histories.ts';
 
 export async function recordKeepers(): Promise<void> {

@@ -14,8 +14,8 @@ import { operations } from '../../domain/operations.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { withSharedSandbox } from '../runner/shared-sandbox.ts';
-import { good, json, USER_ENV, root } from '../system/person.ts';
-import { createStrayVpc } from '../system/planted.ts';
+import { good, json, USER_ENV, root } from '../system/cli.ts';
+import { createStrayVpc } from '../system/stray-vpc.ts';
 import { recordHistory } from './histories.ts';
 
 /** A history limit low enough that the lock manager continues as new several times during the recording. */

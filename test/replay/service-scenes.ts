@@ -3,7 +3,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { HollowZone } from '../services/hollow-zone.ts';
-import { ServiceHarness } from '../services/laboratory.ts';
+import { ServiceHarness } from '../services/harness.ts';
 import { recordHistory } from './histories.ts';
 
 const PORT = 8080;

@@ -1,5 +1,5 @@
 /** Records toy operations for every outcome, including questions, retries, pauses and aborts. */
-import { control, waitForQuestion, ToyRuntime, untilStep, type Run } from '../workflows/frame.ts';
+import { control, waitForQuestion, ToyRuntime, untilStep, type Run } from '../workflows/toy-runtime.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
 import { recordHistory } from './histories.ts';

@@ -11,7 +11,7 @@ import { startCloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { recordedService } from '../domain/recorded-service.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
 const { folder, claim, snapshot } = backup();
 const proof = (verdict: ProofRecord['verdict']): ProofRecord => {

@@ -19,7 +19,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
 const AT = '2026-02-01T11:00:00.000Z';
 const ZONE = 'zone03';

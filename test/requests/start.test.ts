@@ -11,7 +11,7 @@ import { parseStartOptions } from '../../clients/requests/start-options.ts';
 import { putSchedule } from '../../clients/schedules/put-schedule.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { ToyRuntime } from '../workflows/frame.ts';
+import { ToyRuntime } from '../workflows/toy-runtime.ts';
 
 let frame: ToyRuntime;
 let client: Client;

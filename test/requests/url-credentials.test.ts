@@ -26,7 +26,7 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
 const AT = '2026-02-01T11:00:00.000Z';
 const bucket = 'credentials-store';

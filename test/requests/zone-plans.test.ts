@@ -16,7 +16,7 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
 const bucket = 'plans-store';
 const NOTHING: ClusterResources = { volumes: 0, loadBalancers: 0 };

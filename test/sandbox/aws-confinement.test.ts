@@ -30,15 +30,15 @@ import {
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import type { RoleCredentials } from '../../sandbox/machines/model.ts';
 import {
-  QUICK,
   ACCOUNT,
   clientSettings,
   errorCodeOf,
+  QUICK,
   startAwsProxy,
-  until,
   TRUSTS_ACCOUNT,
-} from './aws-front.ts';
-import type { TestAwsProxy } from './aws-front.ts';
+  until,
+  type TestAwsProxy,
+} from './aws-proxy-fixture.ts';
 
 const Bucket = 'zone-store';
 let front: TestAwsProxy;

@@ -20,7 +20,14 @@ import { CreateHostedZoneCommand, GetHostedZoneCommand } from '@aws-sdk/client-r
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
-import { ADMIN, clientSettings, errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-front.ts';
+import {
+  ADMIN,
+  clientSettings,
+  errorCodeOf,
+  startAwsProxy,
+  until,
+  type TestAwsProxy,
+} from './aws-proxy-fixture.ts';
 
 const Bucket = 'zone-store';
 let front: TestAwsProxy;

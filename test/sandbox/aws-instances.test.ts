@@ -30,7 +30,7 @@ import {
   type TagSpecification,
 } from '@aws-sdk/client-ec2';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
-import { errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-front.ts';
+import { errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
 
 let front: TestAwsProxy;
 let SubnetId: string;

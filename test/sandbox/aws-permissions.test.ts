@@ -32,7 +32,7 @@ import {
   startAwsProxy,
   type TestAwsProxy,
   TRUSTS_ACCOUNT,
-} from './aws-front.ts';
+} from './aws-proxy-fixture.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/worker-aws`;

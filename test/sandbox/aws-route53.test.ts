@@ -14,10 +14,10 @@ import {
   ListResourceRecordSetsCommand,
   ListTagsForResourceCommand,
   waitUntilResourceRecordSetsChanged,
+  type ChangeAction,
+  type RRType,
 } from '@aws-sdk/client-route-53';
-import type { ChangeAction, RRType } from '@aws-sdk/client-route-53';
-import { errorCodeOf, startAwsProxy } from './aws-front.ts';
-import type { TestAwsProxy } from './aws-front.ts';
+import { errorCodeOf, startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
 
 let front: TestAwsProxy;
 before(async () => {

@@ -35,8 +35,7 @@ import {
   CreateInstanceProfileCommand,
   CreateRoleCommand,
 } from '@aws-sdk/client-iam';
-import { errorCodeOf, startAwsProxy, until } from './aws-front.ts';
-import type { TestAwsProxy } from './aws-front.ts';
+import { errorCodeOf, startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
 
 let front: TestAwsProxy;
 before(async () => {

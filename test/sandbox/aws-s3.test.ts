@@ -16,8 +16,7 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
-import { clientSettings, errorCodeOf, startAwsProxy } from './aws-front.ts';
-import type { TestAwsProxy } from './aws-front.ts';
+import { clientSettings, errorCodeOf, startAwsProxy, type TestAwsProxy } from './aws-proxy-fixture.ts';
 
 let front: TestAwsProxy;
 const Bucket = 'zone-store';
@@ -135,7 +134,7 @@ test('the call log has each call’s action, status and error, and no secrets', 
 async function presign(method: 'GET' | 'PUT', key: string, seconds: number): Promise<string> {
   const { SignatureV4 } = await import('@smithy/signature-v4');
   const { Sha256 } = await import('@aws-crypto/sha256-js');
-  const { ADMIN } = await import('./aws-front.ts');
+  const { ADMIN } = await import('./aws-proxy-fixture.ts');
   const signer = new SignatureV4({
     credentials: ADMIN,
     region: 'us-east-1',

@@ -12,8 +12,7 @@ import {
   RunInstancesCommand,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
-import { QUICK, errorCodeOf, startAwsProxy, until } from './aws-front.ts';
-import type { TestAwsProxy } from './aws-front.ts';
+import { errorCodeOf, QUICK, startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
 
 /** Long enough to observe intermediate states on a busy host. */
 const SLOW_MS = 5_000;

@@ -10,14 +10,12 @@ import {
   CreateHostedZoneCommand,
   DeleteHostedZoneCommand,
   ListResourceRecordSetsCommand,
+  type RRType,
 } from '@aws-sdk/client-route-53';
-import type { RRType } from '@aws-sdk/client-route-53';
 import { activeHealthChecks } from '../../sandbox/aws/route53/health-checks.ts';
-import { openDns } from '../../sandbox/dns/open-dns.ts';
-import type { Dns } from '../../sandbox/dns/open-dns.ts';
+import { openDns, type Dns } from '../../sandbox/dns/open-dns.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { startAwsProxy, until } from './aws-front.ts';
-import type { TestAwsProxy } from './aws-front.ts';
+import { startAwsProxy, until, type TestAwsProxy } from './aws-proxy-fixture.ts';
 
 const run = promisify(execFile);
 const ROOT = '198.18.255.53';

@@ -26,7 +26,7 @@ import { sandboxStatePath, type SandboxState } from '../../sandbox/state.ts';
 import { getSandboxStatus } from '../../sandbox/status.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
-import { until } from './aws-front.ts';
+import { until } from './aws-proxy-fixture.ts';
 
 const FOLDER = '/var/lib/zonewright';
 const BOOT_MS = 60_000;

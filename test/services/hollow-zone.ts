@@ -19,7 +19,7 @@ import { startControlPlane, type ControlPlane } from '../activities/control-plan
 import { BORDER, nodeOf, TestDiscovery, WORKERS, type WorkerName } from '../agents/discovery-fixture.ts';
 import { TestBorder } from '../agents/router-fixture.ts';
 import { runHollowKubelet } from './hollow-kubelet.ts';
-import type { TestZone } from './laboratory.ts';
+import type { TestZone } from './harness.ts';
 import { waitForApiServer } from './model.ts';
 
 const NAMES = Object.keys(WORKERS) as WorkerName[];

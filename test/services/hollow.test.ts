@@ -7,7 +7,7 @@ import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';
 import { HollowZone } from './hollow-zone.ts';
-import { ServiceHarness } from './laboratory.ts';
+import { ServiceHarness } from './harness.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { applyPlacement } from '../../activities/cloud/kubernetes/placements.ts';

@@ -23,7 +23,7 @@ import { isEqualJson } from '../../domain/hash.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';
-import type { TestZone } from './laboratory.ts';
+import type { TestZone } from './harness.ts';
 
 const TICK_MS = 100;
 const START_MS = 150;

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runPrometheus, type RunningPrometheus } from '../workers/run-prometheus.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 
 const SCRAPE_INTERVAL = '100ms';
 

@@ -10,7 +10,7 @@ import { credentialsOf } from '../../domain/services/state/record.ts';
 import type { ApplyServicesResult } from '../../workflows/service/apply-services.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
-import { ServiceHarness } from './laboratory.ts';
+import { ServiceHarness } from './harness.ts';
 import { ModelZone } from './model.ts';
 
 const N = 3;

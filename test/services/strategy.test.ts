@@ -6,8 +6,8 @@ import { after, before, suite, test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { waitForQuestion, control, explain, refusal, type Run } from '../workflows/frame.ts';
-import { ServiceHarness } from './laboratory.ts';
+import { waitForQuestion, control, explain, refusal, type Run } from '../workflows/toy-runtime.ts';
+import { ServiceHarness } from './harness.ts';
 import { ModelZone } from './model.ts';
 import { TestPrometheus } from './prometheus.ts';
 

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { waitForQuestion, eventually, explain, waitForExplanation } from '../workflows/frame.ts';
-import { ALICE, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './laboratory.ts';
-import { buttonOf, labelsOf } from './stand-in.ts';
-import type { PostedMessage } from './stand-in.ts';
+import { eventually, explain, waitForExplanation, waitForQuestion } from '../workflows/toy-runtime.ts';
+import { ALICE, GROUP_MEMBER, SlackBotFixture, STARTER, STRANGER } from './bot-fixture.ts';
+import { buttonOf, labelsOf, type PostedMessage } from './stand-in.ts';
 
 let lab: SlackBotFixture;
 before(async () => {

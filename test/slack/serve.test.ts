@@ -5,10 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { ToyOperations } from '../cli/toy-operations.ts';
-import { eventually } from '../workflows/frame.ts';
-import { killBots, startBot } from './bot-process.ts';
-import type { BotProcess } from './bot-process.ts';
-import { CHANNEL, SlackStandIn, labelsOf } from './stand-in.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
+import { killBots, startBot, type BotProcess } from './bot-process.ts';
+import { CHANNEL, labelsOf, SlackStandIn } from './stand-in.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-slack-serve-'));
 

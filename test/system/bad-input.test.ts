@@ -12,7 +12,7 @@ import { readSandboxState, type SandboxState } from '../../sandbox/state.ts';
 import { bringSandboxUp } from '../../sandbox/up.ts';
 import { zonewright, type CliResult } from '../cli/cli.ts';
 import { obtainToolByName, SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
-import { root } from './person.ts';
+import { root } from './cli.ts';
 
 /** Creates an empty sandbox home and an empty user configuration, which are deleted when the test ends. */
 function emptyHomes(t: TestContext): { folder: string; home: string; env: Record<string, string> } {

@@ -4,9 +4,8 @@ import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { callAwsFrom, inside, kubectl } from './machines.ts';
-import type { Machine } from './machines.ts';
-import { sandbox } from './person.ts';
+import { sandbox } from './cli.ts';
+import { callAwsFrom, inside, kubectl, type Machine } from './machines.ts';
 
 const METADATA = 'http://169.254.169.254';
 const PROBE = '/latest/api/token';

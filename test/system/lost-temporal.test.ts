@@ -12,8 +12,8 @@ import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { sharedSandbox } from '../zone/shared-zone.ts';
-import { good, json, keysBelow, run, until } from './person.ts';
-import { createStrayVpc } from './planted.ts';
+import { good, json, keysBelow, run, until } from './cli.ts';
+import { createStrayVpc } from './stray-vpc.ts';
 import { copyTemporal, loseTemporal } from './temporal-database.ts';
 
 const ZONE = 'zone13';

@@ -15,7 +15,7 @@ import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { machineNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { sandbox } from './person.ts';
+import { sandbox } from './cli.ts';
 import { collectPages } from '../../domain/pagination.ts';
 
 export interface Machine {

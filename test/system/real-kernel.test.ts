@@ -14,10 +14,10 @@ import { openDirector, type Director } from '../agents/director-fixture.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';
 import { BUCKET, REGION } from '../machine/stand-ins.ts';
 import { bake } from './kernel/bake.ts';
-import { startVm, type VirtualMachine } from './kernel/computer.ts';
+import { startVm, type VirtualMachine } from './kernel/vm.ts';
 import { GIB, createDisk, type Disk } from './kernel/disk.ts';
 import { NODE, observeNode, type ZoneNode } from './kernel/node.ts';
-import * as around from './kernel/surroundings.ts';
+import * as around from './kernel/simulated-vpc.ts';
 import { until } from './until.ts';
 
 const MINUTE = 60_000;

@@ -9,9 +9,6 @@ import { runHostCommand as runCommand } from '../../sandbox/network/commands.ts'
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
-import { checkLeastPrivilege } from './least-privilege.ts';
-import { bootTime, inside, isReady, kubectl, machinesOf, nodes, reboot } from './machines.ts';
-import type { Machine } from './machines.ts';
 import {
   awsProxy,
   good,
@@ -19,13 +16,15 @@ import {
   json,
   keysBelow,
   operations,
-  USER_ENV,
   root,
   run,
   sandbox,
   until,
-} from './person.ts';
-import type { Step } from './person.ts';
+  USER_ENV,
+  type Step,
+} from './cli.ts';
+import { checkLeastPrivilege } from './least-privilege.ts';
+import { bootTime, inside, isReady, kubectl, machinesOf, nodes, reboot, type Machine } from './machines.ts';
 import { writeRecipe } from './recipes.ts';
 
 const RECIPE = join(root, 'examples/images/zone');

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { good, sandbox } from './person.ts';
+import { good, sandbox } from './cli.ts';
 
 const database = () => join(sandboxHome(), 'temporal.db');
 /** Copies a SQLite database with its write-ahead log. */

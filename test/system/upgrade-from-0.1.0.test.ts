@@ -14,7 +14,7 @@ import type { MigrateZoneResult } from '../../workflows/zone/migrate-zone.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
 import { openRelease } from './old-release.ts';
-import { inventory, until } from './person.ts';
+import { inventory, until } from './cli.ts';
 
 const ZONE = 'zone03';
 const ROLL = `roll-${ZONE}-web`;

@@ -16,7 +16,7 @@ import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
 import { openRelease } from './old-release.ts';
-import { inventory, type Operation, until } from './person.ts';
+import { inventory, type Operation, until } from './cli.ts';
 
 const ZONE = 'zone03';
 const ROLL = `roll-${ZONE}-web`;

@@ -12,7 +12,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { zonewright } from '../cli/cli.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import { startPrometheus } from './prometheus.ts';
 import { Scrape } from './scrape.ts';
 import { openEnvironment, type Environment } from './environment.ts';

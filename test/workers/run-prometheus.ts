@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { eventually } from '../workflows/frame.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 
 export interface RunningPrometheus {
   /** `http://127.0.0.1:40123` */

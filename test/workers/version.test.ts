@@ -25,7 +25,7 @@ import {
   workflowBundleVersion,
 } from '../../workers/version.ts';
 import { createTestUser, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
-import { eventually, silenceSdkLogs } from '../workflows/frame.ts';
+import { eventually, silenceSdkLogs } from '../workflows/toy-runtime.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 
 const QUEUE = TASK_QUEUES.workflows;

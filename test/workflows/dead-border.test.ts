@@ -11,7 +11,7 @@ import {
   ToyRuntime,
   refusal,
   type Run,
-} from './frame.ts';
+} from './toy-runtime.ts';
 
 let frame: ToyRuntime;
 before(async () => {

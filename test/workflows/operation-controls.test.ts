@@ -14,7 +14,7 @@ import {
   refusal,
   untilStep,
   type Run,
-} from './frame.ts';
+} from './toy-runtime.ts';
 import { toyPlan } from './toys.ts';
 
 const HOUR = 3_600_000;

@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { waitForQuestion, control, failureOf, ToyRuntime, progress, untilStep, type Run } from './frame.ts';
+import {
+  waitForQuestion,
+  control,
+  failureOf,
+  ToyRuntime,
+  progress,
+  untilStep,
+  type Run,
+} from './toy-runtime.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
 import { toyPlan } from './toys.ts';
 

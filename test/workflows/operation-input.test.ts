@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { control, explain, failureOf, ToyRuntime } from './frame.ts';
+import { control, explain, failureOf, ToyRuntime } from './toy-runtime.ts';
 
 let frame: ToyRuntime;
 before(async () => {

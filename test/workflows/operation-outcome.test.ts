@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { getOperationLiveness, markAbandonedAsLost } from '../../activities/lock/operation-liveness.ts';
-import { control, waitForExplanation, failureOf, ToyRuntime, progress, refusal, type Run } from './frame.ts';
+import {
+  control,
+  waitForExplanation,
+  failureOf,
+  ToyRuntime,
+  progress,
+  refusal,
+  type Run,
+} from './toy-runtime.ts';
 
 let frame: ToyRuntime;
 before(async () => {

@@ -11,7 +11,7 @@ import {
   refusal,
   tookMs,
   untilStep,
-} from './frame.ts';
+} from './toy-runtime.ts';
 import { toyPlan } from './toys.ts';
 
 const HOUR = 3_600_000;

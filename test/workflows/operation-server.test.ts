@@ -14,7 +14,7 @@ import {
   ToyRuntime,
   untilStep,
   type Run,
-} from './frame.ts';
+} from './toy-runtime.ts';
 
 const TASK_FAILED = 9;
 let frame: ToyRuntime;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { explain, failureOf, ToyRuntime, progress } from './frame.ts';
+import { explain, failureOf, ToyRuntime, progress } from './toy-runtime.ts';
 import { toyPlan } from './toys.ts';
 
 let frame: ToyRuntime;

@@ -9,7 +9,7 @@ import {
   failureOf,
   ToyRuntime,
   tookMs,
-} from './frame.ts';
+} from './toy-runtime.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

@@ -11,7 +11,7 @@ import {
   ToyRuntime,
   progress,
   tookMs,
-} from './frame.ts';
+} from './toy-runtime.ts';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

@@ -10,8 +10,8 @@ import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { waitForQuestion, control, failureOf, ToyRuntime, refusal, untilStep } from './frame.ts';
-import { planActivities } from './kept-plans.ts';
+import { waitForQuestion, control, failureOf, ToyRuntime, refusal, untilStep } from './toy-runtime.ts';
+import { planActivities } from './plan-activities.ts';
 
 const kept = new Map<string, string>();
 

@@ -18,7 +18,7 @@ import {
 import { knownProblemKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../system/until.ts';
 import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
-import { realServer } from './frame.ts';
+import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
 
 const RULES = { environment: 'test', bucket: 'store', approvedBy: 'alice', afterMs: 1, most: 1 };

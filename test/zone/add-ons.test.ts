@@ -11,7 +11,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { nsenterCommand, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
-import { awsProxy, good, root, until } from '../system/person.ts';
+import { awsProxy, good, root, until } from '../system/cli.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { sandboxAddOns, importImages, DIARY } from './add-ons.ts';
 import { textIn } from './history-text.ts';

@@ -10,7 +10,7 @@ import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { obtainToolByName, TOOLS } from '../../toolchain/index.ts';
 import { nsenterCommand, type Machine } from '../system/machines.ts';
-import { root, until } from '../system/person.ts';
+import { root, until } from '../system/cli.ts';
 import type { OwnZone } from './own-zone.ts';
 
 const env = [{ name: 'AWS_ENDPOINT_URL', value: `http://${AWS_SERVICE_ADDRESS}` }];

@@ -6,7 +6,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import type { AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/operations/watch.ts';
 import { kubectl, powerCut } from '../system/machines.ts';
-import { awsProxy, good, json, operations, run, until } from '../system/person.ts';
+import { awsProxy, good, json, operations, run, until } from '../system/cli.ts';
 import { copyTemporal, loseTemporal } from '../system/temporal-database.ts';
 import { assertRequests } from '../request-loss.ts';
 import { OwnZone } from './own-zone.ts';

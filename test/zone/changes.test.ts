@@ -10,7 +10,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { discoveryAccess, ETCDCTL } from '../operations/harness/discovery-keys.ts';
 import { inside, powerCut } from '../system/machines.ts';
-import { good, json, sandbox, until } from '../system/person.ts';
+import { good, json, sandbox, until } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';
 import { OwnZone } from './own-zone.ts';
 

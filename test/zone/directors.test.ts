@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { before, suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { good, json, run, until } from '../system/person.ts';
+import { good, json, run, until } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';
 import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';

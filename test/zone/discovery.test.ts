@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { inside, kubectl, type Machine } from '../system/machines.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
-import { good, json } from '../system/person.ts';
+import { good, json } from '../system/cli.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
 
 const SERVICE = 'presence-test';

@@ -7,7 +7,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { backupKeys } from '../../domain/etcd/backup.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
-import { good, json, run } from '../system/person.ts';
+import { good, json, run } from '../system/cli.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { startLoad } from '../../sandbox/load/load.ts';
-import { good, json, root, until } from '../system/person.ts';
+import { good, json, root, until } from '../system/cli.ts';
 import { isReady, kubectl, machinesOf, nodes } from '../system/machines.ts';
 import { sampleCases } from '../sampling.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';

@@ -14,8 +14,8 @@ import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { fetchHttps } from '../agents/acme-fixture.ts';
 import { Browser, type Page } from '../agents/browser.ts';
-import { good, root, until } from '../system/person.ts';
-import { InternetServices } from './outside.ts';
+import { good, root, until } from '../system/cli.ts';
+import { InternetServices } from './internet-services.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone10';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { inside, kubectl, powerCut } from '../system/machines.ts';
-import { run, until } from '../system/person.ts';
+import { run, until } from '../system/cli.ts';
 import { OwnZone } from './own-zone.ts';
 
 suite('a zone of five directors', { timeout: 1_800_000 }, () => {

@@ -5,7 +5,7 @@ import { RENEWAL_TIME_FILE } from '../../agents/host/systemd.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import { bootTime, inside, reboot, type Machine } from '../system/machines.ts';
-import { json, until } from '../system/person.ts';
+import { json, until } from '../system/cli.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
 import { nft, signalUnits } from './mishaps.ts';
 import { healthProblems } from './own-zone.ts';

@@ -10,7 +10,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { assertSmallHistories } from '../decisions/histories.ts';
 import { kubectl, powerCut, withEc2 } from '../system/machines.ts';
-import { awsProxy, good, run, until } from '../system/person.ts';
+import { awsProxy, good, run, until } from '../system/cli.ts';
 import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';

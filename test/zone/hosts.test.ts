@@ -18,7 +18,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { deleteObject, listObjects } from '../../connections/zone-store.ts';
 import { GROUP_LABEL_PREFIX } from '../../domain/zone/spec/node-labels.ts';
 import { nsenterCommand, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
-import { awsProxy, good, run, until } from '../system/person.ts';
+import { awsProxy, good, run, until } from '../system/cli.ts';
 import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
 import { killAndRestart } from './web-service.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { machineNamespaceName, namespacePath } from '../../sandbox/network/names.ts';
 import { inside, kubectl, type Machine } from '../system/machines.ts';
-import { good, run, sandbox, until } from '../system/person.ts';
+import { good, run, sandbox, until } from '../system/cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const PORT = 5000;

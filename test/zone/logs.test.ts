@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, suite, test } from 'node:test';
 import type { LogLine } from '../../domain/logs/logs.ts';
-import { good, json, USER_ENV, root, run, until } from '../system/person.ts';
+import { good, json, USER_ENV, root, run, until } from '../system/cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-logs-'));

@@ -6,7 +6,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
 import { inside, machinesOf } from '../system/machines.ts';
-import { good, until } from '../system/person.ts';
+import { good, until } from '../system/cli.ts';
 import { bootWithoutMetadata, OUTAGES, waitForEvent, type Machines } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 

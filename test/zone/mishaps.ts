@@ -7,7 +7,7 @@ import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { readSandboxProxySettings, sandboxHome } from '../../sandbox/state.ts';
 import { bootTime, nsenterCommand, inside, reboot, type Machine } from '../system/machines.ts';
-import { awsProxy, good, sandbox, until } from '../system/person.ts';
+import { awsProxy, good, sandbox, until } from '../system/cli.ts';
 
 export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine>>;
 

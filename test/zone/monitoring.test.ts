@@ -8,7 +8,7 @@ import { CERTIFICATE_LATE_METRIC } from '../../domain/machines/monitoring.ts';
 import { findFreeLocalPort } from '../../clients/access/free-port.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
-import { good, json, until } from '../system/person.ts';
+import { good, json, until } from '../system/cli.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone09';

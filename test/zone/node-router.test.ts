@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { bootTime, inside, machinesOf, powerCut, powerOn, reboot, type Machine } from '../system/machines.ts';
-import { good, json, root, until } from '../system/person.ts';
+import { good, json, root, until } from '../system/cli.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone10';

@@ -11,7 +11,7 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { awsProxy, good, inventory, json, keysBelow, run, until } from '../system/person.ts';
+import { awsProxy, good, inventory, json, keysBelow, run, until } from '../system/cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const WORKER = 'worker-2';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inside, kubectl, powerCut } from '../system/machines.ts';
-import { awsProxy, good, root, run } from '../system/person.ts';
+import { awsProxy, good, root, run } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';
 import { lookup, OwnZone } from './own-zone.ts';
 

@@ -15,7 +15,7 @@ import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { startLoad, type LoadGenerator, type LoadReport } from '../../sandbox/load/load.ts';
 import { mergeLoadReports } from '../../sandbox/load/merge-reports.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
-import { good, root, run, until } from '../system/person.ts';
+import { good, root, run, until } from '../system/cli.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 /** Resolves the name for each connection through the sandbox's caching resolver, as a real client would. */

@@ -17,7 +17,7 @@ import { signSshCertificate, sshPublicKey } from '../../activities/pki/ssh-certi
 import { loadContext } from '../../connections/contexts.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { inside, type Machine } from '../system/machines.ts';
-import { json, USER_ENV, root, run, until } from '../system/person.ts';
+import { json, USER_ENV, root, run, until } from '../system/cli.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';
 
 interface CommandResult {

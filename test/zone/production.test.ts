@@ -19,7 +19,7 @@ import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import type { WatchStatus } from '../../domain/zone/operations/watch.ts';
 import { assertRequests } from '../request-loss.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { awsProxy, good, inventory, json, run, until } from '../system/person.ts';
+import { awsProxy, good, inventory, json, run, until } from '../system/cli.ts';
 import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 

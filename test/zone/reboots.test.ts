@@ -6,7 +6,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
 import { bootTime, machinesOf, reboot } from '../system/machines.ts';
-import { good, root, until } from '../system/person.ts';
+import { good, root, until } from '../system/cli.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { waitForEvent, signalUnits } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';

@@ -9,7 +9,7 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
 import { bootTime, inside, kubectl, machinesOf, powerCut, reboot } from '../system/machines.ts';
-import { awsProxy, good, json, run, until } from '../system/person.ts';
+import { awsProxy, good, json, run, until } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';
 import { sampleCases } from '../sampling.ts';
 import { healthProblems, OwnZone } from './own-zone.ts';

@@ -9,7 +9,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import type { LoadGenerator } from '../../sandbox/load/load.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { inside, type Machine } from '../system/machines.ts';
-import { good, json, run, until } from '../system/person.ts';
+import { good, json, run, until } from '../system/cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {
   abortRollAt,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isAlive } from '../../sandbox/processes.ts';
 import { readSandboxState } from '../../sandbox/state.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
-import { good, json } from '../system/person.ts';
+import { good, json } from '../system/cli.ts';
 
 export const ZONE_FILE = join(import.meta.dirname, 'zone.yaml');
 export const ZONE = 'zone05';

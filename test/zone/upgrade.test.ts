@@ -11,7 +11,7 @@ import type { Explanation } from '../../domain/explain.ts';
 import { startLoad, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
-import { good, json, root, run, sandbox, until } from '../system/person.ts';
+import { good, json, root, run, sandbox, until } from '../system/cli.ts';
 import { lookup } from './own-zone.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { inside, type Machine } from '../system/machines.ts';
-import { good, root, until } from '../system/person.ts';
+import { good, root, until } from '../system/cli.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
 const TEXTS = [

@@ -9,7 +9,7 @@ import type { OperationProgress } from '../../domain/explain.ts';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { startLoad, type LoadGenerator } from '../../sandbox/load/load.ts';
 import { kubectl, type Machine } from '../system/machines.ts';
-import { good, json, root, run, sandbox, until } from '../system/person.ts';
+import { good, json, root, run, sandbox, until } from '../system/cli.ts';
 import { DOMAIN, ZONE } from './shared-zone.ts';
 
 export const ROLL = `roll-${ZONE}-web`;

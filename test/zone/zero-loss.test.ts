@@ -10,7 +10,7 @@ import { assertRequests } from '../request-loss.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
 import { nsenterCommand, inside, kubectl, powerCut, powerOn, type Machine } from '../system/machines.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
-import { good, json, until } from '../system/person.ts';
+import { good, json, until } from '../system/cli.ts';
 import { RATE, Recording } from './recording.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {

@@ -6,7 +6,7 @@ import { terminateProcesses, isAlive } from '../../../sandbox/processes.ts';
 import { readSandboxState, type SandboxState } from '../../../sandbox/state.ts';
 import { bringSandboxUp } from '../../../sandbox/up.ts';
 import '../../aws-environment.ts';
-import { AwsProxyControl } from './front.ts';
+import { AwsProxyControl } from './aws-proxy-control.ts';
 
 export interface Laboratory {
   readonly state: SandboxState;

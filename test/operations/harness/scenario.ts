@@ -2,7 +2,7 @@
 import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 import { differences, SURPLUS, maskRunSpecific } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
-import { resetAccount } from './restore.ts';
+import { resetAccount } from './reset-account.ts';
 import { runPhase, type Disturb, type Ended, type Phase } from './run.ts';
 import { SCENARIO, type Prepare } from './scenarios.ts';
 import type { Variant } from './variants.ts';

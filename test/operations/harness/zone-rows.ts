@@ -21,7 +21,7 @@ import { planWipe } from '../../../domain/zone/operations/wipe.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { LOST_ZONE } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
-import { createStrayVpc } from '../../system/planted.ts';
+import { createStrayVpc } from '../../system/stray-vpc.ts';
 import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
 

@@ -11,9 +11,9 @@ import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { obtainToolByName, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
 import { BUCKET, REGION } from '../../machine/stand-ins.ts';
 import { until } from '../until.ts';
-import { startVm } from './computer.ts';
+import { startVm } from './vm.ts';
 import type { Disk } from './disk.ts';
-import { BUILDER_INSTANCE, type SimulatedVpc } from './surroundings.ts';
+import { BUILDER_INSTANCE, type SimulatedVpc } from './simulated-vpc.ts';
 
 const BAKE_ID = 'a'.repeat(32);
 /** Left empty: only a worker boots from this image, and unpacking is slow without acceleration. */

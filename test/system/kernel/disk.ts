@@ -12,7 +12,7 @@ import {
 import { dirname, join } from 'node:path';
 import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
-import type { SimulatedVpc } from './surroundings.ts';
+import type { SimulatedVpc } from './simulated-vpc.ts';
 
 export const GIB = 2 ** 30;
 export const SERIALS = { root: 'vol0123456789abcdef0', data: 'vol0da7ada7ada7ada7a' } as const;

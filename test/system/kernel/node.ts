@@ -6,11 +6,11 @@ import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { probePodMutations } from '../../../activities/node/probe-pod-mutations.ts';
 import { machineKeys, phaseReportSchema, type PhaseReport } from '../../../domain/machine-config.ts';
-import { inActivity } from '../../activities/run-effect.ts';
+import { inActivity } from '../../activities/run-handler.ts';
 import type { Director } from '../../agents/director-fixture.ts';
 import { nodeFacts, profileIds, signRequests } from '../../agents/machine-fixture.ts';
 import { until } from '../until.ts';
-import { DIRECTOR, USER_ID, WORKER, INTERNET_HOST, type SimulatedVpc } from './surroundings.ts';
+import { DIRECTOR, USER_ID, WORKER, INTERNET_HOST, type SimulatedVpc } from './simulated-vpc.ts';
 
 export const NODE = 'i-0123456789abcdef0.worker.zone.local';
 const ADMIN = '/etc/kubernetes/bootstrap.kubeconfig';

@@ -18,7 +18,7 @@ import { monitoringSetting } from '../../../domain/machines/monitoring.ts';
 import { nodeName } from '../../../domain/pki/facts.ts';
 import { machineNamespaceName, namespacePath } from '../../../sandbox/network/names.ts';
 import type { Machine } from '../../system/machines.ts';
-import { awsProxy, sandbox, until } from '../../system/person.ts';
+import { awsProxy, sandbox, until } from '../../system/cli.ts';
 import type { HollowNode } from './kubelet.ts';
 import type { Order } from './nodes-process.ts';
 

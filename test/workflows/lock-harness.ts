@@ -21,7 +21,7 @@ import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { pinnedDeploymentOptions, registerVersion, workflowBundleVersion } from '../../workers/version.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { realServer } from './frame.ts';
+import { realServer } from './toy-runtime.ts';
 import { toyBundle } from './toy-bundle.ts';
 
 /** How long a zone stays locked after its holder is lost. */

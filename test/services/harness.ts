@@ -25,8 +25,8 @@ import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
-import { realServer } from '../workflows/frame.ts';
-import { planActivities } from '../workflows/kept-plans.ts';
+import { realServer } from '../workflows/toy-runtime.ts';
+import { planActivities } from '../workflows/plan-activities.ts';
 
 export const ZONE = 'zone03';
 type AnyActivity = (input: never) => Promise<unknown>;

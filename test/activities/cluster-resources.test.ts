@@ -6,7 +6,7 @@ import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { clusterResourceQueries } from '../../activities/zone/cluster-resource-queries.ts';
 import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
-import { inActivity, retryActivity } from './run-effect.ts';
+import { inActivity, retryActivity } from './run-handler.ts';
 
 const namespace = 'default';
 const PROVISIONED_BY = { 'pv.kubernetes.io/provisioned-by': 'ebs.csi.aws.com' };

@@ -1,5 +1,5 @@
 import { backupFolder, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import type { Responses } from './asked.ts';
+import type { Responses } from './response-types.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';
 

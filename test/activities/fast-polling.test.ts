@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { withFastPolling } from '../../activities/runtime/polling.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { inActivity } from './run-effect.ts';
+import { inActivity } from './run-handler.ts';
 
 /** Runs one attempt of a wait that succeeds at its third poll. */
 function attempt(age: number, error: Error = new NotYet('waiting for a pod', 1_000)) {

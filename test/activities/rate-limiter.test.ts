@@ -13,7 +13,7 @@ import { withMutationGuard } from '../../activities/cloud/mutation-guard.ts';
 import { MAX_RATE_LIMIT_WAIT_MS, AwsRateLimiter } from '../../activities/cloud/aws/rate-limiter.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { TokenBuckets } from '../../sandbox/aws/proxy/token-buckets.ts';
-import { inActivity } from './run-effect.ts';
+import { inActivity } from './run-handler.ts';
 
 suite('the AWS rate limiter', () => {
   beforeEach(() => mock.timers.enable({ apis: ['setTimeout', 'Date'], now: Date.now() }));

@@ -1,7 +1,7 @@
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { newerServiceAttributes } from '../../domain/services/plan/border-support.ts';
-import type { Responses } from './asked.ts';
+import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 
 /** Describes a service with all requested instances registered and healthy. */

@@ -1,16 +1,14 @@
 /** Runs the bot between a Slack stand-in and a real Temporal server with toy operations. */
+import type { StartableRequest } from '../../clients/requests/request.ts';
 import { SlackBot } from '../../clients/slack/bot.ts';
 import type { SlackStartCommand } from '../../clients/slack/commands.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
-import type { StartableRequest } from '../../clients/requests/request.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { ToyRuntime, eventually } from '../workflows/frame.ts';
-import type { Run } from '../workflows/frame.ts';
 import type { ToyCloud } from '../workflows/toy-cloud.ts';
+import { eventually, ToyRuntime, type Run } from '../workflows/toy-runtime.ts';
 import type { ToyInput } from '../workflows/toys-row.ts';
-import { CHANNEL, SlackStandIn } from './stand-in.ts';
-import type { PostedMessage } from './stand-in.ts';
+import { CHANNEL, SlackStandIn, type PostedMessage } from './stand-in.ts';
 
 export const ALICE = 'U0ALICE';
 export const GROUP_MEMBER = 'U0BOB';

@@ -24,7 +24,14 @@ import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { CLOUD_ROLES, controllerPolicyStatements, clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
 import { createWorkerRoles, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, ADMIN, REGION, instanceCredentials, errorCodeOf, until } from '../sandbox/aws-front.ts';
+import {
+  ACCOUNT,
+  ADMIN,
+  REGION,
+  instanceCredentials,
+  errorCodeOf,
+  until,
+} from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {
   deleteUntilGone,
@@ -33,7 +40,7 @@ import {
   SETTINGS,
   uniqueOwner,
   type HandlerRunner,
-} from './run-effect.ts';
+} from './run-handler.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';

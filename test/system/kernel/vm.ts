@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { SERIALS, type Disk } from './disk.ts';
-import type { Instance } from './surroundings.ts';
+import type { Instance } from './simulated-vpc.ts';
 
 const FIRMWARE = 'ec2e1916-9099-7caf-fd21-012345abcdef';
 const COMMAND_LINE = [

@@ -1,15 +1,13 @@
 /** Tests how the CLI shows retries, waits and timelines, and how many Temporal calls it makes to follow an operation. */
-import { Client, Connection } from '@temporalio/client';
-import type { ConnectionOptions } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { Client, Connection, type ConnectionOptions } from '@temporalio/client';
 import { followOperation } from '../../clients/terminal/follow.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { Explanation } from '../../domain/explain.ts';
-import { eventually, waitForExplanation } from '../workflows/frame.ts';
-import { zonewright } from './cli.ts';
-import type { CliResult } from './cli.ts';
 import type { Held } from '../workflows/toy-cloud.ts';
+import { eventually, waitForExplanation } from '../workflows/toy-runtime.ts';
+import { zonewright, type CliResult } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
 
 type Interceptor = NonNullable<ConnectionOptions['interceptors']>[number];

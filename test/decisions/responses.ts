@@ -3,10 +3,10 @@ import { projectMembershipChange } from '../../domain/etcd/quorum.ts';
 import { initialLockState } from '../../domain/lock/leases.ts';
 import { TAG_LISTABLE_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
 import { mustBeWipeable, planWipe } from '../../domain/zone/operations/wipe.ts';
-import type { Responses } from './asked.ts';
-import { backupResponses } from './backup-answers.ts';
-import { planResponses } from './plan-answers.ts';
-import { serviceResponses } from './service-answers.ts';
+import type { Responses } from './response-types.ts';
+import { backupResponses } from './backup-responses.ts';
+import { planResponses } from './plan-responses.ts';
+import { serviceResponses } from './service-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, zoneStore } from './zone-store.ts';
 

@@ -15,7 +15,7 @@ import { machineStorePrefixes } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { uniqueOwner } from './run-effect.ts';
+import { uniqueOwner } from './run-handler.ts';
 import type { ActivityCall, ActivityBatch } from './standing-worker.ts';
 
 const { signal } = new AbortController();

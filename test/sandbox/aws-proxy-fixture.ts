@@ -22,7 +22,7 @@ import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { createS3StoreFolders, versitygwStoreArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
-import { loadResponseValidator } from './answer-shapes.ts';
+import { loadResponseValidator } from './response-validator.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };
 export const ACCOUNT = '123456789012';

@@ -12,7 +12,7 @@ import { delegationSetHandler, hostedZoneHandler } from '../../activities/dns/ho
 import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { handlerRunner, uniqueOwner, retryActivity } from './run-effect.ts';
+import { handlerRunner, uniqueOwner, retryActivity } from './run-handler.ts';
 
 const signal = new AbortController().signal;
 const contextOf = (owner: Owner, attempt: number) => ({

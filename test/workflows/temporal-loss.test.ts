@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { staleOperationDetector } from '../../activities/lock/temporal-namespace.ts';
 import { operationFolder } from '../../domain/store/operation-text.ts';
-import { LockHarness, openStore, type Store } from './keeper-stage.ts';
+import { LockHarness, openStore, type Store } from './lock-harness.ts';
 
 suite('a zone whose Temporal server is lost or restored', () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-former-times-'));

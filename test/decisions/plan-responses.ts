@@ -6,8 +6,8 @@ import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import type { PlanRequest } from '../../activities/operation/plan-mutations.ts';
-import type { Responses } from './asked.ts';
-import { backupResponses } from './backup-answers.ts';
+import type { Responses } from './response-types.ts';
+import { backupResponses } from './backup-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, uploadedServices } from './zone-store.ts';
 

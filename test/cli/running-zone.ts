@@ -19,8 +19,8 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf } from '../decisions/running-services.ts';
 import { backup, SHA256 } from '../domain/backup-fixture.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { eventually } from '../workflows/frame.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { eventually } from '../workflows/toy-runtime.ts';
 import type { ToyOperations } from './toy-operations.ts';
 import { holdLeaderLeases } from './leaders.ts';
 

@@ -11,7 +11,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import type { ProviderOptions } from '../activities/openid-provider.ts';
 import { createServerKeyPair } from '../agents/acme-fixture.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';
-import { sandbox } from '../system/person.ts';
+import { sandbox } from '../system/cli.ts';
 
 const PORTS = { acme: 14_000, management: 15_000, provider: 14_443 };
 

@@ -7,7 +7,7 @@ import type { Explanation } from '../../domain/explain.ts';
 import { lockManagerWorkflowId, type LockRequest } from '../../domain/lock/leases.ts';
 import { LOCK_MANAGER_MESSAGES, type LockRelease, type QueuePosition } from '../../domain/lock/messages.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
-import { LockHarness, QUIET_MS } from './keeper-stage.ts';
+import { LockHarness, QUIET_MS } from './lock-harness.ts';
 
 suite('the zone lock manager', () => {
   let stage: LockHarness;
