@@ -1,4 +1,4 @@
-# Workers and Slack bot of zonewright, and its sandbox. What they connect to is in the context that is mounted below ZONEWRIGHT_HOME.
+# Images for the workers and the Slack bot, and for the sandbox. Their settings come from the context mounted below ZONEWRIGHT_HOME.
 FROM node:24.21.0-bookworm-slim AS workers
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
@@ -11,7 +11,7 @@ USER node
 ENTRYPOINT ["node"]
 CMD ["workers/main.ts"]
 
-# What the sandbox makes machines and networks with; the rest of its toolchain it obtains itself when it first starts.
+# Packages that the sandbox needs to create machines and networks. It obtains its other tools when it first starts.
 FROM workers AS sandbox
 USER root
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates e2fsprogs iproute2 kmod mmdebstrap \

@@ -1,11 +1,11 @@
 # Temporal with PostgreSQL, its UI and the workers of zonewright, split by privilege: only `workers-pki` needs the keys
-# of authorities. Give it AWS credentials of its own (PKI_AWS_ACCESS_KEY_ID), or all can read them.
+# of the CAs. Give it AWS credentials of its own (PKI_AWS_ACCESS_KEY_ID); otherwise every worker can read those keys.
 # Settings come from `.env` (see `.env.example`):  cp .env.example .env && docker compose up
 #
 # More workers: docker compose up --scale workers-workflows=3 --scale workers-aws=3
 # The Slack bot as well (docs/slack.md): docker compose --profile slack up
 # Operations, queues and backups for Prometheus (docs/monitoring.md): docker compose --profile monitoring up
-# Only the sandbox, a small data centre with a Temporal, an AWS and workers of its own, its UI on port 8081:
+# Only the sandbox, which has its own Temporal server, emulated AWS and workers, with the Temporal UI on port 8081:
 #   docker compose up sandbox-ui
 #   docker compose exec sandbox clients/cli/zonewright zone create examples/zone.yaml
 
@@ -21,7 +21,7 @@ x-workers: &workers
   environment: &workers-environment
     ZONEWRIGHT_HOME: /etc/zonewright
     ZONEWRIGHT_CONTEXT: compose
-    # For a Prometheus in the same network, every replica of each:
+    # A Prometheus in the same network can scrape every worker replica with:
     #   dns_sd_configs: [{ names: [workers-workflows, workers-aws, workers-pki, workers-keeper], type: A, port: 9464 }]
     ZONEWRIGHT_METRICS: 0.0.0.0:9464
     AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID}
@@ -78,7 +78,7 @@ services:
       timeout: 5s
       retries: 40
 
-  # The names that operations are found by; creating one that exists changes nothing.
+  # Registers the search attributes. Registering one that exists changes nothing.
   search-attributes:
     image: temporalio/auto-setup:1.29.1
     restart: on-failure:10
@@ -139,7 +139,7 @@ services:
       <<: *worker-health
       test: [CMD, node, workers/health.ts, pki]
 
-  # Decides who may work on a zone: a process of its own, so that nobody waits for admission behind what the others do.
+  # Grants zone locks. It is a separate process, so that lock requests never wait behind other activities.
   workers-keeper:
     <<: *workers
     command: [workers/main.ts, --host, keeper]
@@ -147,7 +147,7 @@ services:
       <<: *worker-health
       test: [CMD, node, workers/health.ts, keeper]
 
-  # Where borders of zones reach Temporal, each with its own certificate: all that of it is open to them.
+  # Borders reach Temporal only through this proxy, each with its own client certificate.
   zone-proxy:
     <<: *workers
     command: [workers/zone-proxy.ts]
@@ -158,7 +158,7 @@ services:
       <<: *worker-health
       test: [CMD, node, workers/health.ts, zone-proxy]
 
-  # Reads the store and images for its plans; whatever changes anything is done by the workers.
+  # The bot only reads the zone store and images, to show plans. The workers make all changes.
   slack:
     <<: *workers
     profiles: [slack]
@@ -187,7 +187,7 @@ services:
         - --eval
         - "fetch('http://127.0.0.1:3000/healthz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"
 
-  # Reads what Temporal lists and the backups in the store, whenever Prometheus asks.
+  # On each scrape, lists operations in Temporal and backups in the zone store.
   metrics:
     <<: *workers
     profiles: [monitoring]
@@ -202,7 +202,7 @@ services:
         - --eval
         - "fetch('http://127.0.0.1:9465').then(() => process.exit(0), () => process.exit(1))"
 
-  # Makes machines and networks, so it is root of the computer; nothing of it is reached from elsewhere but its UI.
+  # Privileged, because it creates machines and networks. Only its Temporal UI is reachable from outside.
   sandbox:
     profiles: [sandbox]
     build:
@@ -215,7 +215,7 @@ services:
       ZONEWRIGHT_SANDBOX_HOME: /var/lib/zonewright
       ZONEWRIGHT_CACHE: /var/cache/zonewright
     command: [clients/cli/main.ts, sandbox, up, --base-port, '21000', --foreground]
-    # Overlays do not lie on overlays.
+    # A volume, because the machines' overlay file systems cannot be mounted on the container's own.
     volumes:
       - sandbox:/var/lib/zonewright
       - toolchain:/var/cache/zonewright
@@ -232,11 +232,11 @@ services:
       interval: 10s
       timeout: 5s
       retries: 3
-      # The first one builds the toolchain.
+      # The first start builds the toolchain.
       start_period: 40m
     stop_grace_period: 2m
 
-  # The sandbox's Temporal listens on its loopback only, which this shares.
+  # Shares the sandbox's network namespace, because its Temporal server listens on loopback only.
   sandbox-ui:
     profiles: [sandbox]
     image: temporalio/ui:2.42.1

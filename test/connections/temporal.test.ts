@@ -66,8 +66,8 @@ async function firstRequest(t: TestContext, connection: string, withCertificate:
     ...(withCertificate ? { tls: files, apiKeyFile: put('api.key', 'the-key\n') } : { tls: {} }),
   };
   const script = `${connection}
-    import { connectionOptions } from './connections/temporal.ts';
-    const options = connectionOptions({ temporal: ${JSON.stringify(temporal)} });
+    import { temporalConnectionOptions } from './connections/temporal.ts';
+    const options = temporalConnectionOptions({ temporal: ${JSON.stringify(temporal)} });
     await Dialer.connect({ ...options, connectTimeout: 5_000 });`;
   const env = { ...process.env, SSL_CERT_FILE: authorityFile };
   const received = once(server, 'stream').then(([stream, headers]) => {

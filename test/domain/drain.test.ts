@@ -44,7 +44,7 @@ const budget = (changes: Partial<DisruptionBudgetView> = {}): DisruptionBudgetVi
 });
 const NEEDS = 'The disruption budget web needs 2 healthy pods and has 2 currently';
 
-test("nodeLoadOf() lists a node's pods that are evicted, stay, are lost or block the drain", () => {
+test("summarizeNodeDrain() lists a node's pods that are evicted, stay, are lost or block the drain", () => {
   const { controller: _controller, ...lone } = pod('lone', { labels: {}, emptied: true });
   const pods = [
     pod('web-1', { service: 'web' }),
@@ -175,7 +175,7 @@ for (const one of DEREGISTRATION_CASES) {
   });
 }
 
-test('blockedText() lists only the first pods, while blockedKey() depends on all of them', () => {
+test('blockedPodsText() lists only the first pods, while blockedPodsKey() depends on all of them', () => {
   const blocked = ['a', 'b', 'c'].map((name): BlockedPod => ({
     pod: `default/${name}`,
     by: 'eviction',

@@ -29,12 +29,12 @@ const subnet = (step: string, of: string): PlannedStep => ({
 });
 const names = (layers: PlannedStep[][]): string[][] => layers.map((layer) => layer.map((step) => step.step));
 
-test('layersOf() puts each step after its explicit dependencies and the steps whose outputs it uses', () => {
+test('dependencyLayers() puts each step after its explicit dependencies and the steps whose outputs it uses', () => {
   const steps = [subnet('b', 'a'), vpc('a'), vpc('c', ['b']), subnet('d', 'a')];
   assert.deepEqual(names(dependencyLayers(steps)), [['a'], ['b', 'd'], ['c']]);
 });
 
-test('layersOf() treats the steps of an earlier plan as done', () => {
+test('dependencyLayers() treats the steps of an earlier plan as done', () => {
   assert.deepEqual(names(dependencyLayers([subnet('b', 'a')], new Set(['a']))), [['b']]);
 });
 
@@ -43,7 +43,7 @@ for (const [what, steps, message] of [
   ['an unknown step', [subnet('b', 'nowhere')], /step "b" needs unknown step "nowhere"/],
   ['a cycle', [vpc('a', ['b']), vpc('b', ['a'])], /"a", "b" need each other/],
 ] as const) {
-  test(`layersOf() refuses ${what}`, () => {
+  test(`dependencyLayers() refuses ${what}`, () => {
     assert.throws(() => dependencyLayers(steps), message);
   });
 }

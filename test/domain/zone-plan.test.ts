@@ -396,7 +396,7 @@ test('user data contains no outputs of other steps and no secrets', () => {
   }
 });
 
-test('printPlan() shows addresses, machines, counts, costs, waits and the hash', async () => {
+test('formatZonePlan() shows addresses, machines, counts, costs, waits and the hash', async () => {
   const plan = planOf();
   const text = formatZonePlan(plan, monthlyCosts(plan.steps, plan.region, await readPrices()));
   for (const expected of [
@@ -422,7 +422,7 @@ test('printPlan() shows addresses, machines, counts, costs, waits and the hash',
   );
 });
 
-test('printPlan() names versions, ports, roles, labels and tags', async () => {
+test('formatZonePlan() names versions, ports, roles, labels and tags', async () => {
   const plan = planOf({
     labels: { tier: 'a' },
     tags: { team: 'b' },

@@ -134,7 +134,7 @@ test('records that could not be restored on undo are not moved', () => {
   assert.throws(() => plan([], ['prod.example.org']), { type: 'InvalidInput' });
 });
 
-test("namesPointingAt() finds records by the borders' name and by their addresses", () => {
+test("dnsNamesPointingAtZone() finds records by the borders' name and by their addresses", () => {
   const elsewhere = apex('AAAA', '2001:db8::1');
   const sets = [to('zone02'), { ...to('zone03'), Name: `www.${ENVIRONMENT}.` }, apex('A', '203.0.113.1')];
   assert.deepEqual(dnsNamesPointingAtZone(manifest, [...sets, elsewhere]), [
@@ -143,7 +143,7 @@ test("namesPointingAt() finds records by the borders' name and by their addresse
   ]);
 });
 
-test('whyZoneGetsTraffic() reports a promoted zone and one with an unfinished promotion', () => {
+test('trafficBlockingDestroyReason() reports a promoted zone and one with an unfinished promotion', () => {
   const record = { format: 1, updatedAt: '2026-01-01T00:00:00.000Z', promoted: 'zone02' } as const;
   const promotion = { zone: 'zone03', operation: 'promote.1' };
   assert.match(trafficBlockingDestroyReason('zone02', record) ?? '', /it is the promoted zone/);

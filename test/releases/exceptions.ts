@@ -41,7 +41,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     releases: ['0.1.0'],
     section: 'input-fields',
     lines: /^(\w+ \.under$|BakeAmi \.content\.(rootDevice|recipe\.test)\b|ApplyServices \.services\.\*\.)/,
-    reason: 'Still accepted: currentInput translates them before the schema sees them.',
+    reason: 'Still accepted: migrateDeprecatedInput translates them before the schema sees them.',
   },
   {
     releases: ['0.1.0'],

@@ -241,12 +241,12 @@ describe('down()', { timeout: 60_000 }, () => {
     await assertNothingLeft(addresses.index);
   });
 
-  test('cleans up after an up() that was killed halfway', async () => {
+  test('cleans up after a start that was killed halfway', async () => {
     const script = `
-      import { up } from ${JSON.stringify(join(import.meta.dirname, '../../sandbox/up.ts'))};
+      import { bringSandboxUp } from ${JSON.stringify(join(import.meta.dirname, '../../sandbox/up.ts'))};
       import { httpService } from ${JSON.stringify(join(import.meta.dirname, 'supervisor-services.ts'))};
       const slow = { ...httpService('slow', 1, 'silent'), readyTimeoutMs: 60_000 };
-      await up({ home: process.argv[1], servers: [httpService('one', ${await findFreeLocalPort()}), slow] });`;
+      await bringSandboxUp({ home: process.argv[1], servers: [httpService('one', ${await findFreeLocalPort()}), slow] });`;
     const starter = spawn(process.execPath, ['--input-type=module', '-e', script, home], {
       stdio: 'inherit',
     });
@@ -299,7 +299,7 @@ test('status() reports a dead process', async () => {
   assert.match(now.repair ?? '', /^"zonewright sandbox up" creates a new sandbox/);
 });
 
-test('checkComputer() refuses other systems, other users and full disks, and names the alternative', () => {
+test('assertHostRequirements() refuses other systems, other users and full disks, and names the alternative', () => {
   const good = { platform: 'linux', uid: 0, freeBytes: 4 * 2 ** 30 };
   const refusal = (change: object) => {
     try {
